@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import type { Db } from '../src/client/api.ts';
 import { connect } from '../src/client/connect.ts';
 import { blockSize, randomBlock } from '../src/cluster/port-blocks.ts';
-import { packageRoot } from '../src/home/package.ts';
+import { dsysProgram } from './processes.ts';
 
 const name = 'lab';
 
@@ -90,8 +90,7 @@ export class BenchCluster {
 
   /** Runs a command with --json, and returns its output and exit code. */
   attempt(command: string, ...rest: readonly string[]): Promise<Attempt> {
-    const entry = join(packageRoot(), 'bin', 'dsys.js');
-    const argv = [entry, command, ...rest, '--name', name, '--json'];
+    const argv = [dsysProgram, command, ...rest, '--name', name, '--json'];
     const env = { ...process.env, DSYS_HOME: this.home };
     return new Promise((resolve) => {
       execFile(process.execPath, argv, { env, maxBuffer: 64 << 20 }, (error, stdout, errors) => {

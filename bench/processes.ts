@@ -1,6 +1,23 @@
-// Reads information about running processes from /proc, so it works only on Linux.
+// Measures processes. What is read from /proc works only on Linux.
 
+import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { packageRoot } from '../src/home/package.ts';
+
+export const dsysProgram = join(packageRoot(), 'bin', 'dsys.js');
+
+/** Runs Node.js to its end, and measures the elapsed time. Rejects if the exit code is not 0. */
+export async function runNode(
+  args: readonly string[],
+  variables: NodeJS.ProcessEnv = {},
+): Promise<{ readonly ms: number; readonly stdout: string; readonly stderr: string }> {
+  const options = { env: { ...process.env, ...variables }, maxBuffer: 64 << 20 };
+  const begin = performance.now();
+  const output = await promisify(execFile)(process.execPath, args, options);
+  return { ms: performance.now() - begin, ...output };
+}
 
 export function residentMb(pid: number): number {
   const kb = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];

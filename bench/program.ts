@@ -72,6 +72,10 @@ export async function runProgram(program: Program): Promise<void> {
   if (signal !== null) process.kill(process.pid, signal);
 }
 
+export function median(numbers: readonly number[]): number {
+  return [...numbers].sort((a, b) => a - b)[numbers.length >> 1] ?? 0;
+}
+
 class Interruption extends Error {
   readonly signal: NodeJS.Signals;
 

@@ -8,7 +8,7 @@ import { monotonicMs } from '../src/cluster/timelines.ts';
 import { parseEvents, type TimelineEvent } from '../src/timeline/event.ts';
 import { BenchCluster } from './cluster.ts';
 import { runFor } from './load.ts';
-import { runProgram } from './program.ts';
+import { median, runProgram } from './program.ts';
 import { smallValue } from './store.ts';
 
 /** Each caller waits for its put before it sends the next one. */
@@ -136,10 +136,6 @@ async function timelineOf(db: Db, seconds: number): Promise<(readonly [string, n
   });
   const [first = []] = all;
   return first.map(([what], at) => [what, median(all.map((steps) => steps[at]?.[1] ?? 0))]);
-}
-
-function median(numbers: readonly number[]): number {
-  return [...numbers].sort((a, b) => a - b)[numbers.length >> 1] ?? 0;
 }
 
 async function costOf(

@@ -4,7 +4,7 @@
 import type { Db } from '../src/client/api.ts';
 import { groupOfKey } from '../src/wire/key-hash.ts';
 import { BenchCluster } from './cluster.ts';
-import { type Outcome, runProgram } from './program.ts';
+import { median, type Outcome, runProgram } from './program.ts';
 
 const value = 'x'.repeat(100);
 const partitions = 64;
@@ -54,10 +54,6 @@ async function rateOf(db: Db, work: Work, callers: number): Promise<number> {
   const startedAt = performance.now();
   await Promise.all(Array.from({ length: callers }, (_, caller) => call(caller)));
   return (1000 * count) / (performance.now() - startedAt);
-}
-
-function median(numbers: readonly number[]): number {
-  return [...numbers].sort((a, b) => a - b)[numbers.length >> 1] ?? 0;
 }
 
 await runProgram({

@@ -1,4 +1,8 @@
 #!/usr/bin/env node
-// The command line. The build bundles it into one file; Node 22 and later also cache the compiled code.
-require('node:module').enableCompileCache?.();
-require('../dist/dsys.cjs').main(process);
+// The command line. The build bundles it into one file, and the frequent commands into a smaller one.
+const { requireCached } = require('./code-cache.js');
+const frequent = require('./frequent.json');
+
+const [, , command = '--help'] = process.argv;
+const bundle = frequent.includes(command) ? '../dist/frequent.cjs' : '../dist/dsys.cjs';
+requireCached(require.resolve(bundle), command).main(process);

@@ -1,14 +1,15 @@
 // Build step: bundles the compiled modules with the packages that they use. Users then install only the
 // packages with native addons, and Node loads a few files instead of hundreds.
 //
-//   dist/dsys.cjs         the command line, in one file, which starts faster than chunks
+//   dist/dsys.cjs         the command line, in one file, whose compiled code bin/code-cache.js keeps
+//   dist/frequent.cjs     the same with only the commands of bin/frequent.json, which start sooner
 //   dist/node.cjs         the program of a node, in one file, which `dsys up --bug` can patch
 //   dist/monitoring.cjs   what a node needs only for HTTP requests
 //   dist/lib/             the library and the other programs, in chunks that they share
 //   dist/packages/        large packages that are rarely needed, for the command line and the library
 
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { packageRoot } from '../../src/home/package.ts';
 
@@ -83,6 +84,39 @@ const rarePackages: Plugin = {
   },
 };
 
+/**
+ * The parser of oclif imports its help, its plugins and its spinners, but does not use them. They take
+ * longer to load than all of the client library, so they are loaded when one of their exports is read.
+ */
+const lazyOclif: Plugin = {
+  name: 'lazy-oclif',
+  setup({ onResolve, onLoad }) {
+    const namespace = 'lazy';
+    const importers = /\/@oclif\/core\/lib\/(command|flags|errors\/handle|parser\/help)\.js$/;
+    onResolve({ filter: /^\.\.?\/(config|help|ux)(\/index)?$/ }, ({ path, importer }) =>
+      importers.test(importer) ? { path: path.replace(/^\.+/, '.'), namespace } : undefined,
+    );
+    onLoad({ filter: /./, namespace }, ({ path }) => ({
+      contents: `module.exports = new Proxy({}, { get: (_, name) => require('${path}')[name] });`,
+      resolveDir: join(root, 'node_modules/@oclif/core/lib'),
+    }));
+  },
+};
+
+const frequent: readonly string[] = JSON.parse(
+  readFileSync(join(root, 'bin/frequent.json'), 'utf8'),
+);
+
+/** Leaves out the other commands. Their names stay in the list, for the help. */
+const onlyFrequent: Plugin = {
+  name: 'only-frequent',
+  setup({ onLoad }) {
+    onLoad({ filter: /\/dist\/commands\/[\w-]+\.js$/ }, ({ path }) =>
+      frequent.includes(basename(path, '.js')) ? undefined : { contents: '' },
+    );
+  },
+};
+
 const shared: BuildOptions = {
   absWorkingDir: root,
   bundle: true,
@@ -117,12 +151,20 @@ const pages: BuildOptions = {
   outfile: join(dist, monitoring),
 };
 
-const commandLine: BuildOptions = {
+const commandLine = {
   ...oneFile,
-  plugins: [addonLoaders, bundledPrograms, rarePackages],
+  plugins: [addonLoaders, bundledPrograms, rarePackages, lazyOclif],
+  // Code from the cache (bin/code-cache.js) cannot use `import()`.
+  supported: { 'dynamic-import': false },
   entryPoints: [join(dist, 'commands/entry/main.js')],
   outfile: join(dist, 'dsys.cjs'),
-};
+} satisfies BuildOptions;
+
+const frequentCommands = {
+  ...commandLine,
+  plugins: [onlyFrequent, ...commandLine.plugins],
+  outfile: join(dist, 'frequent.cjs'),
+} satisfies BuildOptions;
 
 const packages: BuildOptions = {
   ...oneFile,
@@ -152,10 +194,20 @@ const chunks: BuildOptions = {
 // The names of chunks change with their content.
 rmSync(join(dist, 'lib'), { recursive: true, force: true });
 const results = await Promise.all(
-  [nodeBundle, pages, commandLine, packages, chunks].map((options) =>
+  [nodeBundle, pages, commandLine, frequentCommands, packages, chunks].map((options) =>
     build({ ...options, metafile: true }),
   ),
 );
+
+// One character beyond ASCII makes V8 decode the whole file, and store it with two bytes per character.
+// esbuild escapes them only in strings.
+for (const { outfile } of [commandLine, frequentCommands]) {
+  const escaped = readFileSync(outfile, 'utf8').replace(
+    /[\u0080-\uffff]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+  writeFileSync(outfile, escaped);
+}
 
 /** All files that were bundled, relative to the root. */
 export const programInputs = results.flatMap(({ metafile }) => Object.keys(metafile.inputs));

@@ -4,10 +4,11 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../src/home/package.ts';
-import { Plugin, settings } from '../cli/command.ts';
+import { importConfig, settings } from '../cli/command.ts';
 
 const root = packageRoot();
 settings.enableAutoTranspile = false;
+const { Plugin } = await importConfig();
 const plugin = new Plugin({
   root,
   isRoot: true,

@@ -3,15 +3,19 @@
 
 import * as Args from '@oclif/core/args';
 import { Command } from '@oclif/core/command';
-import { Config, Plugin } from '@oclif/core/config';
+import type { Config } from '@oclif/core/config';
 import * as Flags from '@oclif/core/flags';
-import { Help } from '@oclif/core/help';
 import type * as Interfaces from '@oclif/core/interfaces';
 import { settings } from '@oclif/core/settings';
 import { type Output, type Shown, standardOutput } from './output.ts';
 import { reportFailure } from './usage-error.ts';
 
-export { Args, Command, Config, Flags, Help, type Interfaces, Plugin, settings };
+export { Args, Command, type Config, Flags, type Interfaces, settings };
+
+/** Only the help and the build need these parts of oclif. */
+export const importConfig = () => import('@oclif/core/config');
+export const importHelp = (): Promise<typeof import('@oclif/core/help')> =>
+  import('@oclif/core/help');
 
 const globalFlags = {
   json: Flags.boolean({

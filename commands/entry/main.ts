@@ -3,7 +3,7 @@
 import { exitCodes } from '../../src/errors.ts';
 import { packageRoot } from '../../src/home/package.ts';
 import { asDsysError, failureText } from '../../src/terminal/error-text.ts';
-import { Config, Help, type Interfaces, settings } from '../cli/command.ts';
+import { type Config, importConfig, importHelp, settings } from '../cli/command.ts';
 import { commandHelpJson, rootHelp, rootHelpJson } from '../cli/help.ts';
 import { interrupt } from '../cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../cli/usage-error.ts';
@@ -66,7 +66,7 @@ async function dispatch(argv: readonly string[]): Promise<void> {
   if (asksForHelp(rest)) return showHelp(command, request);
   const { default: CommandClass } = await request.load();
   CommandClass.id = command;
-  await new CommandClass(rest, new CommandConfig()).start();
+  await new CommandClass(rest, commandConfig as Config).start();
 }
 
 function loaderOf(command = ''): CommandLoader | undefined {
@@ -89,8 +89,9 @@ async function showVersion({ json }: HelpRequest): Promise<void> {
 
 async function showHelp(command: string, { json }: HelpRequest): Promise<void> {
   const config = await wholeConfig();
-  if (json) print(jsonLine(commandHelpJson(config.findCommand(command, { must: true }))));
-  else await new Help(config, helpOptions()).showHelp([command]);
+  if (json) return print(jsonLine(commandHelpJson(config.findCommand(command, { must: true }))));
+  const { Help } = await importHelp();
+  await new Help(config, helpOptions()).showHelp([command]);
 }
 
 const helpOptions = () => ({
@@ -99,7 +100,8 @@ const helpOptions = () => ({
   hideCommandSummaryInDescription: true,
 });
 
-function wholeConfig(): Promise<Config> {
+async function wholeConfig(): Promise<Config> {
+  const { Config } = await importConfig();
   return Config.load({ root: packageRoot() });
 }
 
@@ -158,15 +160,9 @@ function print(text: string): void {
  * The part of oclif's configuration that commands need. Loading all of it takes longer than most commands, so
  * only help does that.
  */
-class CommandConfig extends Config {
-  override bin = 'dsys';
-
-  constructor() {
-    super({ root: packageRoot() });
-  }
-
-  /** dsys has no hooks. */
-  override async runHook(): Promise<Interfaces.Hook.Result<never>> {
-    return { successes: [], failures: [] };
-  }
-}
+const commandConfig: Partial<Config> = {
+  bin: 'dsys',
+  scopedEnvVarKeys: () => [],
+  // dsys has no hooks.
+  runHook: async () => ({ successes: [], failures: [] }),
+};

@@ -2,6 +2,7 @@
 
 import { type ClusterKind, expectAbility } from '../client/abilities.ts';
 import type { ConsensusName } from '../core/model/configuration.ts';
+import { byNumber } from '../core/model/ids.ts';
 import { DsysError } from '../errors.ts';
 import { writeFileDurably } from '../home/atomic-files.ts';
 import {
@@ -113,18 +114,4 @@ export function knownBlocks(): PortBlock[] {
 
 export function portsOfMembers(members: ClusterFile['members']): number[] {
   return members.flatMap(({ addresses }) => portsOfAddresses(addresses));
-}
-
-/**
- * Sorts `node2` before `node10`. `Intl.Collator` would do it too, but loading it takes longer than
- * most commands.
- */
-function byNumber(a: string, b: string): number {
-  const [left, right] = [padded(a), padded(b)];
-  if (left === right) return 0;
-  return left < right ? -1 : 1;
-}
-
-function padded(name: string): string {
-  return name.replace(/\d+/g, (digits) => digits.padStart(20, '0'));
 }

@@ -2,6 +2,7 @@
 // `dsys explain` go through a timeline with it.
 
 import type { ConsensusName } from '../core/model/configuration.ts';
+import { byNumber } from '../core/model/ids.ts';
 import type {
   BeliefEvent,
   ConditionEvent,
@@ -169,7 +170,7 @@ export class Picture {
 
   /** Sorted by name, node2 before node10. */
   get sortedNodes(): readonly NodePicture[] {
-    return [...this.nodes.values()].sort((a, b) => byName.compare(a.name, b.name));
+    return [...this.nodes.values()].sort((a, b) => byNumber(a.name, b.name));
   }
 
   #onCondition({ node: name, condition }: ConditionEvent): void {
@@ -206,8 +207,6 @@ export function pictureAt(events: readonly TimelineEvent[], t: number): Picture 
   }
   return picture;
 }
-
-const byName = new Intl.Collator('en', { numeric: true });
 
 /** The fewest events that lead to a picture. A timeline whose beginning was dropped starts with them. */
 export function eventsOfPicture({

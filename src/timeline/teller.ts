@@ -1,6 +1,7 @@
 // Tells a timeline in plain sentences, with causes: `node3 was elected leader in term 4, because node1 was
 // killed`. Events that are too frequent or too small to tell have no sentence.
 
+import { byNumber } from '../core/model/ids.ts';
 import { describeEffect, type Effect, scopeOf } from '../faults/fault.ts';
 import type {
   ConditionEvent,
@@ -43,7 +44,6 @@ interface Open extends Told {
   readonly items: string[];
 }
 
-const byName = new Intl.Collator('en', { numeric: true });
 const togetherMs = 500;
 const openMax = 32;
 
@@ -65,7 +65,7 @@ export class Narrator {
       return line;
     }
     if (!open.items.includes(told.item)) open.items.push(told.item);
-    open.items.sort(byName.compare);
+    open.items.sort(byNumber);
     open.line.text = told.compose(open.items);
     return null;
   }
@@ -245,7 +245,7 @@ function effectSentence(effect: Effect): string {
   switch (effect.kind) {
     case 'partition': {
       const [first = '', ...others] = effect.groups.map((nodes) =>
-        listOf([...nodes].sort(byName.compare)),
+        listOf([...nodes].sort(byNumber)),
       );
       const rest = others.length === 0 ? 'the others' : others.join(', and from ');
       return `A split separates ${first} from ${rest}`;

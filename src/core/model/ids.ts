@@ -125,3 +125,17 @@ export function successor(timestamp: Timestamp): Timestamp {
 export function laterOf(a: Timestamp, b: Timestamp): Timestamp {
   return compareTimestamps(a, b) >= 0 ? a : b;
 }
+
+/**
+ * Sorts `node2` before `node10`. `Intl.Collator` would do it too, but loading it takes longer than
+ * most commands.
+ */
+export function byNumber(a: string, b: string): number {
+  const [left, right] = [padded(a), padded(b)];
+  if (left === right) return 0;
+  return left < right ? -1 : 1;
+}
+
+function padded(name: string): string {
+  return name.replace(/\d+/g, (digits) => digits.padStart(20, '0'));
+}
