@@ -25,6 +25,7 @@ import { connectionId, type NodeId, nodeId } from '../core/model/ids.ts';
 import type { Limits } from '../core/model/limits.ts';
 import { isOf, type Request, type Result } from '../core/model/operation.ts';
 import type { Random } from '../core/model/random.ts';
+import { setImmediate } from '../real-time.ts';
 import { decodeReplies, decodeRequests, encodeReplies, encodeRequests } from '../wire/frame.ts';
 import type { FabricClient } from './endpoint.ts';
 import {
@@ -55,6 +56,8 @@ interface ClientOptions {
    * False: the client must ask a node for the number of partitions, as if it had no cluster.json.
    */
   readonly knowsPartitions?: boolean;
+  /** For a client inside of a process that can pause and crash. */
+  readonly adapt?: (platform: ClientPlatform) => ClientPlatform;
 }
 
 const keys = { publicKey: '', secretKey: '' };
@@ -75,7 +78,12 @@ export class SimulatedClients {
     });
   }
 
-  open({ name, clockOffMs = 0, knowsPartitions = true }: ClientOptions): Db {
+  open({
+    name,
+    clockOffMs = 0,
+    knowsPartitions = true,
+    adapt = (same) => same,
+  }: ClientOptions): Db {
     const { file, limits, partitions, pbft, wallMs } = this.#options;
     const readNodes = (): readonly NodeAddress[] =>
       file.members.map(({ node, addresses, publicKey }) => {
@@ -90,7 +98,7 @@ export class SimulatedClients {
         pbft,
         readNodes,
       },
-      platform: this.#platform(name, () => wallMs() + clockOffMs),
+      platform: adapt(this.#platform(name, () => wallMs() + clockOffMs)),
       bounds: limits,
     });
     return this.usage.watch(db);

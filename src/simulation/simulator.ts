@@ -5,14 +5,12 @@
 //             ▲ requests              ▲ everything that happens
 //          Workload                 Checks (invariants, coverage, checks at the end)
 
-import { assert } from '../core/model/assert.ts';
-import { tick } from '../core/model/ids.ts';
-import { limits } from '../core/model/limits.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { type Checks, createChecks, createPbftChecks, type Scene } from './checks.ts';
 import type { Observer } from './observers.ts';
 import { type Failure, type Outcome, Violation } from './outcome.ts';
 import type { Plan } from './plan.ts';
+import { playTick } from './tick.ts';
 import { Trace } from './trace.ts';
 import { type LastLevel, Workload } from './workload.ts';
 import { World } from './world.ts';
@@ -74,11 +72,7 @@ function outcomeOf(parts: {
 }
 
 // Plays a run tick by tick: first with the faults of the plan, then a calm in which everything must
-// complete. Within a tick, frames, disk writes and the output of nodes take turns until nothing is
-// left to do.
-//
-//   tick ─► faults ─► clocks ─► clients ─► turn: frames ─► disk writes ─► output of nodes ─┐
-//                                           ▲─────────── while there is anything to do ────┘
+// complete.
 
 /** Half a minute. If no operation completes in this time, none ever will. */
 const calmTicksMax = 3000;
@@ -88,8 +82,6 @@ const elasticCalmTicksMax = 6000;
 const checkTicks = 10;
 /** How often `breathe` is called, in ticks. */
 const breatheTicks = 50;
-/** With more turns in one tick, nodes are sending messages in a loop. */
-const turnsMax = 2000;
 
 interface RunOptions {
   readonly world: World;
@@ -183,59 +175,9 @@ export class Run {
   }
 
   async #tick(): Promise<void> {
-    const { observer } = this.#world;
     if (this.#now % breatheTicks === 0) await this.#options.breathe?.();
     this.#now += 1;
-    await this.#begin();
-    for (let turn = 1; ; turn++) {
-      assert(turn < turnsMax, () => `tick ${this.#now} never ends`);
-      const work = this.#world.nemesis.startDue(this.#now, turn);
-      if (work !== null) await work;
-      const moved = this.#world.network.deliverDue() > 0;
-      await this.#world.clients.loop.settle();
-      const written = this.#write();
-      // The promises of the writes settle in a microtask.
-      if (written) await null;
-      const flushed = this.#world.schedule.flush();
-      this.#world.check();
-      if (!moved && !written && !flushed) break;
-    }
-    await this.#end();
-    observer.onTick(tick(this.#now));
-    this.#world.check();
-  }
-
-  /** Faults, clocks, and new requests of the clients. */
-  async #begin(): Promise<void> {
-    const { nemesis, network, operator, schedule, clients } = this.#world;
-    this.#world.now = this.#now;
-    network.advance(1);
-    schedule.turn();
-    const ended = nemesis.endDue(this.#now);
-    if (ended !== null) await ended;
-    const started = nemesis.startDue(this.#now, 0);
-    if (started !== null) await started;
-    for (const machine of schedule.order) machine.onTick(this.#now);
-    clients.loop.advanceTo(this.#now * limits.tickMs);
-    operator.onTick();
-    this.#options.workload.onTick(this.#now);
-    await clients.loop.settle();
-  }
-
-  /** Completes the disk writes that are due. */
-  #write(): boolean {
-    let any = false;
-    for (const machine of this.#world.schedule.order) any = machine.completeWrites() || any;
-    return any;
-  }
-
-  /** Faults whose turn did not come, and processes that can stop now. */
-  async #end(): Promise<void> {
-    const { nemesis } = this.#world;
-    const started = nemesis.startDue(this.#now, Number.POSITIVE_INFINITY);
-    if (started !== null) await started;
-    const stopped = nemesis.stopDrained();
-    if (stopped !== null) await stopped;
+    await playTick(this.#world, this.#options.workload);
   }
 
   get #scene(): Scene {

@@ -114,6 +114,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   }),
   // Simulated clients use the client library with simulated sockets and time.
   simulation: allow({
+    'real-time': 'values',
     client: 'values',
     errors: 'values',
     core: 'values',
