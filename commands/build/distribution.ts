@@ -9,7 +9,9 @@ import { libraries, programInputs } from './bundle.ts';
 import { pageInputs } from './page.ts';
 
 const root = packageRoot();
-const inputs = [...programInputs, ...pageInputs];
+/** The interpreter of Redis scripts. `imports` in package.json says where the gateway finds it. */
+const lua = 'node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm';
+const inputs = [...programInputs, ...pageInputs, lua];
 
 /** Only the declarations that the exports refer to. */
 function copyTypes(): void {
@@ -58,5 +60,6 @@ function read(path: string): string {
   return readFileSync(join(root, path), 'utf8').trim();
 }
 
+cpSync(join(root, lua), join(root, 'dist/packages/lua.wasm'));
 copyTypes();
 writeLicenses();

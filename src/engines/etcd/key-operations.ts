@@ -189,7 +189,8 @@ export class KeyOperations {
     const method = LeaseService.leaseTimeToLive;
     try {
       const { answer } = await this.#servers.ask(call, [method, request], { isOptional });
-      return { ...stored, expiresAt: wallMs() + Math.max(0, Number(answer.TTL)) * 1000 };
+      // etcd rounds down to seconds. A value must not look expired before it is.
+      return { ...stored, expiresAt: wallMs() + Math.max(0, Number(answer.TTL) + 1) * 1000 };
     } catch (error) {
       if (isOptional && error instanceof DsysError) return stored;
       throw error;

@@ -1,133 +1,182 @@
-// What a Redis command is for this gateway. Commands of keys are written once, as functions of a
-// transaction: alone, each is a transaction of its own; between MULTI and EXEC they share one.
+// What a Redis command is for this gateway: a function of a keyspace and of its arguments. The same function
+// serves a plain call, MULTI and scripts.
 
-import type { Db, Transaction } from '../../client/api.ts';
-import type { KeyOrder } from './order.ts';
-import { notAnInteger, type Protocol, RedisError, type RedisReply, type Words } from './resp.ts';
+import type { Blocked } from './blocking.ts';
+import type { Channels, Subscriber } from './channels.ts';
+import type { Cursors, Keyspace, Store } from './keyspace.ts';
+import type { Scripts } from './lua/scripts.ts';
+import type { TimeLimit } from './order.ts';
+import { type Protocol, RedisError, type Reply, syntaxError, type Words } from './resp.ts';
 
-export interface CommandShape {
+export interface Command {
   /** The number of words, or minus their minimum, as in Redis. */
   readonly arity: number;
-  /** The first and last word that is a key, and the distance between keys, as in Redis. */
-  readonly keys: readonly [first: number, last: number, step: number];
-  readonly isWrite: boolean;
-}
-
-/** A transaction, or single reads if there is only one key. */
-type Reader = Pick<Transaction, 'get'>;
-
-interface Divisible {
+  /**
+   * Decides how it is executed (execution.ts).
+   * `read`, `write`: uses keys. `script`: calls other commands.
+   * `listing`: reads which keys exist. `flush`: deletes them.
+   * `ordered`: uses no key, but follows the client's earlier commands. `instant`: need not even do that.
+   * `setting`: changes what later commands mean, so it runs alone.
+   */
+  readonly kind:
+    | 'read'
+    | 'write'
+    | 'script'
+    | 'listing'
+    | 'flush'
+    | 'ordered'
+    | 'instant'
+    | 'setting';
+  readonly keys: KeyPlaces | ((args: Words) => Words);
+  /** `args`: the words after the name. */
+  readonly run: (space: Keyspace, args: Words, client: Client) => Reply | Blocked;
+  /** Besides those that it names. */
+  readonly usesOtherKeys?: true;
+  readonly mayBlock?: true;
+  readonly isNotForScripts?: true;
+  /** It reads none of its keys. */
+  readonly isBlind?: true;
   /** Makes one reply of those of several parts. Without it, a command cannot be divided. */
-  readonly join?: (replies: readonly RedisReply[]) => RedisReply;
+  readonly join?: (replies: readonly Reply[]) => Reply;
+  /** The same as a single operation of the store. null: not with these arguments. */
+  readonly shortcut?: (args: Words) => Shortcut | null;
 }
 
-export type ReadCommand = CommandShape &
-  Divisible & {
-    readonly isWrite: false;
-    readonly run: (tx: Reader, args: Words) => Promise<RedisReply>;
-  };
+/** Resolves to undefined if the command needs a transaction after all. */
+export type Shortcut = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
 
-export type WriteCommand = CommandShape &
-  Divisible & {
-    readonly isWrite: true;
-    readonly run: (tx: Transaction, args: Words) => Promise<RedisReply>;
-    /** It reads nothing, so nobody can get in its way. */
-    readonly isBlind?: true;
-    /** The same with less work, when it is no part of a transaction. null: not with these arguments. */
-    readonly alone?: (db: Store, args: Words, limit: TimeLimit) => Promise<RedisReply> | null;
-  };
+export type Commands = Readonly<Record<string, Command>>;
 
-export interface TimeLimit {
-  readonly timeoutMs: number;
+/** A command with its arguments, whose number is right. */
+export interface Call {
+  /** In lower case, such as `get` or `client|id`. */
+  readonly name: string;
+  readonly command: Command;
+  readonly args: Words;
 }
 
-export type KeyCommand = ReadCommand | WriteCommand;
-
-/** What is known of a client. */
-export interface Client {
+/** What commands know of a connection. */
+export interface Client extends Subscriber {
   readonly id: number;
+  readonly shared: Shared;
+  readonly isBlocked: boolean;
+  /** Since a failover, it is connected to a replica. */
+  readonly isReadOnly: boolean;
   name: string;
   protocol: Protocol;
+  /** Its line in CLIENT LIST. */
+  facts(): Readonly<Record<string, string | number>>;
+  /** Ends its blocking command, with this error or as if the time were over. */
+  unblock(error?: RedisError): void;
+  /** Closes the connection after the answers so far. */
+  end(): void;
 }
 
-/** Needs no cluster. */
-export type TalkCommand = CommandShape & {
-  readonly talk: (client: Client, args: Words) => RedisReply;
-};
-
-/** Reads more than a transaction can. */
-export type ScanCommand = CommandShape & {
-  readonly scan: (database: Database, args: Words) => Promise<RedisReply>;
-};
-
-/** What the gateway needs of the client library. */
-export type Store = Pick<Db, 'get' | 'put' | 'incr' | 'scan' | 'transaction'>;
-
-export interface Database {
-  readonly db: Store;
+/** What all clients have in common, besides the keys. It ends with the process. */
+export interface Shared {
+  readonly clients: Set<Client>;
+  readonly channels: Channels;
+  readonly scripts: Scripts;
   readonly cursors: Cursors;
-  /**
-   * The transactions of all clients. The library lets clients take turns with a key too, but each turn costs
-   * a failed attempt and counts towards the time limit.
-   */
-  readonly changes: KeyOrder;
+  /** What CONFIG SET has changed. */
+  readonly parameters: Map<string, string>;
 }
 
-export const reads = (
-  arity: number,
-  run: ReadCommand['run'],
-  keys: CommandShape['keys'] = [1, 1, 1],
-): ReadCommand => ({ arity, keys, isWrite: false, run });
+/** The first and last word that is a key, and the distance between keys, as in Redis. */
+type KeyPlaces = readonly [first: number, last: number, step: number];
 
-export const writes = (
-  arity: number,
-  run: WriteCommand['run'],
-  keys: CommandShape['keys'] = [1, 1, 1],
-): WriteCommand => ({ arity, keys, isWrite: true, run });
+export const noKeys: KeyPlaces = [0, 0, 0];
+export const twoKeys: KeyPlaces = [1, 2, 1];
+export const allKeys: KeyPlaces = [1, -1, 1];
 
-/** Where the latest incomplete scans continue. Redis clients can only store a number. */
-export class Cursors {
-  readonly #lastKeys = new Map<string, string>();
-  /** No cursor of an earlier gateway is among them. */
-  #next = Date.now() * 1000;
+/** The argument at this position says how many keys follow. */
+export function countedKeys(at: number): (args: Words) => Words {
+  return (args) => args.slice(at + 1, at + 1 + Math.max(0, Number(args[at])));
+}
 
-  /** `key`: the last one that was read. */
-  open(key: string): string {
-    const cursor = String(this.#next++);
-    this.#lastKeys.set(cursor, key);
-    const [oldest] = this.#lastKeys.keys();
-    if (this.#lastKeys.size > cursorsMax && oldest !== undefined) this.#lastKeys.delete(oldest);
-    return cursor;
+export function keysOf({ command: { keys }, args }: Call): Words {
+  if (typeof keys === 'function') return keys(args);
+  const [first, last, step] = keys;
+  const words = args.slice(first - 1, last < 0 ? args.length + 1 + last : last);
+  return step === 1 ? words : words.filter((_, at) => at % step === 0);
+}
+
+/** The arguments that an arity guarantees, and any others. */
+type Args<
+  Arity extends number,
+  Known extends string[] = [],
+> = `${Arity}` extends `${'' | '-'}${[string, ...Known]['length'] & number}`
+  ? readonly [...Known, ...string[]]
+  : Args<Arity, [...Known, string]>;
+
+function definer(kind: Command['kind'], usualKeys: KeyPlaces) {
+  return <Arity extends number>(
+    arity: Arity,
+    run: (space: Keyspace, args: Args<Arity>, client: Client) => Reply | Blocked,
+    more: Partial<Command> = {},
+  ): Command => ({ arity, kind, keys: usualKeys, run: run as unknown as Command['run'], ...more });
+}
+
+export const reads = definer('read', [1, 1, 1]);
+export const writes = definer('write', [1, 1, 1]);
+export const keyless = definer('instant', noKeys);
+
+export function allWith(more: Partial<Command>, commands: Commands): Commands {
+  return Object.fromEntries(
+    Object.entries(commands).map(([name, command]) => [name, { ...command, ...more }]),
+  );
+}
+
+export function isWrite({ kind }: Command): boolean {
+  return kind === 'write' || kind === 'flush';
+}
+
+export function assertAllowed(command: Command, client: Client): void {
+  if (client.isReadOnly && isWrite(command))
+    throw new RedisError("READONLY You can't write against a read only replica.");
+}
+
+/** Reads the options of a command from left to right. */
+export class Options {
+  readonly #words: Words;
+  #at = 0;
+
+  constructor(words: Words) {
+    this.#words = words;
   }
 
-  /** undefined: it is 0, or was forgotten. */
-  keyOf(cursor: string): string | undefined {
-    return this.#lastKeys.get(cursor);
+  get left(): number {
+    return this.#words.length - this.#at;
+  }
+
+  /** Takes the next word if it is this option, and at least so many words follow it. */
+  take(name: string, following = 0): boolean {
+    const isNext = this.left > following && this.#words[this.#at]?.toUpperCase() === name;
+    if (isNext) this.#at += 1;
+    return isNext;
+  }
+
+  takeAny<Name extends string>(...names: readonly Name[]): Name | undefined {
+    return names.find((name) => this.take(name));
+  }
+
+  word(): string {
+    const word = this.#words[this.#at++];
+    if (word === undefined) throw syntaxError();
+    return word;
+  }
+
+  rest(): Words {
+    return this.#words.slice(this.#at);
+  }
+
+  end(): void {
+    if (this.left > 0) throw syntaxError();
   }
 }
-const cursorsMax = 10_000;
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-/** Keys of dsys are text. */
-export function keyOf(word: Buffer | undefined): string {
-  try {
-    return utf8.decode(word);
-  } catch {
-    throw new RedisError('ERR a key must be valid UTF-8 text in dsys');
-  }
-}
-
-export function integerOf(word: Buffer | undefined): number {
-  const number = Number(longOf(word));
-  if (Number.isSafeInteger(number)) return number;
-  throw notAnInteger();
-}
-
-/** Any number of 64 bits. */
-export function longOf(word: Buffer | undefined): bigint {
-  const text = String(word);
-  const number = /^(0|-?[1-9]\d{0,18})$/.test(text) ? BigInt(text) : null;
-  if (number !== null && BigInt.asIntN(64, number) === number) return number;
-  throw notAnInteger();
+export function oneOf<Name extends string>(word: string, ...names: readonly Name[]): Name {
+  const name = new Options([word]).takeAny(...names);
+  if (name === undefined) throw syntaxError();
+  return name;
 }

@@ -4,6 +4,10 @@
 //   GET a       └──► done   SET b waits for nobody.
 //   SET b 2 ──► done
 
+import { hadNoEffect, isOutage, NotSent } from './resp.ts';
+
+const pausedMsMin = 500;
+
 /** How long a command may go without any progress. */
 const patienceMs = 2000;
 
@@ -25,11 +29,38 @@ export class Patience {
   renew(since: number): void {
     this.#since = Math.max(this.#since, since);
   }
+
+  /**
+   * Gives `work` the time that is left. An error that comes long after that says nothing about the cluster:
+   * this process was paused. The work then gets a second chance, if it had no effect.
+   */
+  async limit<Result>(work: (limit: TimeLimit) => Promise<Result>): Promise<Result> {
+    try {
+      const { leftMs } = this;
+      if (leftMs <= 0) throw new NotSent();
+      return await work({ timeoutMs: Math.ceil(leftMs) });
+    } catch (cause) {
+      if (this.leftMs > -pausedMsMin || !hadNoEffect(cause)) throw cause;
+      this.renew(performance.now());
+      return work({ timeoutMs: patienceMs });
+    }
+  }
+
+  /** Resolves to the last moment of progress when the work has ended. */
+  endOf(work: Promise<unknown>): Promise<number> {
+    return work.then(
+      () => performance.now(),
+      (cause) => (isOutage(cause) ? this.#since : performance.now()),
+    );
+  }
 }
 
-export interface Work<Result> {
-  /** null: waits for all earlier work, and nobody waits for it. */
-  readonly keys: readonly string[] | null;
+export interface TimeLimit {
+  readonly timeoutMs: number;
+}
+
+interface Work<Result> {
+  readonly key: string;
   readonly patience: Patience;
   readonly run: () => Promise<Result>;
   /** Reads with the same name share a result while the first of them waits. */
@@ -46,47 +77,37 @@ interface Entry {
 export class KeyOrder {
   /** The latest work with each key. */
   readonly #latest = new Map<string, Entry>();
-  readonly #hasFailed: (cause: unknown) => boolean;
+  /** The ends of unfinished work that `takeEnds` has not returned yet. */
+  readonly #ends = new Set<Promise<number>>();
 
-  /** `hasFailed`: does this error mean that the cluster has not answered? */
-  constructor(hasFailed: (cause: unknown) => boolean) {
-    this.#hasFailed = hasFailed;
+  get isIdle(): boolean {
+    return this.#latest.size === 0;
   }
 
-  run<Result>({ keys, patience, run, read = null }: Work<Result>): Promise<Result> {
-    const before = new Set(keys === null ? this.#latest.values() : this.#entriesOf(keys));
-    const [first] = before;
-    const isSame = before.size === 1 && keys?.every((key) => this.#latest.get(key) === first);
-    if (read !== null && isSame && first?.waitingRead?.name === read)
-      return first.waitingRead.result as Promise<Result>;
-    if (before.size === 0) return this.#add(keys, patience, run()).result;
-    const { result, entry } = this.#add(
-      keys,
-      patience,
-      Promise.all([...before].map(({ end }) => end)).then((ends) => {
+  /** The ends of the work that was added since the last call, and has not ended. */
+  takeEnds(): Promise<number>[] {
+    const ends = [...this.#ends];
+    this.#ends.clear();
+    return ends;
+  }
+
+  run<Result>({ key, patience, run, read = null }: Work<Result>): Promise<Result> {
+    const before = this.#latest.get(key);
+    if (before?.waitingRead?.name === read) return before.waitingRead.result as Promise<Result>;
+    const result: Promise<Result> =
+      before?.end.then((end) => {
         entry.waitingRead = null;
-        for (const end of ends) patience.renew(end);
+        patience.renew(end);
         return run();
-      }),
-    );
-    if (read !== null) entry.waitingRead = { name: read, result };
-    return result;
-  }
-
-  #entriesOf(keys: readonly string[]): Entry[] {
-    return keys.flatMap((key) => this.#latest.get(key) ?? []);
-  }
-
-  #add<Result>(keys: readonly string[] | null, patience: Patience, result: Promise<Result>) {
-    const end = result.then(
-      () => performance.now(),
-      (cause) => (this.#hasFailed(cause) ? patience.since : performance.now()),
-    );
-    const entry: Entry = { end, waitingRead: null };
-    for (const key of keys ?? []) this.#latest.set(key, entry);
-    void end.then(() => {
-      for (const key of keys ?? []) if (this.#latest.get(key) === entry) this.#latest.delete(key);
+      }) ?? run();
+    const waitingRead = before === undefined || read === null ? null : { name: read, result };
+    const entry: Entry = { end: patience.endOf(result), waitingRead };
+    this.#latest.set(key, entry);
+    this.#ends.add(entry.end);
+    void entry.end.then(() => {
+      this.#ends.delete(entry.end);
+      if (this.#latest.get(key) === entry) this.#latest.delete(key);
     });
-    return { result, entry };
+    return result;
   }
 }

@@ -1,63 +1,116 @@
 // The Redis serialization protocol, versions 2 and 3 (redis.io/docs/latest/develop/reference/protocol-spec).
 // Requests arrive as arrays of byte strings, or as a line of words from a person with telnet.
+// Everywhere in the gateway, a string has one character per byte (latin1). Such strings can hold any
+// bytes, sort as in Redis, and can be keys of a Map.
 
 import { DsysError, type ErrorCode } from '../../errors.ts';
 
-/** What a command answers. Text and bytes are sent as bulk strings. */
-export type RedisReply =
+/** The version of Redis whose answers these are. */
+export const redisVersion = '7.0.15';
+
+type Resp2Reply =
   | null
   | number
+  | bigint
   | string
-  | Uint8Array
-  | readonly RedisReply[]
+  | readonly Reply[]
   | { readonly status: string }
   | { readonly error: string }
-  | { readonly pairs: readonly (readonly [string, RedisReply])[] }
-  /** The null of a reply that is otherwise an array. */
-  | typeof nullArray;
+  /** Several replies to one request. */
+  | { readonly several: readonly Reply[] }
+  | { readonly isNullArray: true };
 
-export const nullArray = { isNullArray: true } as const;
+type Resp3Reply =
+  | Resp2Reply
+  | boolean
+  | { readonly double: string }
+  | { readonly bigNumber: string }
+  | { readonly verbatim: string; readonly format: string }
+  | { readonly pairs: readonly Pair[] }
+  | { readonly set: readonly Reply[] }
+  | { readonly push: readonly Reply[] };
+
+/** What a command answers, whichever protocol the client speaks. */
+export type Reply = Resp3Reply | { readonly resp2: Resp2Reply; readonly resp3: Resp3Reply };
+export type Pair = readonly [Reply, Reply];
+export type Protocol = 2 | 3;
+
 export const ok = { status: 'OK' } as const;
+/** The null of a reply that is otherwise an array. */
+export const nullArray: Reply = { resp2: { isNullArray: true }, resp3: null };
+
+export function mapOf(fields: Readonly<Record<string, Reply>>): Reply {
+  return { pairs: Object.entries(fields) };
+}
+
+/** An array of pairs, which is flat in RESP2. */
+export function pairList(pairs: readonly Pair[]): Reply {
+  return { resp2: pairs.flat(), resp3: pairs };
+}
 
 /** Ends a command with this error; the first word is its code. */
 export class RedisError extends Error {}
 
-export type Protocol = 2 | 3;
+/** Also ends the script or the MULTI around the command, and undoes what they have done. */
+export class Aborted extends RedisError {}
+
+/** Replaces the outermost type by one that the protocol has. */
+export function inProtocol(reply: Reply, protocol: Protocol): Resp3Reply {
+  if (typeof reply === 'boolean' && protocol === 2) return Number(reply);
+  if (reply === null || typeof reply !== 'object') return reply;
+  if ('resp2' in reply) return protocol === 2 ? reply.resp2 : reply.resp3;
+  if (protocol === 3 || 'length' in reply) return reply;
+  if ('double' in reply) return reply.double;
+  if ('bigNumber' in reply) return reply.bigNumber;
+  if ('verbatim' in reply) return reply.verbatim;
+  if ('pairs' in reply) return reply.pairs.flat();
+  if ('set' in reply) return reply.set;
+  return 'push' in reply ? reply.push : reply;
+}
 
 const lineEnd = '\r\n';
 
-/** The parts of the encoded reply, in their order. */
-export function* encode(reply: RedisReply, protocol: Protocol): Generator<string | Uint8Array> {
-  if (reply === null) yield protocol === 3 ? '_\r\n' : '$-1\r\n';
-  else if (typeof reply === 'number') yield `:${reply}${lineEnd}`;
-  else if (typeof reply === 'string') yield* bulk(Buffer.from(reply));
-  else if (reply instanceof Uint8Array) yield* bulk(reply);
-  else if ('status' in reply) yield `+${oneLine(reply.status)}${lineEnd}`;
-  else if ('error' in reply) yield `-${oneLine(reply.error)}${lineEnd}`;
-  else if ('isNullArray' in reply) yield protocol === 3 ? '_\r\n' : '*-1\r\n';
-  else if ('pairs' in reply) {
-    yield protocol === 3
-      ? `%${reply.pairs.length}${lineEnd}`
-      : `*${reply.pairs.length * 2}${lineEnd}`;
-    for (const item of reply.pairs.flat()) yield* encode(item, protocol);
-  } else {
-    yield `*${reply.length}${lineEnd}`;
-    for (const item of reply) yield* encode(item, protocol);
-  }
+export function encode(given: Reply, protocol: Protocol): string {
+  const reply = inProtocol(given, protocol);
+  if (reply === null) return protocol === 3 ? '_\r\n' : '$-1\r\n';
+  if (typeof reply === 'string') return `$${reply.length}\r\n${reply}\r\n`;
+  if (typeof reply === 'boolean') return reply ? '#t\r\n' : '#f\r\n';
+  if (typeof reply !== 'object') return `:${reply}\r\n`;
+  if ('length' in reply) return `*${reply.length}\r\n${encodeAll(reply, protocol)}`;
+  if ('status' in reply) return `+${oneLine(reply.status)}\r\n`;
+  if ('error' in reply) return `-${oneLine(reply.error)}\r\n`;
+  if ('double' in reply) return `,${reply.double}\r\n`;
+  if ('bigNumber' in reply) return `(${oneLine(reply.bigNumber)}\r\n`;
+  if ('verbatim' in reply) return `=${encode(`${reply.format}:${reply.verbatim}`, 3).slice(1)}`;
+  if ('pairs' in reply) return `%${reply.pairs.length}\r\n${encodeAll(reply.pairs.flat(), 3)}`;
+  if ('set' in reply) return `~${reply.set.length}\r\n${encodeAll(reply.set, 3)}`;
+  if ('push' in reply) return `>${reply.push.length}\r\n${encodeAll(reply.push, 3)}`;
+  return 'several' in reply ? encodeAll(reply.several, protocol) : '*-1\r\n';
 }
 
-function* bulk(bytes: Uint8Array): Generator<string | Uint8Array> {
-  yield `$${bytes.length}${lineEnd}`;
-  yield bytes;
-  yield lineEnd;
+const replyBytesMax = 256 << 20;
+
+function encodeAll(replies: readonly Reply[], protocol: Protocol): string {
+  let bytes = '';
+  for (const reply of replies) {
+    bytes += encode(reply, protocol);
+    if (bytes.length > replyBytesMax)
+      throw new RedisError(`ERR a reply can have ${replyBytesMax >> 20} MiB in dsys`);
+  }
+  return bytes;
 }
 
 function oneLine(text: string): string {
-  return text.replace(/[\r\n]+/g, ' ');
+  return text.replace(/[\r\n]/g, ' ');
+}
+
+/** The UTF-8 bytes of a text. */
+export function bytesOf(text: string): string {
+  return Buffer.from(text).toString('latin1');
 }
 
 /** The words of a command; the first one is its name. */
-export type Words = readonly Buffer[];
+export type Words = readonly string[];
 
 /** The connection must be closed, because the end of the request is not known. */
 class ProtocolError extends RedisError {
@@ -79,7 +132,7 @@ export class RequestReader {
   #bytes = 0;
   /** Fewer bytes need not be looked at. */
   #needed = 1;
-  #words: Buffer[] = [];
+  #words: string[] = [];
   #wordBytes = 0;
   /** Words that are still missing in the present request; 0: between requests. */
   #missing = 0;
@@ -133,7 +186,7 @@ export class RequestReader {
       this.#needed = end;
       return 0;
     }
-    this.#words.push(buffer.subarray(line.used, line.used + length));
+    this.#words.push(buffer.toString('latin1', line.used, line.used + length));
     this.#missing -= 1;
     return end;
   }
@@ -160,7 +213,7 @@ const lineWord = new RegExp(
 );
 
 /** The words of a line, in which each character is a byte. */
-function wordsOf(line: string): Buffer[] {
+function wordsOf(line: string): string[] {
   const text = line.replace(/\0.*/s, '').replace(/[ \t\n\r]+$/, '');
   const words: string[] = [];
   lineWord.lastIndex = 0;
@@ -171,7 +224,7 @@ function wordsOf(line: string): Buffer[] {
     words.push(plain + double.replace(escapes, unescaped) + single.replaceAll("\\'", "'"));
   }
   if (fromBrowser.test(words[0] ?? '')) throw new ProtocolError('this is not an HTTP server');
-  return words.map((word) => Buffer.from(word, 'latin1'));
+  return words;
 }
 
 const escapes = /\\(?:x([0-9a-fA-F]{2})|(.))/gs;
@@ -208,9 +261,9 @@ export function hadNoEffect(cause: unknown): boolean {
 }
 
 /** What Redis clients read when a command fails. The first word tells programs what they can do. */
-export function errorReply(cause: unknown): Extract<RedisReply, { readonly error: string }> {
+export function errorReply(cause: unknown): { readonly error: string } {
   if (cause instanceof RedisError) return { error: cause.message };
-  if (cause instanceof DsysError) return { error: textOf(cause) };
+  if (cause instanceof DsysError) return { error: bytesOf(textOf(cause)) };
   // The other clients need the gateway, so it goes on.
   console.error(cause);
   return {
@@ -219,7 +272,6 @@ export function errorReply(cause: unknown): Extract<RedisReply, { readonly error
 }
 
 function textOf({ code, outcome, retryable, message, details }: DsysError): string {
-  if (code === 'not-a-number') return notAnInteger().message;
   if (outcome === 'unknown')
     return 'UNKNOWN no answer arrived in time: the command may have taken effect, or may still do so';
   if (code === 'transaction-aborted')
@@ -236,18 +288,26 @@ function clusterDown(reason: string): string {
   return `CLUSTERDOWN ${reason}: nothing was changed (see dsys status)`;
 }
 
-export function notAnInteger(): RedisError {
-  return new RedisError('ERR value is not an integer or out of range');
-}
-
 export function syntaxError(): RedisError {
   return new RedisError('ERR syntax error');
 }
 
+export class WrongArity extends RedisError {}
+
 export function wrongArity(name: string): RedisError {
-  return new RedisError(`ERR wrong number of arguments for '${name}' command`);
+  return new WrongArity(`ERR wrong number of arguments for '${name}' command`);
 }
 
-export function invalidExpireTime(command: string, why = ''): RedisError {
-  return new RedisError(`ERR invalid expire time in '${command}' command${why}`);
+export function noSuchKey(): RedisError {
+  return new RedisError('ERR no such key');
+}
+
+/** The reply of a command, or the error with which it refuses. */
+export function replyOf<Result>(run: () => Result): Result | { readonly error: string } {
+  try {
+    return run();
+  } catch (cause) {
+    if (cause instanceof RedisError && !(cause instanceof Aborted)) return errorReply(cause);
+    throw cause;
+  }
 }

@@ -1,31 +1,22 @@
-// Accepts Redis clients on the loopback interface and reads their requests.
+// Accepts Redis clients on the loopback interface, reads their requests and sends the answers.
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import type { Database } from './command.ts';
-import {
-  encode,
-  errorReply,
-  type Protocol,
-  type RedisReply,
-  RequestReader,
-  type Words,
-} from './resp.ts';
-import { RedisSession } from './session.ts';
+import { PassThrough } from 'node:stream';
+import { encode, errorReply, type Protocol, type Reply, RequestReader } from './resp.ts';
+import { type Gateway, type Link, Session } from './session.ts';
 
 /** As in Redis. */
 const clientsMax = 10_000;
 /** How long a client may still send after its last answer. */
 const lingerMs = 1000;
+/** Requests are read ahead, because only the end of them shows that a blocked client has gone. */
+const readAheadBytes = 1 << 20;
 
 /** Rejects if the port cannot be used. */
-export async function serveRedis(database: Database, port: number): Promise<Server> {
-  let accepted = 0;
+export async function serveRedis(gateway: Gateway, port: number): Promise<Server> {
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-    accepted += 1;
-    // A client may vanish at any time. Its transaction vanishes with it.
-    socket.on('error', () => socket.destroy());
-    void serveClient(socket, new RedisSession(accepted, database));
+    void new Connection(socket, gateway).serve();
   });
   server.maxConnections = clientsMax;
   server.listen(port, '127.0.0.1');
@@ -33,56 +24,85 @@ export async function serveRedis(database: Database, port: number): Promise<Serv
   return server;
 }
 
-async function serveClient(socket: Socket, session: RedisSession): Promise<void> {
-  const answers = new Answers(socket);
-  try {
-    await readRequests(socket, session, answers);
-  } catch (cause) {
-    if (socket.destroyed) return;
-    answers.add(Promise.resolve(errorReply(cause)), session.protocol);
-  }
-  await answers.sent;
-  close(socket);
-}
+class Connection implements Link {
+  readonly address: string;
+  readonly localAddress: string;
+  readonly #socket: Socket;
+  readonly #input = new PassThrough({ writableHighWaterMark: readAheadBytes });
+  readonly #session: Session;
+  readonly #answers: Answers;
 
-/** Until the client stops sending. */
-async function readRequests(
-  socket: Socket,
-  session: RedisSession,
-  answers: Answers,
-): Promise<void> {
-  const reader = new RequestReader();
-  for await (const chunk of socket.iterator({ destroyOnReturn: false })) {
-    for (const words of reader.requests(chunk)) {
-      // The answer to HELLO uses the version that it has chosen.
-      answers.add(session.execute(words), session.protocol, bytesOf(words));
-      if (session.hasEnded) return;
-      await answers.room();
-      if (session.settling !== null) await session.settling;
-      session.settling = null;
+  constructor(socket: Socket, gateway: Gateway) {
+    this.address = `${socket.remoteAddress}:${socket.remotePort}`;
+    this.localAddress = `${socket.localAddress}:${socket.localPort}`;
+    this.#socket = socket;
+    this.#session = new Session(gateway, this);
+    this.#answers = new Answers(socket);
+    // A client may vanish at any time. Its transaction vanishes with it.
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => this.end());
+    socket.on('end', () => this.#session.unblock());
+    socket.pipe(this.#input);
+  }
+
+  async serve(): Promise<void> {
+    try {
+      await this.#readRequests();
+    } catch (cause) {
+      if (!this.#input.destroyed) this.#answers.add(errorReply(cause), this.#session.protocol);
+    }
+    this.#session.close();
+    await this.#answers.sent;
+    this.#close();
+  }
+
+  push(message: Reply): void {
+    this.#answers.push(message, this.#session.protocol);
+  }
+
+  end(): void {
+    // A blocked client gets no answer.
+    if (this.#session.isBlocked) this.#socket.destroy();
+    this.#session.close();
+    this.#input.destroy();
+  }
+
+  /** Until the client stops sending. */
+  async #readRequests(): Promise<void> {
+    const [reader, session, answers] = [new RequestReader(), this.#session, this.#answers];
+    for await (const chunk of this.#input.iterator({ destroyOnReturn: false })) {
+      for (const words of reader.requests(chunk)) {
+        if (this.#input.destroyed) return;
+        const bytes = words.reduce((sum, { length }) => sum + length, 0);
+        // The answer to HELLO uses the version that it has chosen.
+        answers.add(session.execute(words), session.protocol, bytes);
+        if (this.#socket.readableEnded) session.unblock();
+        if (session.barrier !== null) await session.barrier;
+        if (answers.isFull) await answers.sent;
+      }
     }
   }
-}
 
-function bytesOf(words: Words): number {
-  return words.reduce((sum, { length }) => sum + length, 0);
-}
-
-/**
- * Reads what the client still sends. Otherwise the system would reset the connection, and the client might
- * lose its last answers.
- */
-function close(socket: Socket): void {
-  socket.resume();
-  socket.end(() => {
-    const timer = setTimeout(() => socket.destroy(), lingerMs);
-    socket.once('close', () => clearTimeout(timer));
-  });
+  /**
+   * Reads what the client still sends. Otherwise the system would reset the connection, and the client might
+   * lose its last answers.
+   */
+  #close(): void {
+    const socket = this.#socket;
+    if (socket.destroyed) return;
+    socket.unpipe().resume();
+    socket.end(() => {
+      const timer = setTimeout(() => socket.destroy(), lingerMs);
+      socket.once('close', () => clearTimeout(timer));
+    });
+  }
 }
 
 /** Requests that run at the same time, and their size: the nodes must answer all of them in time. */
 const openMax = 4096;
 const openBytesMax = 8 << 20;
+/** A subscriber that leaves more unread is disconnected, as in Redis. */
+const unreadBytesMax = 32 << 20;
 
 /** The answers to one client, in the order of its requests, although the commands run side by side. */
 class Answers {
@@ -91,6 +111,9 @@ class Answers {
   #openBytes = 0;
   /** The size of the latest answer. The next one is probably similar. */
   #answerBytes = 0;
+  /** The messages after the latest answer, while they wait. */
+  #messages: string[] | null = null;
+  #messageBytes = 0;
   #isGathering = false;
   /** Resolves when all answers so far have been sent, or cannot be sent any more. */
   sent: Promise<void> = Promise.resolve();
@@ -99,32 +122,47 @@ class Answers {
     this.#socket = socket;
   }
 
-  /** Resolves when there is room for another request. */
-  async room(): Promise<void> {
-    if (this.#open >= openMax || this.#openBytes >= openBytesMax) await this.sent;
+  get isFull(): boolean {
+    return this.#open >= openMax || this.#openBytes >= openBytesMax;
   }
 
-  add(reply: Promise<RedisReply>, protocol: Protocol, requestBytes = 0): void {
+  add(reply: Reply | Promise<Reply>, protocol: Protocol, requestBytes = 0): void {
     const bytes = requestBytes + this.#answerBytes;
     this.#open += 1;
     this.#openBytes += bytes;
-    const before = this.sent;
-    this.sent = (async () => {
-      await before;
-      await this.#send([...encode(await reply, protocol)]);
+    this.#messages = null;
+    this.sent = this.sent.then(async () => {
+      const answer = encodeOrRefuse(await reply, protocol);
+      this.#answerBytes = answer.length;
+      await this.#send(answer);
       this.#open -= 1;
       this.#openBytes -= bytes;
-    })();
+    });
+  }
+
+  push(message: Reply, protocol: Protocol): void {
+    const bytes = encode(message, protocol);
+    this.#messageBytes += bytes.length;
+    if (this.#messageBytes > unreadBytesMax) this.#socket.destroy();
+    else if (this.#messages !== null) this.#messages.push(bytes);
+    else this.#sendMessages([bytes]);
+  }
+
+  #sendMessages(messages: string[]): void {
+    this.#messages = messages;
+    this.sent = this.sent.then(async () => {
+      if (this.#messages === messages) this.#messages = null;
+      const bytes = messages.join('');
+      await this.#send(bytes);
+      this.#messageBytes -= bytes.length;
+    });
   }
 
   /** Waits if the client does not read. */
-  #send(parts: readonly (string | Uint8Array)[]): Promise<void> {
+  #send(bytes: string): Promise<void> {
     this.#gather();
-    this.#answerBytes = parts.reduce((sum, { length }) => sum + length, 0);
     return new Promise((resolve) => {
-      if (!this.#socket.writable) return resolve();
-      for (const part of parts.slice(0, -1)) this.#socket.write(part);
-      if (this.#socket.write(parts.at(-1) ?? '', () => resolve())) resolve();
+      if (!this.#socket.writable || this.#socket.write(bytes, 'latin1', () => resolve())) resolve();
     });
   }
 
@@ -137,5 +175,13 @@ class Answers {
       this.#isGathering = false;
       this.#socket.uncork();
     });
+  }
+}
+
+function encodeOrRefuse(reply: Reply, protocol: Protocol): string {
+  try {
+    return encode(reply, protocol);
+  } catch (cause) {
+    return encode(errorReply(cause), protocol);
   }
 }

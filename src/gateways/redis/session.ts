@@ -1,221 +1,244 @@
 // One client of the gateway: its settings, and its transaction between MULTI and EXEC.
 
-import type { Transaction, TransactionValue } from '../../client/api.ts';
-import {
-  type Client,
-  type CommandShape,
-  type Database,
-  type KeyCommand,
-  keyOf,
-  type TalkCommand,
-} from './command.ts';
-import { commandNamed, type RedisCommand } from './commands.ts';
-import { Execution, isExclusive, keysIn, orderKeyOf } from './execution.ts';
+import { withoutWaiting } from './blocking.ts';
+import { Channels } from './channels.ts';
+import { assertAllowed, type Call, type Client, keysOf, type Shared } from './command.ts';
+import { callOf } from './commands/commands.ts';
+import { Database, Execution, useOf } from './execution.ts';
+import { Cursors, type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import { Scripts } from './lua/scripts.ts';
 import {
   errorReply,
   nullArray,
   ok,
   type Protocol,
   RedisError,
-  type RedisReply,
+  type Reply,
+  replyOf,
   type Words,
-  wrongArity,
 } from './resp.ts';
 
-interface Queued {
-  readonly command: KeyCommand | TalkCommand;
-  readonly words: Words;
+export class Gateway implements Shared {
+  readonly database: Database;
+  readonly clients = new Set<Client>();
+  readonly channels = new Channels();
+  readonly scripts = new Scripts();
+  readonly cursors = new Cursors();
+  readonly parameters = new Map<string, string>();
+  lastClientId = 0;
+
+  constructor(db: Store) {
+    this.database = new Database(db);
+  }
 }
 
-interface Watched {
-  /** At WATCH; 0: the key did not exist. */
-  readonly version: Promise<number>;
-  hasFailed: boolean;
+/** What a session needs of its connection. */
+export interface Link extends Pick<Client, 'push' | 'end'> {
+  readonly address: string;
+  readonly localAddress: string;
 }
 
-interface Control extends Pick<CommandShape, 'arity'> {
-  readonly run: (words: Words) => RedisReply | Promise<RedisReply>;
+/** What has come since MULTI. */
+interface Queue {
+  readonly calls: Call[];
+  bytes: number;
+  /** A command was refused, so EXEC must fail. */
+  isBroken: boolean;
 }
 
-export class RedisSession implements Client {
+const queueBytesMax = 64 << 20;
+const bytesPerWord = 32;
+const notQueued = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset'];
+const forSubscribers = ['ping', 'quit', 'reset'];
+
+export class Session implements Client {
   readonly id: number;
+  readonly shared: Gateway;
   name = '';
   protocol: Protocol = 2;
-  /** The connection is closed after the answer. */
-  hasEnded = false;
-  /** The next command must wait for this one, which may change the settings of the client. */
-  settling: Promise<unknown> | null = null;
+  isReadOnly = false;
+  readonly #link: Link;
   readonly #execution: Execution;
-  /** The commands since MULTI; null: outside a transaction. */
-  #queue: Queued[] | null = null;
-  /** A command since MULTI was refused, so EXEC must fail. */
-  #isBroken = false;
-  readonly #watched = new Map<string, Watched>();
+  readonly #openedAt = performance.now();
+  #latest = { name: 'NULL', at: this.#openedAt };
+  #queue: Queue | null = null;
+  /** The version of each key at WATCH, or why it is not known. */
+  readonly #watched = new Map<string, number | { readonly error: string }>();
 
-  constructor(id: number, database: Database) {
-    this.id = id;
-    this.#execution = new Execution(database);
+  constructor(gateway: Gateway, link: Link) {
+    this.id = ++gateway.lastClientId;
+    this.shared = gateway;
+    this.#link = link;
+    this.#execution = new Execution(gateway.database, this);
+    gateway.clients.add(this);
+  }
+
+  /** While it is set, `execute` must not be called. */
+  get barrier(): Promise<unknown> | null {
+    return this.#execution.barrier;
+  }
+
+  get isBlocked(): boolean {
+    return this.#execution.waiter?.isBlocked ?? false;
   }
 
   /** Begins at once, so that the commands of a client have an order. Never rejects. */
-  async execute(words: Words): Promise<RedisReply> {
+  async execute(words: Words): Promise<Reply> {
     try {
-      return await this.#dispatch(words);
+      const call = this.#accept(words);
+      if (this.#queue === null || notQueued.includes(call.name)) return await this.#run(call);
+      this.#queue.calls.push(call);
+      return { status: 'QUEUED' };
     } catch (cause) {
       return errorReply(cause);
     }
   }
 
-  #dispatch(words: Words): RedisReply | Promise<RedisReply> {
-    const name = String(words[0]).toLowerCase();
-    const control = this.#controls[name];
-    if (control !== undefined) {
-      if (!hasArity(control, words)) throw this.#refuse(wrongArity(name));
-      return control.run(words);
+  push(message: Reply): void {
+    this.#link.push(message);
+  }
+
+  unblock(error?: RedisError): void {
+    this.#execution.waiter?.stop(error);
+  }
+
+  end(): void {
+    this.#link.end();
+  }
+
+  /** The client sends no more commands. */
+  close(): void {
+    this.unblock();
+    this.shared.clients.delete(this);
+    this.shared.channels.forget(this);
+    // A subscription may still be on its way.
+    void this.barrier?.then(() => this.shared.channels.forget(this));
+  }
+
+  facts(): Record<string, string | number> {
+    const { channels } = this.shared;
+    const secondsSince = (at: number) => Math.floor((performance.now() - at) / 1000);
+    const flags = [channels.has(this) && 'P', this.#queue && 'x', this.isBlocked && 'b'];
+    return {
+      id: this.id,
+      addr: this.#link.address,
+      laddr: this.#link.localAddress,
+      name: this.name,
+      age: secondsSince(this.#openedAt),
+      idle: secondsSince(this.#latest.at),
+      flags: flags.filter(Boolean).join('') || 'N',
+      db: 0,
+      sub: channels.plain.countOf(this),
+      psub: channels.pattern.countOf(this),
+      ssub: channels.shard.countOf(this),
+      multi: this.#queue?.calls.length ?? -1,
+      cmd: this.#latest.name,
+      user: 'default',
+      resp: this.protocol,
+    };
+  }
+
+  /** A command that is refused here makes EXEC fail. */
+  #accept(words: Words): Call {
+    const queue = this.#queue;
+    try {
+      const call = callOf(words);
+      this.#latest = { name: call.name, at: performance.now() };
+      assertAllowed(call.command, this);
+      if (this.protocol === 2 && this.shared.channels.has(this)) assertForSubscribers(call);
+      if (queue === null) return call;
+      if (call.name === 'exec') for (const each of queue.calls) assertAllowed(each.command, this);
+      if (!notQueued.includes(call.name)) makeRoom(queue, words);
+      return call;
+    } catch (cause) {
+      if (queue !== null) queue.isBroken = true;
+      if (words[0]?.toLowerCase() !== 'exec') throw cause;
+      this.#endTransaction();
+      const reason = errorReply(cause).error.replace(/^ERR /, '');
+      throw new RedisError(`EXECABORT Transaction discarded because of: ${reason}`);
     }
-    const command = commandNamed(name);
-    if (command === undefined) throw this.#refuse(unknownCommand(words));
-    if (!hasArity(command, words)) throw this.#refuse(wrongArity(name));
-    if (this.#queue === null) return this.#run(command, words);
-    if ('scan' in command)
-      throw this.#refuse(
-        new RedisError(
-          `ERR '${name}' cannot be part of a transaction in dsys: use it before MULTI`,
-        ),
-      );
-    this.#queue.push({ command, words });
-    return { status: 'QUEUED' };
   }
 
-  /** A refused command makes EXEC fail. */
-  #refuse(error: RedisError): RedisError {
-    if (this.#queue !== null) this.#isBroken = true;
-    return error;
-  }
-
-  #run(command: RedisCommand, words: Words): RedisReply | Promise<RedisReply> {
-    if ('talk' in command) return command.talk(this, words);
-    if ('scan' in command) return this.#execution.scan(command, words);
-    return this.#execution.run(command, words);
-  }
-
-  /** The commands that Redis does not queue. */
-  readonly #controls: Readonly<Record<string, Control>> = {
-    multi: {
-      arity: 1,
-      run: () => {
+  #run(call: Call): Reply | Promise<Reply> {
+    switch (call.name) {
+      case 'exec':
+        return this.#exec();
+      case 'watch':
+        return this.#watch(call.args);
+      case 'multi':
         if (this.#queue !== null) throw new RedisError('ERR MULTI calls can not be nested');
-        this.#queue = [];
-        return ok;
-      },
-    },
-    exec: { arity: 1, run: () => this.#exec() },
-    discard: {
-      arity: 1,
-      run: () => {
+        this.#queue = { calls: [], bytes: 0, isBroken: false };
+        break;
+      case 'discard':
         if (this.#queue === null) throw new RedisError('ERR DISCARD without MULTI');
         this.#endTransaction();
-        return ok;
-      },
-    },
-    watch: { arity: -2, run: ([, ...keys]) => this.#watch(keys.map(keyOf)) },
-    unwatch: { arity: 1, run: (words) => this.#unwatch(words) },
-    quit: {
-      arity: -1,
-      run: () => {
-        this.hasEnded = true;
-        return ok;
-      },
-    },
-  };
-
-  /** EXEC ends the watch anyway, so between MULTI and EXEC this changes nothing. */
-  #unwatch(words: Words): RedisReply {
-    const talk = () => ok;
-    const command = { arity: 1, keys: [0, 0, 0], isWrite: false, talk } as const;
-    if (this.#queue === null) this.#watched.clear();
-    else this.#queue.push({ command, words });
-    return this.#queue === null ? ok : { status: 'QUEUED' };
+        break;
+      case 'unwatch':
+      case 'reset':
+        this.#endTransaction();
+    }
+    return this.#execution.run(call);
   }
 
-  async #watch(keys: readonly string[]): Promise<RedisReply> {
+  #watch(keys: Words): Promise<Reply> {
     if (this.#queue !== null) throw new RedisError('ERR WATCH inside MULTI is not allowed');
-    const isNew = (key: string) => this.#watched.get(key)?.hasFailed !== false;
-    const added = [...new Set(keys)].filter(isNew).map((key) => this.#versionAtWatch(key));
-    await Promise.all(added);
-    return ok;
-  }
-
-  #versionAtWatch(key: string): Promise<number> {
-    const version = this.#execution.read(key).then(versionOf);
-    const watched = { version, hasFailed: false };
-    this.#watched.set(key, watched);
-    version.catch(() => {
-      watched.hasFailed = true;
+    keys.forEach(storeKeyOf);
+    const added = [...new Set(keys)].filter((key) => typeof this.#watched.get(key) !== 'number');
+    const watch = async (key: string) => {
+      const version = await this.#execution.versionOf(key).catch(errorReply);
+      this.#watched.set(key, version);
+      return version;
+    };
+    return this.#execution.alone(async () => {
+      const versions = await Promise.all(added.map(watch));
+      return versions.find((version) => typeof version !== 'number') ?? ok;
     });
-    return version;
   }
 
-  #exec(): Promise<RedisReply> {
-    const queue = this.#queue;
-    const isBroken = this.#isBroken;
-    const watched = [...this.#watched];
-    if (queue === null) throw new RedisError('ERR EXEC without MULTI');
+  #exec(): Promise<Reply> {
+    if (this.#queue === null) throw new RedisError('ERR EXEC without MULTI');
+    const { calls, isBroken } = this.#queue;
+    const watched = new Map(this.#watched);
     this.#endTransaction();
     if (isBroken)
       throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
-    const keys = queue.flatMap(({ command, words }) => keysIn(command, words));
-    const reply = this.#execution.transaction({
-      keys: [...new Set([...keys, ...watched.map(([key]) => orderKeyOf(Buffer.from(key)))])],
-      isExclusive: queue.some(({ command }) => 'run' in command && isExclusive(command)),
-      run: (tx) => this.#runAll(tx, queue, watched),
-    });
-    if (queue.some(({ command }) => 'talk' in command)) this.settling = reply.catch(() => null);
-    return reply;
-  }
-
-  async #runAll(
-    tx: Transaction,
-    queue: readonly Queued[],
-    watched: readonly (readonly [string, Watched])[],
-  ): Promise<RedisReply> {
-    for (const [key, { version }] of watched)
-      if (versionOf(await tx.get(key)) !== (await version)) return nullArray;
-    const replies: RedisReply[] = [];
-    for (const { command, words } of queue) replies.push(await this.#runInside(tx, command, words));
-    return replies;
-  }
-
-  /** As in Redis, the other commands take effect even if one fails. */
-  async #runInside(tx: Transaction, command: Queued['command'], words: Words): Promise<RedisReply> {
-    try {
-      return await ('talk' in command ? command.talk(this, words) : command.run(tx, words));
-    } catch (cause) {
-      return errorReply(cause);
-    }
+    const run = (space: Keyspace): Reply => {
+      for (const [key, version] of watched) {
+        if (typeof version !== 'number') return version;
+        if (space.versionOf(key) !== version) return nullArray;
+      }
+      // As in Redis, the other commands take effect even if one fails.
+      return calls.map(({ command, args }) =>
+        replyOf(() => withoutWaiting(command.run(space, args, this))),
+      );
+    };
+    const keys = [...new Set([...calls.flatMap(keysOf), ...watched.keys()])];
+    const reply = this.#execution.transact({ keys, use: useOf(calls), run });
+    const mayChangeClient = calls.some(({ command }) =>
+      ['instant', 'setting'].includes(command.kind),
+    );
+    return mayChangeClient ? this.#execution.holdBack(reply) : reply;
   }
 
   #endTransaction(): void {
     this.#queue = null;
-    this.#isBroken = false;
     this.#watched.clear();
   }
 }
 
-function hasArity({ arity }: Pick<CommandShape, 'arity'>, { length }: Words): boolean {
-  return arity < 0 ? length >= -arity : length === arity;
+function makeRoom(queue: Queue, words: Words): void {
+  queue.bytes += words.reduce((sum, { length }) => sum + length + bytesPerWord, 0);
+  if (queue.bytes > queueBytesMax)
+    throw new RedisError(
+      `ERR the commands after MULTI can have ${queueBytesMax >> 20} MiB in dsys`,
+    );
 }
 
-/** 0: the key does not exist. */
-function versionOf(read: Pick<TransactionValue, 'found' | 'version'>): number {
-  return read.found ? (read.version?.index ?? 0) : 0;
-}
-
-function unknownCommand([name, ...args]: Words): RedisError {
-  const shown = args.map((word) => `'${word}' `).join('');
-  const start = shown.length > argumentsShownMax ? shown.slice(0, argumentsShownMax) : shown;
-  return new RedisError(
-    `ERR unknown command '${String(name).slice(0, 128)}', with args beginning with: ${start}`,
+/** In RESP2, the client could not tell other replies from messages. */
+function assertForSubscribers({ name }: Call): void {
+  if (name.endsWith('subscribe') || forSubscribers.includes(name)) return;
+  throw new RedisError(
+    `ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET ` +
+      'are allowed in this context',
   );
 }
-const argumentsShownMax = 128;

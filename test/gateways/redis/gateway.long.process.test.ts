@@ -1,5 +1,6 @@
-// The gateway in front of a cluster that is broken. test/peers/redis.test.ts compares it with Redis.
+// The gateway in front of a cluster that is broken. test/peers/redis compares it with Redis.
 
+import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:net';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -62,7 +63,7 @@ test('a scan continues where it has ended', async () => {
 test('what dsys cannot store is refused, and the connection goes on', async () => {
   await expect(redis.set('big', Buffer.alloc(2 << 20))).rejects.toThrow(/^ERR .*at most 1048576/);
   await expect(redis.get(Buffer.from([0xff]))).rejects.toThrow('ERR a key must be valid UTF-8');
-  await expect(redis.multi().keys('*').exec()).rejects.toThrow('EXECABORT');
+  await expect(redis.rpush('big', randomBytes(2 << 20))).rejects.toThrow(/^ERR .*at most 1048576/);
   expect(await redis.ping()).toBe('PONG');
 });
 

@@ -1,10 +1,9 @@
 // A store in memory for tests of the gateway: it can be told not to answer, and counts what it is asked.
 
 import type { ReadResult, Transaction } from '../../../src/client/api.ts';
-import { Cursors, type Database, type Store } from '../../../src/gateways/redis/command.ts';
-import { KeyOrder } from '../../../src/gateways/redis/order.ts';
-import { isOutage, type RedisReply } from '../../../src/gateways/redis/resp.ts';
-import { RedisSession } from '../../../src/gateways/redis/session.ts';
+import type { Store } from '../../../src/gateways/redis/keyspace.ts';
+import { inProtocol, type Reply, type Words } from '../../../src/gateways/redis/resp.ts';
+import { type Gateway, Session } from '../../../src/gateways/redis/session.ts';
 
 const version = { index: 1, term: 1, vector: {}, hlc: { wall: 0, logical: 0 } } as never;
 
@@ -71,22 +70,26 @@ export class MemoryStore implements Store {
   }
 }
 
-export function databaseOf(store: Store): Database {
-  return { db: store, cursors: new Cursors(), changes: new KeyOrder(isOutage) };
+/** A client that sends words, or lines of them. Replies are shown without their types. */
+export function clientOf(gateway: Gateway, pushed: unknown[] = []) {
+  const push = (message: Reply) => pushed.push(plain(message));
+  const session: Session = new Session(gateway, {
+    address: '',
+    localAddress: '',
+    push,
+    end: () => session.close(),
+  });
+  return async (line: string | Words): Promise<unknown> => {
+    while (session.barrier !== null) await session.barrier;
+    return plain(await session.execute(typeof line === 'string' ? line.split(' ') : line));
+  };
 }
 
-/** A client that sends lines of words. Replies are shown without their types. */
-export function clientOf(database: Database): (line: string) => Promise<unknown> {
-  const session = new RedisSession(1, database);
-  return async (line) =>
-    plain(await session.execute(line.split(' ').map((word) => Buffer.from(word))));
-}
-
-function plain(reply: RedisReply): unknown {
-  if (reply instanceof Uint8Array) return Buffer.from(reply).toString();
-  if (Array.isArray(reply)) return reply.map(plain);
-  if (reply === null || typeof reply !== 'object') return reply;
+function plain(given: Reply): unknown {
+  const reply = inProtocol(given, 2);
+  if (reply === null || typeof reply !== 'object')
+    return typeof reply === 'bigint' ? Number(reply) : reply;
+  if ('length' in reply) return reply.map(plain);
   if ('status' in reply) return reply.status;
-  if ('error' in reply) return reply.error;
-  return 'pairs' in reply ? Object.fromEntries(reply.pairs) : null;
+  return 'error' in reply ? reply.error : null;
 }

@@ -1,12 +1,13 @@
-// The patterns of KEYS and SCAN. test/peers/redis.test.ts compares them with Redis.
+// The patterns of KEYS and SCAN. test/peers/redis compares them with Redis.
 
 import { describe, expect, it } from 'vitest';
-import { patternOf } from '../../../src/gateways/redis/key-commands.ts';
+import { patternOf } from '../../../src/gateways/redis/pattern.ts';
+import { bytesOf } from '../../../src/gateways/redis/resp.ts';
 
 describe('patterns of keys', () => {
   it.each([
     ['user:*', 'user:', ['user:1', 'user:'], ['user', 'a user:1']],
-    ['h?llo', 'h', ['hello', 'h\nllo'], ['hllo', 'heello', 'héllo']],
+    ['h?llo', 'h', ['hello', 'h\nllo'], ['hllo', 'heello', bytesOf('héllo')]],
     ['h[a-c]x', 'h', ['hax', 'hcx'], ['hdx', 'h-x']],
     ['h[c-a]x', 'h', ['hax', 'hbx'], ['hdx', 'h-x']],
     ['h[^a-c]x', 'h', ['hdx'], ['hax', 'hx']],
@@ -28,10 +29,9 @@ describe('patterns of keys', () => {
   });
 
   it('the prefix contains only whole characters', () => {
-    const bytes = Buffer.from('é*').filter((_, at) => at !== 1);
-    const { prefix, matches } = patternOf(bytes);
+    const { prefix, matches } = patternOf('\xc3*');
     expect(prefix).toBe('');
-    expect(['é', 'è', 'e'].filter(matches)).toEqual(['é', 'è']);
+    expect(['é', 'è', 'e'].filter((key) => matches(bytesOf(key)))).toEqual(['é', 'è']);
   });
 
   // With backtracking, this takes longer than the universe exists.

@@ -2,39 +2,26 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  encode,
-  nullArray,
-  type Protocol,
-  type RedisReply,
-  RequestReader,
-} from '../../../src/gateways/redis/resp.ts';
+import { encode, nullArray, type Reply, RequestReader } from '../../../src/gateways/redis/resp.ts';
 
-const textOf = (reply: RedisReply, protocol: Protocol): string =>
-  Buffer.concat([...encode(reply, protocol)].map((part) => Buffer.from(part))).toString('latin1');
-
-const requestsIn = (chunks: readonly (Buffer | string)[]): string[][] => {
+const requestsIn = (chunks: readonly (Buffer | string)[]) => {
   const reader = new RequestReader();
-  return chunks.flatMap((chunk) =>
-    [...reader.requests(Buffer.from(chunk))].map((words) =>
-      words.map((word) => word.toString('latin1')),
-    ),
-  );
+  return chunks.flatMap((chunk) => [...reader.requests(Buffer.from(chunk))]);
 };
 
 describe('requests', () => {
   it('are the same however they are divided into chunks', () => {
-    const word = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes));
+    const word = fc
+      .uint8Array({ maxLength: 20 })
+      .map((bytes) => Buffer.from(bytes).toString('latin1'));
     const commands = fc.array(fc.array(word, { minLength: 1, maxLength: 4 }), { maxLength: 6 });
     fc.assert(
       fc.property(commands, fc.array(fc.nat(400)), (sent, cuts) => {
-        const bytes = Buffer.from(sent.map((words) => textOf(words, 2)).join(''), 'latin1');
+        const bytes = Buffer.from(sent.map((words) => encode(words, 2)).join(''), 'latin1');
         const places = [0, ...cuts.filter((at) => at < bytes.length), bytes.length];
         places.sort((a, b) => a - b);
         const chunks = places.slice(1).map((end, at) => bytes.subarray(places[at], end));
-        expect(requestsIn(chunks)).toEqual(
-          sent.map((words) => words.map((each) => each.toString('latin1'))),
-        );
+        expect(requestsIn(chunks)).toEqual(sent);
       }),
     );
   });
@@ -78,23 +65,23 @@ describe('requests', () => {
 });
 
 it('replies have a form for each version of the protocol', () => {
-  const reply: RedisReply = [
+  const reply: Reply = [
     null,
     1,
-    'é',
+    '\xc3\xa9',
     { status: 'O\r\nK' },
     { error: 'ERR a\nb' },
     nullArray,
     [],
   ];
-  expect(textOf(reply, 2)).toBe(
-    '*7\r\n$-1\r\n:1\r\n$2\r\n\u00c3\u00a9\r\n+O K\r\n-ERR a b\r\n*-1\r\n*0\r\n',
+  expect(encode(reply, 2)).toBe(
+    '*7\r\n$-1\r\n:1\r\n$2\r\n\u00c3\u00a9\r\n+O  K\r\n-ERR a b\r\n*-1\r\n*0\r\n',
   );
-  expect(textOf(reply, 3)).toBe(
-    '*7\r\n_\r\n:1\r\n$2\r\n\u00c3\u00a9\r\n+O K\r\n-ERR a b\r\n_\r\n*0\r\n',
+  expect(encode(reply, 3)).toBe(
+    '*7\r\n_\r\n:1\r\n$2\r\n\u00c3\u00a9\r\n+O  K\r\n-ERR a b\r\n_\r\n*0\r\n',
   );
-  const pairs: RedisReply = { pairs: [['a', 1]] };
-  expect([textOf(pairs, 2), textOf(pairs, 3)]).toEqual([
+  const pairs: Reply = { pairs: [['a', 1]] };
+  expect([encode(pairs, 2), encode(pairs, 3)]).toEqual([
     '*2\r\n$1\r\na\r\n:1\r\n',
     '%1\r\n$1\r\na\r\n:1\r\n',
   ]);

@@ -4,14 +4,15 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { serveRedis } from '../../../src/gateways/redis/server.ts';
-import { databaseOf, MemoryStore } from './memory-store.ts';
+import { Gateway } from '../../../src/gateways/redis/session.ts';
+import { MemoryStore } from './memory-store.ts';
 
 let store: MemoryStore;
 let server: Server;
 
 beforeEach(async () => {
   store = new MemoryStore();
-  server = await serveRedis(databaseOf(store), 0);
+  server = await serveRedis(new Gateway(store), 0);
 });
 afterEach(() => {
   server.close();

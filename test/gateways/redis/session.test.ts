@@ -1,15 +1,16 @@
-// What one client gets, from a store in memory. test/peers/redis.test.ts compares the answers with Redis.
+// What one client gets, from a store in memory. test/peers/redis compares the answers with Redis.
 
 import { describe, expect, it, vi } from 'vitest';
 import { DsysError } from '../../../src/errors.ts';
-import { clientOf, databaseOf, MemoryStore } from './memory-store.ts';
+import { Gateway } from '../../../src/gateways/redis/session.ts';
+import { clientOf, MemoryStore } from './memory-store.ts';
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 const open = () => {
   const store = new MemoryStore();
-  const database = databaseOf(store);
-  return { store, database, send: clientOf(database) };
+  const gateway = new Gateway(store);
+  return { store, gateway, send: clientOf(gateway) };
 };
 
 const sendAll = async (send: (line: string) => Promise<unknown>, lines: string) => {
@@ -39,14 +40,15 @@ describe('commands of one client', () => {
 
   it('do not fail because another one has failed', async () => {
     const { store, send } = open();
+    store.values.set('a', Buffer.from('text'));
     store.incr = () => Promise.reject(new DsysError({ code: 'not-a-number', message: 'no' }));
     const answers = await Promise.all(['incr a', 'get a'].map(send));
-    expect(answers).toEqual(['ERR value is not an integer or out of range', null]);
+    expect(answers).toEqual(['ERR value is not an integer or out of range', 'text']);
   });
 });
 
 it('transactions of several clients with one key take turns', async () => {
-  const { store, database } = open();
+  const { store, gateway } = open();
   let running = 0;
   let runningMax = 0;
   const { transaction } = store;
@@ -54,7 +56,7 @@ it('transactions of several clients with one key take turns', async () => {
     runningMax = Math.max(runningMax, ++running);
     return transaction.call(store, callback).finally(() => --running) as never;
   };
-  const clients = Array.from({ length: 50 }, () => clientOf(database));
+  const clients = Array.from({ length: 50 }, () => clientOf(gateway));
   const lengths = await Promise.all(clients.map((send) => send('append log x')));
   expect(lengths).toEqual(Array.from({ length: 50 }, (_, at) => at + 1));
   expect(runningMax).toBe(1);
@@ -160,7 +162,7 @@ it('a scan survives a new start of the gateway, and returns every key', async ()
   expect(first).toHaveLength(100);
   const [end, rest] = (await send(`scan ${cursor}`)) as [string, string[]];
   expect([end, [...first, ...rest].sort()]).toEqual(['0', keysUpTo(150).sort()]);
-  const [, again] = (await clientOf(databaseOf(store))(`scan ${cursor}`)) as [string, string[]];
+  const [, again] = (await clientOf(new Gateway(store))(`scan ${cursor}`)) as [string, string[]];
   expect(again).toEqual(first);
 });
 
@@ -202,14 +204,14 @@ describe('errors', () => {
 });
 
 it('one client with KEYS does not hold up the others', async () => {
-  const { store, send, database } = open();
+  const { store, send, gateway } = open();
   for (const key of keysUpTo(2000)) store.values.set(`${key}${'a'.repeat(1000)}`, Buffer.from(''));
   let isDone = false;
   const keys = send(`keys *${'a*'.repeat(200)}b`).finally(() => {
     isDone = true;
   });
   await settled();
-  expect(await clientOf(database)('get other')).toBeNull();
+  expect(await clientOf(gateway)('get other')).toBeNull();
   expect(isDone).toBe(false);
   expect(await keys).toEqual([]);
 });

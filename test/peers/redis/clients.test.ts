@@ -1,42 +1,16 @@
 // The same programs on dsys and on Redis, with two widespread clients: every answer must be equal.
 // Needs `redis-server` and `redis-benchmark` on PATH.
 
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { execa } from 'execa';
 import fc from 'fast-check';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { randomBlock } from '../../src/cluster/port-blocks.ts';
-import { startCluster, type TestCluster } from '../../src/testing/testing.ts';
+import { describe, expect, test } from 'vitest';
+import { useServers } from './servers.ts';
 
-let cluster: TestCluster;
-let redisUrl: string;
-let stopRedis: () => Promise<void>;
-
-beforeAll(async () => {
-  cluster = await startCluster({ redis: true });
-  const directory = await mkdtemp(join(tmpdir(), 'dsys-redis-'));
-  const port = await randomBlock();
-  const options = `--port ${port} --bind 127.0.0.1 --databases 1 --dir ${directory}`.split(' ');
-  const server = spawn('redis-server', options, { stdio: 'ignore' });
-  redisUrl = `redis://127.0.0.1:${port}`;
-  stopRedis = async () => {
-    server.kill();
-    await once(server, 'exit');
-    await rm(directory, { recursive: true });
-  };
-});
-
-afterAll(async () => {
-  await stopRedis();
-  await cluster.stop();
-});
+const ports = useServers();
+const urlOf = (port: number): string => `redis://127.0.0.1:${port}`;
 
 interface Client {
   /** Any command by its words. An error is an answer, too. */
@@ -149,7 +123,7 @@ const scripts = {
 describe.each(Object.entries(clients))('with %s, dsys answers like Redis', (_name, connectTo) => {
   const onBoth = async (work: (client: Client) => Promise<unknown>): Promise<unknown[]> => {
     const answers: unknown[] = [];
-    for (const url of [cluster.redisUrl ?? '', redisUrl]) {
+    for (const url of [urlOf(ports.dsys), urlOf(ports.redis)]) {
       const client = await connectTo(url);
       const all = (await client.call('keys', '*')) as string[];
       if (all.length > 0) await client.call('del', ...all);
@@ -213,13 +187,13 @@ test.each([
   ...['echo "\\x41\\n\\q"', "echo '\\n'", 'echo ""', '  echo\ta  ', '', 'echo \xe9'],
 ])('%j gets the answer of Redis', async (line) => {
   const request = `PING\r\n${line}\r\nQUIT\r\n`;
-  const answers = [cluster.redisUrl ?? '', redisUrl].map((url) => answerTo(url, request));
+  const answers = [urlOf(ports.dsys), urlOf(ports.redis)].map((url) => answerTo(url, request));
   const [here, there] = await Promise.all(answers);
   expect(here).toEqual(there);
 });
 
 test('patterns match the same keys as in Redis', async () => {
-  const [here, there] = [new IoRedis(cluster.redisUrl ?? ''), new IoRedis(redisUrl)];
+  const [here, there] = [new IoRedis(urlOf(ports.dsys)), new IoRedis(urlOf(ports.redis))];
   const characters = ['a', 'b', 'c', '-', ']', '[', '^', '\\', '*', '?'];
   const text = fc.array(fc.constantFrom(...characters), { minLength: 1, maxLength: 7 });
   const keys = fc.sample(text, { numRuns: 300, seed: 1 }).map((parts) => parts.join(''));
@@ -236,8 +210,8 @@ test('patterns match the same keys as in Redis', async () => {
 });
 
 test('redis-benchmark runs without an error', async () => {
-  const port = new URL(cluster.redisUrl ?? '').port;
-  const args = ['-p', port, '-t', 'set,get,incr,mset', '-n', '5000', '--csv'];
+  const port = String(ports.dsys);
+  const args = ['-p', port, '-t', 'set,get,incr,lpush,hset,zadd,mset', '-n', '5000', '--csv'];
   const { stdout, stderr } = await execa('redis-benchmark', args);
   expect(stderr).toBe('');
   expect(stdout.split('\n').map((line) => line.split(',')[0])).toEqual([
@@ -245,6 +219,9 @@ test('redis-benchmark runs without an error', async () => {
     '"SET"',
     '"GET"',
     '"INCR"',
+    '"LPUSH"',
+    '"HSET"',
+    '"ZADD"',
     '"MSET (10 keys)"',
   ]);
 });

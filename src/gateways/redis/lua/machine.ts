@@ -1,0 +1,292 @@
+// Lua 5.1, the version of Redis, compiled to WebAssembly. It gets no system calls, so a script can reach
+// nothing but its own memory and the functions that are passed to it. Values are copied in both directions.
+
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { createContext, Script } from 'node:vm';
+import { Aborted } from '../resp.ts';
+
+export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction | Opaque;
+export type LuaTable = Map<LuaValue, LuaValue>;
+export type LuaFunction = (args: LuaValue[]) => LuaValue[];
+
+/** A value that cannot be copied out of Lua. */
+interface Opaque {
+  readonly type: string;
+}
+
+/** `cjson.null`, the only light userdata. */
+export const jsonNull: Opaque = { type: 'userdata' };
+
+/** Raises an error in the script: a table, or a text after the place where it has happened. */
+export class LuaError extends Error {
+  readonly value: string | LuaTable;
+
+  constructor(value: string | LuaTable) {
+    super();
+    this.value = value;
+  }
+}
+
+export function tableOf(fields: Readonly<Record<string, LuaValue>>): LuaTable {
+  return new Map(Object.entries(fields));
+}
+
+export function listOf(items: readonly LuaValue[]): LuaTable {
+  return new Map(items.map((item, at) => [at + 1, item]));
+}
+
+/** From index 1 to the first nil. */
+export function itemsOf(table: LuaValue | undefined): LuaValue[] {
+  const items: LuaValue[] = [];
+  while (table instanceof Map && table.has(items.length + 1))
+    items.push(table.get(items.length + 1) ?? null);
+  return items;
+}
+
+const runMsMax = 1000;
+const memoryBytesMax = 256 << 20;
+/** Of the strings in the arguments of one call, or in one result. */
+const copiedBytesMax = 64 << 20;
+const pageBytes = 64 << 10;
+
+/** TypeScript declares this only for browsers. */
+declare const WebAssembly: {
+  Module: new (bytes: Uint8Array) => object;
+  Instance: new <Exports>(module: object, imports: object) => { exports: Exports };
+  RuntimeError: ErrorConstructor;
+};
+
+type CFunction = (...args: number[]) => number;
+type CName =
+  | `lua_${'gettop' | 'settop' | 'checkstack' | 'type' | 'next' | 'pcall' | 'error' | 'concat'}`
+  | `lua_${'createtable' | 'rawset'}`
+  | `lua_to${'boolean' | 'number' | 'lstring' | 'pointer'}`
+  | `lua_push${'nil' | 'boolean' | 'number' | 'lstring' | 'value' | 'cclosure' | 'lightuserdata'}`
+  | `luaL_${'newstate' | 'openlibs' | 'loadbuffer' | 'where'}`
+  | ('malloc' | 'free' | 'stackSave' | 'stackRestore' | 'setThrew')
+  | ('emscripten_stack_init' | '__wasm_call_ctors');
+
+interface CApi extends Record<CName, CFunction> {
+  readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): void };
+  readonly __indirect_function_table: {
+    get(at: number): CFunction;
+    grow(count: number, filling: CFunction): number;
+  };
+}
+
+/** The constants of lua.h. */
+const typeNames = 'nil boolean lightuserdata number string table function userdata thread'.split(
+  ' ',
+);
+const firstUpvalue = -10_003;
+const allResults = -1;
+
+/**
+ * C can only point to functions of WebAssembly. This module makes one of a function of JavaScript:
+ * `(module (func (export "f") (import "m" "f") (param i32) (result i32)))`
+ */
+const adapter = Buffer.from(
+  '0061736d0100000001060160017f017f020701016d0166000007050101660000',
+  'hex',
+);
+
+/** Lua raises errors with longjmp, which Emscripten leaves to the exceptions of its host. */
+const longJump = Symbol('longjmp');
+
+let compiled: object | undefined;
+
+export class Machine {
+  readonly #c: CApi;
+  readonly #state: number;
+  /** A C function for all of `#functions`. Its upvalue says which one is meant. */
+  readonly #dispatcher: number;
+  readonly #functions: LuaFunction[] = [];
+  /** Where C writes the length of a string. */
+  readonly #length: number;
+  readonly #context = createContext({});
+  readonly #callWork = new Script('work()');
+  #memory: Buffer;
+
+  /** `program` gets `given`, and returns the function that `call` calls. */
+  constructor(program: string, given: LuaValue) {
+    compiled ??= new WebAssembly.Module(
+      readFileSync(createRequire(import.meta.url).resolve('#lua')),
+    );
+    const env = this.#imports();
+    const c = new WebAssembly.Instance<CApi>(compiled, { env, wasi_snapshot_preview1: env })
+      .exports;
+    this.#c = c;
+    this.#memory = Buffer.from(c.memory.buffer);
+    c.emscripten_stack_init();
+    c.__wasm_call_ctors();
+    const m = { f: (state: number) => this.#dispatch(state) };
+    const { f } = new WebAssembly.Instance<{ f: CFunction }>(new WebAssembly.Module(adapter), { m })
+      .exports;
+    this.#dispatcher = c.__indirect_function_table.grow(1, f);
+    this.#length = c.malloc(4);
+    this.#state = c.luaL_newstate();
+    c.luaL_openlibs(this.#state);
+    c.luaL_loadbuffer(
+      this.#state,
+      this.#allocate(program),
+      program.length,
+      this.#allocate('=dsys\0'),
+    );
+    this.#callTop([given]);
+  }
+
+  /** The time limit covers `convert`, too. After an exception, the machine must not be used again. */
+  call<Result>(args: readonly LuaValue[], convert: (results: LuaValue[]) => Result): Result {
+    this.#context.work = () => {
+      this.#c.lua_pushvalue(this.#state, 1);
+      this.#callTop(args);
+      const results = this.#valuesFrom(this.#state, 2);
+      this.#c.lua_settop(this.#state, 1);
+      return convert(results);
+    };
+    try {
+      // Unlike a hook of Lua, this also ends loops in C, such as the search for a pattern.
+      return this.#callWork.runInContext(this.#context, { timeout: runMsMax });
+    } catch (cause) {
+      if ((cause as NodeJS.ErrnoException).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT')
+        throw stopped(`ran for more than ${runMsMax} ms`);
+      throw cause instanceof RangeError || cause instanceof WebAssembly.RuntimeError
+        ? tooLarge()
+        : cause;
+    }
+  }
+
+  #callTop(args: readonly LuaValue[]): void {
+    for (const value of args) this.#push(this.#state, value);
+    if (this.#c.lua_pcall(this.#state, args.length, allResults, 0) !== 0)
+      throw stopped(`failed (${this.#valuesFrom(this.#state, 1).at(-1)})`);
+  }
+
+  #imports(): object {
+    const known: Readonly<Record<string, (...args: [number, number, number]) => unknown>> = {
+      environ_sizes_get: (count, bytes) => {
+        for (const at of [count, bytes]) this.#memory.writeUInt32LE(0, at);
+        return 0;
+      },
+      environ_get: () => 0,
+      emscripten_memcpy_js: (to, from, bytes) =>
+        void this.#memory.copyWithin(to, from, from + bytes),
+      emscripten_resize_heap: (bytes) => this.#grow(bytes >>> 0),
+      _emscripten_throw_longjmp: () => {
+        throw longJump;
+      },
+      invoke_vii: (pointer, first, second) => {
+        const stack = this.#c.stackSave();
+        try {
+          this.#c.__indirect_function_table.get(pointer)(first, second);
+        } catch (cause) {
+          if (cause !== longJump) throw cause;
+          this.#c.stackRestore(stack);
+          this.#c.setThrew(1, 0);
+        }
+      },
+    };
+    const refuse = () => {
+      throw stopped('tried to use the operating system');
+    };
+    return new Proxy(known, { get: (_, name: string) => known[name] ?? refuse });
+  }
+
+  #grow(bytes: number): boolean {
+    if (bytes > memoryBytesMax) throw tooLarge();
+    const wanted = Math.min(2 * bytes, memoryBytesMax);
+    this.#c.memory.grow(Math.ceil((wanted - this.#memory.length) / pageBytes));
+    this.#memory = Buffer.from(this.#c.memory.buffer);
+    return true;
+  }
+
+  /** `state`: the coroutine that calls. */
+  #dispatch(state: number): number {
+    const c = this.#c;
+    try {
+      const results =
+        this.#functions[c.lua_tonumber(state, firstUpvalue)]?.(this.#valuesFrom(state, 1)) ?? [];
+      c.lua_settop(state, 0);
+      for (const result of results) this.#push(state, result);
+      return results.length;
+    } catch (cause) {
+      if (!(cause instanceof LuaError)) throw cause;
+      c.lua_settop(state, 0);
+      c.luaL_where(state, 1);
+      this.#push(state, cause.value);
+      if (typeof cause.value === 'string') c.lua_concat(state, 2);
+      return c.lua_error(state);
+    }
+  }
+
+  #allocate(text: string): number {
+    const pointer = this.#c.malloc(text.length);
+    this.#memory.write(text, pointer, 'latin1');
+    return pointer;
+  }
+
+  #push(state: number, value: LuaValue): void {
+    const c = this.#c;
+    if (!c.lua_checkstack(state, 1)) throw tooLarge();
+    if (typeof value === 'string') {
+      const pointer = this.#allocate(value);
+      c.lua_pushlstring(state, pointer, value.length);
+      c.free(pointer);
+    } else if (typeof value === 'number') c.lua_pushnumber(state, value);
+    else if (typeof value === 'boolean') c.lua_pushboolean(state, Number(value));
+    else if (typeof value === 'function') {
+      c.lua_pushnumber(state, this.#functions.push(value) - 1);
+      c.lua_pushcclosure(state, this.#dispatcher, 1);
+    } else if (value instanceof Map) {
+      c.lua_createtable(state, 0, 0);
+      for (const [key, field] of value) {
+        this.#push(state, key);
+        this.#push(state, field);
+        c.lua_rawset(state, -3);
+      }
+    } else if (value === jsonNull) c.lua_pushlightuserdata(state, 0);
+    else c.lua_pushnil(state);
+  }
+
+  /** The stack from this index on. Each table is copied once, so tables may contain themselves. */
+  #valuesFrom(state: number, first: number): LuaValue[] {
+    const c = this.#c;
+    const tables = new Map<number, LuaTable>();
+    let bytes = 0;
+    const stringAt = (index: number): string => {
+      const pointer = c.lua_tolstring(state, index, this.#length);
+      const length = this.#memory.readUInt32LE(this.#length);
+      bytes += length;
+      if (bytes > copiedBytesMax) throw tooLarge();
+      return this.#memory.toString('latin1', pointer, pointer + length);
+    };
+    const tableAt = (index: number): LuaTable => {
+      const table: LuaTable = new Map();
+      tables.set(c.lua_topointer(state, index), table);
+      if (!c.lua_checkstack(state, 2)) throw tooLarge();
+      c.lua_pushnil(state);
+      for (const key = c.lua_gettop(state); c.lua_next(state, index); c.lua_settop(state, key))
+        table.set(valueAt(key), valueAt(key + 1));
+      return table;
+    };
+    const valueAt = (index: number): LuaValue => {
+      const type = typeNames[c.lua_type(state, index)] ?? 'nil';
+      if (type === 'string') return stringAt(index);
+      if (type === 'number') return c.lua_tonumber(state, index);
+      if (type === 'table') return tables.get(c.lua_topointer(state, index)) ?? tableAt(index);
+      if (type === 'boolean') return c.lua_toboolean(state, index) !== 0;
+      if (type === 'lightuserdata') return jsonNull;
+      return type === 'nil' ? null : { type };
+    };
+    return Array.from({ length: c.lua_gettop(state) - first + 1 }, (_, at) => valueAt(first + at));
+  }
+}
+
+function stopped(why: string): Aborted {
+  return new Aborted(`ERR the script was stopped because it ${why}: nothing was changed`);
+}
+
+function tooLarge(): Aborted {
+  return stopped('needed too much memory');
+}

@@ -1,0 +1,96 @@
+// The patterns of KEYS, SCAN and PSUBSCRIBE: `*`, `?`, `[a-c]`, `[^a]` and `\`, byte by byte as in Redis.
+// The time is at most proportional to the product of both lengths, whatever the pattern is.
+
+export interface Pattern {
+  readonly source: string;
+  /** All matching keys start with this text in the store. */
+  readonly prefix: string;
+  readonly matches: (text: string) => boolean;
+}
+
+/** Contains 1 for each byte that may stand at a place. */
+type Place = Uint8Array;
+/** `*`: any number of bytes. */
+const anything: Place = new Uint8Array(0);
+const anyByte: Place = new Uint8Array(256).fill(1);
+const singleBytes: readonly Place[] = Array.from({ length: 256 }, (_, byte) => placeOf([byte]));
+
+const [star, question, open, close, caret, dash, backslash] = Buffer.from('*?[]^-\\');
+
+export function patternOf(source: string): Pattern {
+  const places = placesIn(Buffer.from(source, 'latin1'));
+  const firstOpen = places.findIndex((place) => !singleBytes.includes(place));
+  const fixed = firstOpen < 0 ? places : places.slice(0, firstOpen);
+  const bytes = Uint8Array.from(fixed, (place) => place.indexOf(1));
+  return {
+    source,
+    // `stream` leaves out a character whose last bytes are not fixed.
+    prefix: new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes, { stream: true }),
+    matches: (text) => fits(text, places),
+  };
+}
+
+/** A `*` first stands for nothing, then for one more byte each time that the rest does not fit. */
+function fits(text: string, places: readonly Place[]): boolean {
+  let [at, next] = [0, 0];
+  let [lastStar, starEnd] = [-1, 0];
+  while (at < text.length) {
+    const place = places[next];
+    if (place === anything) {
+      lastStar = next++;
+      starEnd = at;
+    } else if (place?.[text.charCodeAt(at)] === 1) {
+      at += 1;
+      next += 1;
+    } else if (lastStar >= 0) {
+      next = lastStar + 1;
+      at = ++starEnd;
+    } else return false;
+  }
+  return places.slice(next).every((place) => place === anything);
+}
+
+function placesIn(source: Uint8Array): readonly Place[] {
+  const places: Place[] = [];
+  for (let at = 0; at < source.length; at++) {
+    let byte = source[at] ?? 0;
+    if (byte === open) {
+      const { place, end } = bracketAt(source, at + 1);
+      places.push(place);
+      at = end;
+    } else if (byte === question) places.push(anyByte);
+    else if (byte !== star) {
+      if (byte === backslash && at + 1 < source.length) byte = source[++at] ?? 0;
+      places.push(singleBytes[byte] ?? anyByte);
+    } else if (places.at(-1) !== anything) places.push(anything);
+  }
+  return places;
+}
+
+/** `from`: after the `[`. A bracket that is not closed ends with the pattern. */
+function bracketAt(source: Uint8Array, from: number): { place: Place; end: number } {
+  const isNegated = source[from] === caret;
+  const members: number[] = [];
+  let at = isNegated ? from + 1 : from;
+  for (; at < source.length && source[at] !== close; at++) {
+    if (source[at] === backslash && at + 1 < source.length) members.push(source[++at] ?? 0);
+    else if (source[at + 1] === dash && at + 2 < source.length) {
+      members.push(...between(source[at] ?? 0, source[at + 2] ?? 0));
+      at += 2;
+    } else members.push(source[at] ?? 0);
+  }
+  const place = placeOf(members);
+  return { place: isNegated ? place.map((isMember) => 1 - isMember) : place, end: at };
+}
+
+/** In either order. */
+function between(a: number, b: number): number[] {
+  const first = Math.min(a, b);
+  return Array.from({ length: Math.abs(a - b) + 1 }, (_, at) => first + at);
+}
+
+function placeOf(members: readonly number[]): Place {
+  const place = new Uint8Array(256);
+  for (const member of members) place[member] = 1;
+  return place;
+}
