@@ -196,7 +196,9 @@ export class Node {
     }
     const persist = this.#parts.durability.seal();
     const addressBook = this.#rebalancer.takeAddressBook();
-    return { persist, state: this.#parts.saver.take(), addressBook, ...this.#parts.outbox.take() };
+    const state = this.#parts.saver.take();
+    const { messages, replies, events, decisions } = this.#parts.outbox.take();
+    return { persist, state, addressBook, messages, replies, events, decisions };
   }
 
   /** Up to where each log may be removed, as far as that changed since the last call; else null. */
@@ -223,8 +225,9 @@ export class Node {
     if (transactions.isBusy || this.#router.draining) return 1;
     const isBusy = calls.open > 0 || saver.pending;
     const longest = isBusy ? limits.heartbeatTicks : liveness.heartbeats.aliveTicks;
-    const awake = Array.from(this.#awake, ({ raft }) => raft.restingTicks);
-    return Math.min(longest, this.#detector.restingTicks, calls.restingTicks, ...awake);
+    let ticks = Math.min(longest, this.#detector.restingTicks, calls.restingTicks);
+    for (const { raft } of this.#awake) ticks = Math.min(ticks, raft.restingTicks);
+    return ticks;
   }
 
   /** After `drain`: true when this node leads no group that another node could lead. */

@@ -25,25 +25,23 @@ export interface ReplyBatch {
 }
 
 export function packMessages(envelopes: readonly PeerEnvelope[]): PeerBatch[] {
-  const batches: PeerBatch[] = [];
-  const open = new Map<string, { batch: PeerBatch; bytes: number }>();
+  const slots: { readonly batch: PeerBatch; bytes: number }[] = [];
   for (const { to, lane, message } of envelopes) {
-    const name = `${lane} ${to}`;
-    let slot = open.get(name);
+    let slot = slots.findLast(({ batch }) => batch.peer === to && batch.lane === lane);
     if (!slot || slot.bytes >= frameBytesWanted) {
       slot = { batch: { peer: to, lane, messages: [] }, bytes: 0 };
-      open.set(name, slot);
-      batches.push(slot.batch);
+      slots.push(slot);
     }
     slot.batch.messages.push(message);
     slot.bytes += messageBytes(message);
   }
-  return batches;
+  return slots.map(({ batch }) => batch);
 }
 
 export function packReplies(
   replies: readonly { readonly connection: ConnectionId; readonly reply: Reply }[],
 ): ReplyBatch[] {
+  if (replies.length === 0) return [];
   const batches: ReplyBatch[] = [];
   const open = new Map<ConnectionId, { batch: ReplyBatch; bytes: number }>();
   for (const { connection, reply } of replies) {
@@ -162,7 +160,8 @@ export class AliveFrames {
 
   decode(frame: Uint8Array, connection: string): Decoded {
     const known = this.#received.get(connection);
-    if (known !== undefined && Buffer.compare(known.frame, frame) === 0) return known.decoded;
+    if (known?.frame.length === frame.length && Buffer.compare(known.frame, frame) === 0)
+      return known.decoded;
     const decoded = decodePeerFrame(frame, { clusterId: this.#clusterId });
     if (decoded.kind === 'frame' && isOnlyAlive(decoded.messages)) {
       if (this.#received.size >= connectionsMax) this.#received.clear();
@@ -172,6 +171,7 @@ export class AliveFrames {
   }
 }
 
-function isOnlyAlive([message, ...others]: readonly PeerMessage[]): boolean {
-  return message?.kind === 'alive' && message.wallMs === undefined && others.length === 0;
+function isOnlyAlive(messages: readonly PeerMessage[]): boolean {
+  const message = messages[0];
+  return message?.kind === 'alive' && message.wallMs === undefined && messages.length === 1;
 }

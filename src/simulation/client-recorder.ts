@@ -80,8 +80,8 @@ export class ClientRecorder extends Recorder<Facts> {
     this.#transactions.set(model, operations);
     const end = isKnown ? this.nextRank() : null;
     operations.push({
-      ...asked,
       id: operations.length,
+      ...asked,
       // A client runs several transactions at once, so their order is not the order of their calls.
       client: `client${asked.client}.${operations.length}`,
       key: null,
@@ -118,7 +118,7 @@ export class ClientRecorder extends Recorder<Facts> {
     asked: Asked & Omit<Facts, keyof typeof neverSent>,
     call = this.nextRank(),
   ): Recorded {
-    return super.begin({ ...neverSent, ...asked }, call);
+    return super.begin(Object.assign({}, neverSent, asked), call);
   }
 
   override fail(recorded: Recorded, reason: Pick<Facts, keyof typeof neverSent> = neverSent): void {

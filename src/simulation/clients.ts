@@ -34,6 +34,7 @@ import {
   simulatedCluster,
 } from './initial-cluster.ts';
 import type { SimulatedNetwork } from './network.ts';
+import { DefaultMap } from './observers.ts';
 import type { Coverage } from './outcome.ts';
 
 interface ClientsOptions {
@@ -177,6 +178,11 @@ export class EventLoop {
     return this.#nowMs;
   }
 
+  /** Would `settle` do nothing? */
+  get isSettled(): boolean {
+    return !this.#hasWork && this.#failure === null;
+  }
+
   /** Time has passed: runs the timers that are due. */
   advanceTo(nowMs: number): void {
     this.#nowMs = nowMs;
@@ -266,8 +272,8 @@ interface DuplicatesOptions {
 
 class Duplicates {
   readonly #options: DuplicatesOptions;
-  /** Requests that were repeated and not answered yet, as `socket id`. */
-  readonly #repeated = new Set<string>();
+  /** Requests that were repeated and not answered yet, by socket. */
+  readonly #repeated = new DefaultMap<string, Set<number>>(() => new Set());
   #copies = 0;
   #isStopped = false;
 
@@ -288,18 +294,19 @@ class Duplicates {
       // The client of a PBFT cluster repeats its requests itself, and a copy would need its signature.
       if (request.seal !== undefined) continue;
       const delays = this.#drawDelays(request);
-      if (delays.length > 0) this.#repeated.add(`${socket} ${request.id}`);
+      if (delays.length > 0) this.#repeated.get(socket).add(request.id);
       for (const ticks of delays) this.#sendCopy(request, ticks);
     }
   }
 
   /** The frame as the client gets it. */
   onReplies(socket: string, frame: Uint8Array): Uint8Array {
-    if (this.#repeated.size === 0) return frame;
+    const repeated = this.#repeated.get(socket);
+    if (repeated.size === 0) return frame;
     const decoded = decodeReplies(frame, { clusterId });
     if (decoded.kind === 'dropped') return frame;
     const replies = decoded.replies.map(({ id, result }) => {
-      const isRepeated = this.#repeated.delete(`${socket} ${id}`);
+      const isRepeated = repeated.delete(id);
       return { id, result: isRepeated ? withoutProof(result) : result };
     });
     const isChanged = replies.some(({ result }, at) => result !== decoded.replies[at]?.result);

@@ -18,7 +18,7 @@ import type {
   ReplicaChange,
   ReplicaView,
 } from './invariants/observations.ts';
-import type { End, MachineView, Observer } from './observers.ts';
+import { DefaultMap, type End, type MachineView, type Observer } from './observers.ts';
 import type { Coverage } from './outcome.ts';
 import type { PlannedFault } from './plan.ts';
 
@@ -152,6 +152,10 @@ export class FaultCounter implements Observer {
   }
 }
 
+/** Every message is counted, and a new string would have to be hashed each time. */
+const messageNames = new DefaultMap((kind: string) => `message ${kind}`);
+const raftNames = new DefaultMap((kind: string) => `raft ${kind}`);
+
 export class CoverageCounter extends FaultCounter implements Invariant {
   onStartRefused({ refusal }: MachineView): void {
     this.counts.count('rare start refused');
@@ -177,7 +181,7 @@ export class CoverageCounter extends FaultCounter implements Invariant {
     if (input.kind !== 'message') return;
     const { message } = input;
     if (message.kind === 'group') this.#countRaft(message.message);
-    else this.counts.count(`message ${message.kind}`);
+    else this.counts.count(messageNames.get(message.kind));
     if (message.kind === 'forward') this.counts.count('rare forwarded request');
   }
 
@@ -224,7 +228,7 @@ export class CoverageCounter extends FaultCounter implements Invariant {
   }
 
   #countRaft(message: RaftMessage): void {
-    this.counts.count(`raft ${message.kind}`);
+    this.counts.count(raftNames.get(message.kind));
     switch (message.kind) {
       case 'request-vote':
         if (message.pre) this.counts.count('rare pre-vote');

@@ -331,7 +331,7 @@ export class SimulatedFiles {
 
   /** Adds only the first `length` bytes. */
   appendTorn(block: Uint8Array, length: number): void {
-    this.#blocks.push(block.slice(0, length));
+    this.#blocks.push(block.subarray(0, length));
   }
 
   removeLast(): void {
@@ -394,7 +394,7 @@ function dropRows(file: GroupFile, drop: Uint8Array): void {
 }
 
 function flipped(bytes: Uint8Array = new Uint8Array(), bit: number): Uint8Array {
-  const copy = bytes.slice();
+  const copy = new Uint8Array(bytes);
   if (copy.length === 0) return copy;
   const at = Math.floor(bit / 8) % copy.length;
   copy[at] = (copy[at] ?? 0) ^ (1 << (bit % 8));
@@ -402,10 +402,9 @@ function flipped(bytes: Uint8Array = new Uint8Array(), bit: number): Uint8Array 
 }
 
 export function seal(content: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(sealBytes + content.length);
-  const view = new DataView(bytes.buffer);
-  view.setUint32(0, checksum(content));
-  view.setUint32(4, content.length);
+  const bytes = Buffer.allocUnsafe(sealBytes + content.length);
+  bytes.writeUInt32BE(checksum(content), 0);
+  bytes.writeUInt32BE(content.length, 4);
   bytes.set(content, sealBytes);
   return bytes;
 }
@@ -420,11 +419,10 @@ export function unseal(bytes: Uint8Array): Uint8Array | null {
 }
 
 export function joinParts(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + 4 + length, 0));
-  const view = new DataView(bytes.buffer);
+  const bytes = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + 4 + length, 0));
   let at = 0;
   for (const part of parts) {
-    view.setUint32(at, part.length);
+    bytes.writeUInt32BE(part.length, at);
     bytes.set(part, at + 4);
     at += 4 + part.length;
   }

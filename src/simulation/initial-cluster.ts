@@ -59,10 +59,10 @@ export function bootstrapOf(
   const { partitions, replicationFactor, resolver, leaders, deadNodeTimeoutMs } = plan;
   const names = memberNames(plan.nodes);
   const keyOf = (node: NodeId) => Buffer.from(signingKeyOf(node).publicKey).toString('hex');
-  const signingKeys = Object.fromEntries(names.map((node) => [node, keyOf(node)]));
+  const signingKeys = () => Object.fromEntries(names.map((node) => [node, keyOf(node)]));
   return {
     clusterId: simulatedCluster,
-    ...(plan.pbft === undefined ? {} : { pbft: signingKeys }),
+    ...(plan.pbft === undefined ? {} : { pbft: signingKeys() }),
     members: names.map((node) => memberOf(node)),
     settings: { partitions, replicationFactor, resolver, deadNodeTimeoutMs, leaders },
     featureLevel: plan.featureLevel,

@@ -97,7 +97,7 @@ export class OperationRun {
   async #read(): Promise<Seen | null> {
     const { db, recorder, memory } = this.#context;
     const { key } = this.#planned;
-    const recorded = recorder.begin({ ...this.#facts(), f: 'read', input: null });
+    const recorded = recorder.begin({ f: 'read', input: null, ...this.#facts() });
     const result = await this.#request(recorded, () => db.get(key, this.#options()));
     if (result === null) return null;
     const seen = seenIn(result);
@@ -127,7 +127,7 @@ export class OperationRun {
   ): Promise<void> {
     const { db, recorder } = this.#context;
     const { replaces, ...context } = f === 'write' || f === 'delete' ? this.#drawContext() : {};
-    const recorded = recorder.begin({ ...this.#facts(), f, input, ...(replaces && { replaces }) });
+    const recorded = recorder.begin({ f, input, ...this.#facts(), ...(replaces && { replaces }) });
     const result = await this.#request(recorded, () =>
       send(db, { ...this.#options(), ...context }),
     );

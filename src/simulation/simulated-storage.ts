@@ -134,12 +134,13 @@ class SimulatedStorage implements Storage {
   }
 
   #writeLog(flush: readonly Job[]): void {
-    const records = flush.flatMap(({ batch }) => batch.records.map(encodeLogRecord));
+    const records: LogRecord[] = [];
+    for (const { batch } of flush) for (const record of batch.records) records.push(record);
     this.#submit({
       lane: 'log',
-      block: seal(joinParts(records)),
+      block: seal(joinParts(records.map(encodeLogRecord))),
       resolve: () => {
-        for (const record of flush.flatMap(({ batch }) => batch.records)) this.#note(record);
+        for (const record of records) this.#note(record);
         for (const { resolve } of flush) resolve();
         this.#busy = false;
         this.#advance();

@@ -245,8 +245,8 @@ class PlannedClient {
   #start(planned: PlannedOperation): void {
     const { loop, random, context } = this.#options;
     const run = new OperationRun(planned, {
-      ...context,
       db: this.#db,
+      ...context,
       clientName: this.#clientName,
       random: random.stream(`operation/${planned.id}`),
       openDb: () => {

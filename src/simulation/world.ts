@@ -1,6 +1,7 @@
 // Everything that a run needs, created from its plan: network, machines, faults, clients, operator
 // and observers.
 
+import type { Bootstrap } from '../core/contract.ts';
 import type { Member } from '../core/model/control-row.ts';
 import { tick } from '../core/model/ids.ts';
 import { limits } from '../core/model/limits.ts';
@@ -32,6 +33,7 @@ export class World {
   readonly operator: Operator;
   readonly nemesis: Nemesis;
   readonly clients: SimulatedClients;
+  readonly #bootstrap: Bootstrap;
   readonly #file: SimulatedClusterFile;
   now = 0;
   readonly #verify = rememberingVerify();
@@ -55,6 +57,7 @@ export class World {
       observerHooks,
     );
     this.network = network;
+    this.#bootstrap = bootstrap;
     this.#file = new SimulatedClusterFile(bootstrap.members);
     this.schedule = new Schedule({ pace: plan.pace, random: random.stream('schedule') });
     this.machines = new Machines({
@@ -116,7 +119,7 @@ export class World {
     const machine = new Machine({
       name,
       storageId,
-      bootstrap: bootstrapOf(plan),
+      bootstrap: this.#bootstrap,
       members: () => this.#file.members,
       makeRoom: (starting) => this.machines.makeRoomFor(starting),
       bounds: { ...limits, ...plan.limits },

@@ -20,6 +20,7 @@ import { reply, request } from './client-message.ts';
 import { codecOf } from './codec.ts';
 import { bufferOf, MalformedError, malformed, pack, unpack } from './msgpack.ts';
 import { peerMessage } from './peer-message.ts';
+import { RecentTexts } from './recent-texts.ts';
 import { storageId as anyStorageId, count, list, listMax, node, struct } from './schema.ts';
 
 // The checksum of frames and files: CRC-32 (IEEE 802.3).
@@ -116,7 +117,7 @@ function whyDropped(frame: Buffer, expected: Expected): Dropped | null {
   if (frame.readUInt32BE(4) !== checksum(frame.subarray(8))) {
     return malformed('frame', 'a matching checksum', frame);
   }
-  const cluster = readUuid(frame, 16);
+  const cluster = uuids.read(frame, 16, 32);
   if (cluster !== expected.clusterId) return dropped('foreign-cluster', `from cluster ${cluster}`);
   const kind = kindOf(frame);
   if (!expected.kinds.includes(kind)) {
@@ -153,10 +154,10 @@ function writeUuid(target: Buffer, uuid: string, offset: number): void {
 }
 
 /** In lower case. */
-function readUuid(source: Buffer, offset: number): string {
-  const hex = source.toString('hex', offset, offset + 16);
+const uuids = new RecentTexts((bytes) => {
+  const hex = bytes.toString('hex');
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
-}
+});
 
 // Frames between nodes: the sender, then any number of messages. If one message is malformed, the
 // whole frame is dropped: to skip a message would change the order of the others.
@@ -166,6 +167,7 @@ function readUuid(source: Buffer, offset: number): string {
 // A removal notice is a frame of its own kind, because its receiver is no member any more.
 
 const nameAt = 61;
+const names = new RecentTexts((bytes) => bytes.toString('latin1'));
 const kinds = [frameKinds.peer, frameKinds.removal];
 const messageLists = codecOf(list(peerMessage, listMax));
 const removals = codecOf(struct<Pick<RemovalNotice, 'removed'>>({ removed: anyStorageId }));
@@ -214,7 +216,7 @@ function sealPeerFrame(header: PeerHeader, kind: number, body: unknown): Buffer 
   frame.writeUInt32BE(header.incarnation, 48);
   frame.writeDoubleBE(header.receivedBytes ?? 0, 52);
   frame.writeUInt8(sender.length, 60);
-  frame.write(sender, nameAt, 'latin1');
+  for (let at = 0; at < sender.length; at++) frame[nameAt + at] = sender.charCodeAt(at);
   return sealFrame(frame, { clusterId, kind, headerBytes });
 }
 
@@ -236,7 +238,7 @@ export function decodePeerFrame(
 export function senderOfFrame(frame: Uint8Array): NodeId | null {
   const nameEnd = nameAt + (frame[nameAt - 1] ?? 0);
   if (frame.length < nameEnd) return null;
-  return nodeId(String.fromCharCode(...frame.subarray(nameAt, nameEnd)));
+  return nodeId(names.read(frame, nameAt, nameEnd));
 }
 
 function readPeerHeader(frame: Buffer, bodyAt: number, clusterId: ClusterId): ReceivedPeerHeader {
@@ -247,8 +249,8 @@ function readPeerHeader(frame: Buffer, bodyAt: number, clusterId: ClusterId): Re
   }
   return {
     clusterId,
-    sender: node.read(frame.toString('latin1', nameAt, nameEnd), 'sender'),
-    storageId: storageId(readUuid(frame, 32)),
+    sender: node.read(names.read(frame, nameAt, nameEnd), 'sender'),
+    storageId: storageId(uuids.read(frame, 32, 48)),
     incarnation: incarnation(frame.readUInt32BE(48)),
     receivedBytes: count.read(frame.readDoubleBE(52), 'receivedBytes'),
     featureLevel: frame.readUInt16BE(10),

@@ -36,8 +36,8 @@ export class Recorder<More extends object = object> {
   /** `call`: the time of the call, if it was before. */
   begin(asked: Asked & More, call = this.#now()): Recorded & More {
     const recorded = {
-      ...asked,
       call,
+      ...asked,
       return: null,
       outcome: 'unknown' as const,
       output: null,

@@ -412,7 +412,8 @@ export class Calls {
 
   #waitingAt(replica: Replica | null): readonly Waiting[] {
     const ofReplica = this.#waiting.get(replica);
-    return ofReplica === undefined ? [] : [...ofReplica.values()].flatMap((each) => [...each]);
+    if (ofReplica === undefined || ofReplica.size === 0) return [];
+    return [...ofReplica.values()].flatMap((each) => [...each]);
   }
 
   #stopWaiting(call: Call): void {

@@ -69,6 +69,11 @@ export class Changes {
     return { upTo, changes };
   }
 
+  /** All changes after `index`, which must not be before `floor`. */
+  after(index: LogIndex): readonly Change[] {
+    return [...this.#after(index)];
+  }
+
   dropOlder(): void {
     this.#floor = this.#older.at(-1)?.version.index ?? this.#floor;
     this.#older = this.#newer;

@@ -234,7 +234,7 @@ export class Membership {
   #send(to: NodeId, message: Bare): void {
     const { incarnation } = this.#beliefs;
     const rumours = this.#beliefs.rumoursFor(to);
-    this.#messages.push({ to, message: { ...message, incarnation, rumours } });
+    this.#messages.push({ to, message: { incarnation, rumours, ...message } });
   }
 
   /** Dead and removed members are not probed in turn. */

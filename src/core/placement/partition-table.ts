@@ -27,7 +27,7 @@ interface PlacementOptions {
 /** Equal options give equal tables. */
 export function placeAll(options: PlacementOptions): PlacementTable {
   const nodes = options.members.map((member) => member.node).sort(compareIds);
-  const ring = new Ring(options);
+  const ring = Ring.of(options.members, options.hash);
   const replicas = Math.min(options.replicationFactor, nodes.length);
   const choose = hasSets(options)
     ? chooserOfSets(options, setsOf(nodes, replicas))

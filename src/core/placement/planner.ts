@@ -191,7 +191,7 @@ export class Draft {
   /** Starts with what the members hold according to `current`. */
   constructor({ current, members, partitions, hash }: DraftOptions) {
     this.members = [...members].sort((a, b) => compareIds(a.node, b.node));
-    const ring = new Ring({ members: this.members, hash });
+    const ring = Ring.of(this.members, hash);
     const byName = new Map(this.members.map((member) => [member.node, member]));
     this.rows = Array.from({ length: partitions }, (_, at) => {
       const row = current[at + 1] ?? [];

@@ -22,6 +22,8 @@ interface Position {
   readonly member: RingMember;
 }
 
+let last: { readonly name: string; readonly ring: Ring } | null = null;
+
 export class Ring {
   readonly #positions: readonly Position[];
   readonly #members: number;
@@ -34,6 +36,14 @@ export class Ring {
     this.#positions = options.members
       .flatMap((member) => positionsOf(member, perNode, options.hash))
       .sort((a, b) => a.point - b.point || compareIds(a.member.node, b.member.node));
+  }
+
+  /** Like the constructor, but reuses the last ring: a change of the members plans many times with it. */
+  static of(members: readonly RingMember[], hash: Hash): Ring {
+    const name = JSON.stringify(members.map(({ node, zone }) => [node, zone]));
+    if (last?.name !== name || last.ring.#hash !== hash)
+      last = { name, ring: new Ring({ members, hash }) };
+    return last.ring;
   }
 
   /** All nodes in the order in which `text` prefers them: one of each zone first. */

@@ -289,7 +289,8 @@ export class Raft {
     const committed = this.#takeCommitted();
     const { outbox } = state;
     if (persist === null && committed.length === 0 && outbox.isEmpty) return null;
-    return { persist, committed, ...outbox.take() };
+    const { messages, reads, lostReads, decisions } = outbox.take();
+    return { persist, committed, messages, reads, lostReads, decisions };
   }
 
   #takeCommitted(): readonly Entry[] {

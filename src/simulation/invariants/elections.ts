@@ -237,7 +237,7 @@ export class UndisturbedLeader implements Invariant {
           `just heard from its leader ${leader}`,
       );
     }
-    refused.clear();
+    if (refused.size > 0) refused.clear();
   }
 
   /**
@@ -289,15 +289,16 @@ interface Leadership {
 export class CheckQuorum implements Invariant {
   readonly #leaderships = new DefaultMap<NodeId, Map<GroupId, Leadership>>(() => new Map());
 
-  onView({ name }: MachineView, { group }: ReplicaView, { now }: ReplicaChange): void {
+  onView({ name }: MachineView, { group }: ReplicaView, { before, now }: ReplicaChange): void {
     const leaderships = this.#leaderships.get(name);
     if (now.role !== 'leader') {
       leaderships.delete(group);
       return;
     }
     const { term, configuration } = now;
-    const sets = votingSets(configuration);
     const known = leaderships.get(group);
+    if (known?.term === term && before?.configuration === configuration) return;
+    const sets = votingSets(configuration);
     if (known?.term === term) onConfiguration(known, sets);
     else leaderships.set(group, { term, sets, ticks: 0, heardAt: new Map() });
   }

@@ -108,9 +108,10 @@ export class ReleaseReports implements Invariant {
     for (const { message } of messages) {
       if (message.kind === 'report-released') this.#look(machine, message);
     }
+    if (persist === null) return;
     const control = machine.node?.replica(controlGroup)?.raft.view();
     if (control?.role !== 'leader') return;
-    for (const record of persist?.records ?? []) {
+    for (const record of persist.records) {
       if (record.kind !== 'entries' || record.group !== controlGroup) continue;
       for (const { term, payload } of record.entries) {
         // Entries of other terms were checked when they were written.
@@ -183,7 +184,16 @@ export class ReplicaDrops implements Invariant {
     }
   }
 
-  onView({ name, storageId }: MachineView, { group }: ReplicaView, { now }: ReplicaChange): void {
+  onView(
+    { name, storageId }: MachineView,
+    { group }: ReplicaView,
+    { before, now }: ReplicaChange,
+  ): void {
+    if (
+      before?.configuration === now.configuration &&
+      before.configurationIndex === now.configurationIndex
+    )
+      return;
     if (!membersOf(now.configuration).includes(name)) return;
     this.#lastMemberAt.set(`${storageId} ${group}`, now.configurationIndex);
   }

@@ -116,9 +116,7 @@ export class References {
     const reference = this.#byGroup.get(group);
     if (reference === undefined) return [];
     if (reference.isLost && reference.applied < to) return null;
-    const everything = { what: 'prefix', text: '', bytesMax: Number.POSITIVE_INFINITY } as const;
-    const { changes } = reference.partition.changes.find({ ...everything, after: from, upTo: to });
-    return changes.filter(({ version }) => version.index <= to);
+    return reference.partition.changes.after(from).filter(({ version }) => version.index <= to);
   }
 
   /** A value that should have expired before this time of day; null: none. */
@@ -159,8 +157,17 @@ export class References {
       if (at === undefined) reference.expiresAt.delete(key);
       else reference.expiresAt.set(key, at);
     }
-    const facts = { group, index, term, command, result, partition };
-    const applied: Applied = { ...facts, before, changes, lockedBy };
+    const applied: Applied = {
+      group,
+      index,
+      term,
+      command,
+      result,
+      partition,
+      before,
+      changes,
+      lockedBy,
+    };
     for (const listener of this.#onApplied) listener(applied);
   }
 

@@ -236,15 +236,17 @@ export class EqualChanges implements Invariant {
     this.#references = references;
   }
 
-  onView({ name }: MachineView, { group, machine }: ReplicaView, { now }: ReplicaChange): void {
-    if (machine.kind !== 'data') return;
+  onView(
+    { name }: MachineView,
+    { group, machine }: ReplicaView,
+    { before, now }: ReplicaChange,
+  ): void {
+    if (machine.kind !== 'data' || before?.appliedIndex === now.appliedIndex) return;
     const { floor } = machine.partition.changes;
     const after = logIndex(Math.max(floor, now.appliedIndex - checkedEntries));
     const expected = this.#references.changesBetween(group, after, now.appliedIndex);
     if (expected === null) return;
-    const everything = { what: 'prefix', text: '', bytesMax: Number.POSITIVE_INFINITY } as const;
-    const range = { ...everything, after, upTo: now.appliedIndex };
-    const { changes } = machine.partition.changes.find(range);
+    const changes = machine.partition.changes.after(after);
     const isSame = changes.every(({ key, value, version }, at) => {
       const other = expected[at];
       return (
