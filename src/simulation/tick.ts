@@ -13,41 +13,49 @@ import type { World } from './world.ts';
 /** With more turns in one tick, nodes are sending messages in a loop. */
 const turnsMax = 2000;
 
+/** Waits only where there is something to wait for, because most ticks have little else to do. */
 export async function playTick(world: World, workload: Workload | null): Promise<void> {
+  const { nemesis, network, schedule, clients } = world;
   world.now += 1;
-  await begin(world, workload);
+  network.advance(1);
+  schedule.turn();
+  const ended = nemesis.endDue(world.now);
+  if (ended !== null) await ended;
+  const started = nemesis.startDue(world.now, 0);
+  if (started !== null) await started;
+  advanceClocks(world, workload);
+  if (!clients.loop.isSettled) await clients.loop.settle();
   for (let turn = 1; ; turn++) {
     assert(turn < turnsMax, () => `tick ${world.now} never ends`);
-    const work = world.nemesis.startDue(world.now, turn);
+    const work = nemesis.startDue(world.now, turn);
     if (work !== null) await work;
-    const moved = world.network.deliverDue() > 0;
-    await world.clients.loop.settle();
+    const moved = network.deliverDue() > 0;
+    if (!clients.loop.isSettled) await clients.loop.settle();
     const written = write(world);
     // The promises of the writes settle in a microtask.
     if (written) await null;
-    const flushed = world.schedule.flush();
+    const flushed = schedule.flush();
     world.check();
     if (!moved && !written && !flushed) break;
   }
-  await end(world);
+  // Faults whose turn did not come, and processes that can stop now.
+  const late = nemesis.startDue(world.now, Number.POSITIVE_INFINITY);
+  if (late !== null) await late;
+  const stopped = nemesis.stopDrained();
+  if (stopped !== null) await stopped;
   world.observer.onTick(tick(world.now));
   world.check();
 }
 
-/** Faults, clocks, and new requests of the clients. */
-async function begin(world: World, workload: Workload | null): Promise<void> {
-  const { nemesis, network, operator, schedule, clients, now } = world;
-  network.advance(1);
-  schedule.turn();
-  const ended = nemesis.endDue(now);
-  if (ended !== null) await ended;
-  const started = nemesis.startDue(now, 0);
-  if (started !== null) await started;
+/** Timers fire, and clients make new requests. */
+function advanceClocks(
+  { operator, schedule, clients, now }: World,
+  workload: Workload | null,
+): void {
   for (const machine of schedule.order) machine.onTick(now);
   clients.loop.advanceTo(now * limits.tickMs);
   operator.onTick();
   workload?.onTick(now);
-  await clients.loop.settle();
 }
 
 /** Completes the disk writes that are due. */
@@ -55,12 +63,4 @@ function write({ schedule }: World): boolean {
   let any = false;
   for (const machine of schedule.order) any = machine.completeWrites() || any;
   return any;
-}
-
-/** Faults whose turn did not come, and processes that can stop now. */
-async function end({ nemesis, now }: World): Promise<void> {
-  const started = nemesis.startDue(now, Number.POSITIVE_INFINITY);
-  if (started !== null) await started;
-  const stopped = nemesis.stopDrained();
-  if (stopped !== null) await stopped;
 }
