@@ -147,8 +147,9 @@ interface CheckCase {
 /** Checks each key on its own, unless the checker does that itself. */
 function checkKeys(whole: CheckCase): CheckerResult {
   const { history, workload } = whole;
+  if (workload in objects) return check(whole);
   const keys = byKey(history.operations);
-  if (keys.length < 2 || workload in objects) return check(whole);
+  if (keys.length < 2) return check(whole);
   const results = keys.map(([key, operations]) => {
     const result = check({ ...whole, history: { ...history, operations } });
     return result.why === undefined ? result : { ...result, why: `key ${key}: ${result.why}` };

@@ -12,14 +12,23 @@ export interface Row {
 
 export type Rows = { readonly kind: 'rows'; readonly rows: readonly Row[] } | Malformed;
 
-/** Skips empty lines. */
+/** Parses a line when it is needed, and skips empty ones. */
+export function* eachJsonLine(text: string): Iterable<Row | Malformed> {
+  for (let start = 0, line = 1; start < text.length; line++) {
+    const next = text.indexOf('\n', start) + 1 || text.length;
+    const content = text.slice(start, next);
+    start = next;
+    if (content.trim() === '') continue;
+    const map = parsedJson(content);
+    yield isMap(map) ? { map, line } : malformed(line, 'one JSON object per line', content.trim());
+  }
+}
+
 export function jsonLineRows(text: string): Rows {
   const rows: Row[] = [];
-  for (const [index, line] of text.split('\n').entries()) {
-    if (line.trim() === '') continue;
-    const map = parsedJson(line);
-    if (!isMap(map)) return malformed(index + 1, 'one JSON object per line', line.trim());
-    rows.push({ map, line: index + 1 });
+  for (const row of eachJsonLine(text)) {
+    if ('kind' in row) return row;
+    rows.push(row);
   }
   return { kind: 'rows', rows };
 }
@@ -75,11 +84,13 @@ function rowsOf(values: readonly Json[], lines: readonly number[]): Rows {
   return { kind: 'rows', rows };
 }
 
+/** Spelled out, because V8 then skips ahead in the text. With `{16}` it tries every position. */
+const manyDigits = new RegExp('\\d'.repeat(16));
 const longInteger = /"(?:[^"\\]|\\.)*"|(?<![\d.])-?\d{16,}(?![\d.eE])/g;
 
 function parsedJson(text: string): Json | undefined {
   // Large integers become texts, as in EDN.
-  const exact = /\d{16}/.test(text)
+  const exact = manyDigits.test(text)
     ? text.replace(longInteger, (found) =>
         found.startsWith('"') ? found : JSON.stringify(numberOf(found)),
       )

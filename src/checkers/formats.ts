@@ -12,17 +12,29 @@ import {
   type Skipped,
   skippedLines,
 } from './history.ts';
-import { isMap, type Json, type JsonMap, show } from './json.ts';
+import { Interner, isMap, type Json, type JsonMap, show } from './json.ts';
 
 const functions = ['read', 'write', 'cas', 'append', 'delete'];
 
+/** An operation whose ranks are still to be set. */
+type Unranked = Omit<Operation, 'call' | 'return'> & { call: number; return: number | null };
+
+export const isNemesis = ({ map }: Row): boolean => map.process === 'nemesis';
+
 /** The operations in the order of their calls. Their times are replaced by ranks. */
-export function operationsOfIntervals(rows: readonly Row[]): readonly Operation[] | Malformed {
-  const timed: Operation[] = [];
+export function operationsOfIntervals(
+  rows: Iterable<Row | Malformed>,
+): readonly Operation[] | Malformed {
+  const timed: Unranked[] = [];
+  const keys = new Interner();
   for (const row of rows) {
+    if ('kind' in row) return row;
+    if (isNemesis(row)) continue;
     const fault = faultOf(row);
     if (fault !== null) return fault;
-    timed.push(operationOfInterval(row, timed.length));
+    // All operations on a key share one string.
+    const key = String(keys.valueOf(keys.idOf(String(row.map.key))));
+    timed.push(operationOfInterval(row, key, timed.length));
   }
   return repeatedId(timed, ({ client, id }) => [client, id]) ?? ranked(timed);
 }
@@ -35,6 +47,10 @@ function repeatedId<Entry extends { readonly line: number }>(
   entries: readonly Entry[],
   idOf: (entry: Entry) => readonly [client: string | null, id: number],
 ): Malformed | null {
+  const isAscending = entries.every(
+    (entry, at) => at === 0 || idOf(entries[at - 1] ?? entry)[1] < idOf(entry)[1],
+  );
+  if (isAscending) return null;
   const lines = new Map<string, number>();
   const ids = new Set<number>();
   let again: Malformed | null = null;
@@ -90,14 +106,14 @@ function faultOfValue({ f, value, old }: JsonMap, invalid: Invalid): Malformed |
     : null;
 }
 
-function operationOfInterval({ map, line }: Row, position: number): Operation {
+function operationOfInterval({ map, line }: Row, key: string, position: number): Unranked {
   const out = isMap(map.out) ? map.out : null;
   const outcome: Outcome = out === null ? 'unknown' : out.ok === true ? 'ok' : 'fail';
   return {
     id: typeof map.id === 'number' ? map.id : position,
     client: map.client === undefined || map.client === null ? null : String(map.client),
     f: String(map.f),
-    key: String(map.key),
+    key,
     input: map.f === 'cas' ? [map.old ?? null, map.value ?? null] : (map.value ?? null),
     output: outcome === 'ok' ? (out?.value ?? null) : null,
     outcome,
@@ -109,25 +125,23 @@ function operationOfInterval({ map, line }: Row, position: number): Operation {
 }
 
 /** If a call and a return have the same time, the call comes first, so the operations overlap. */
-function ranked(timed: readonly Operation[]): readonly Operation[] {
-  const moments = timed.flatMap(({ times: [call, end] }, at) => [
-    { at, time: call, end: 0 },
-    ...(end === null ? [] : [{ at, time: end, end: 1 }]),
-  ]);
-  moments.sort((a, b) => a.time - b.time || a.end - b.end || a.at - b.at);
-  const calls: number[] = [];
-  const returns: (number | null)[] = timed.map(() => null);
-  for (const [rank, { at, end }] of moments.entries()) {
-    if (end === 0) calls[at] = rank;
-    else returns[at] = rank;
+function ranked(timed: Unranked[]): readonly Operation[] {
+  const endOf = ({ times }: Unranked): number => times[1] ?? Number.POSITIVE_INFINITY;
+  const byEnd = timed.filter(({ times }) => times[1] !== null).sort((a, b) => endOf(a) - endOf(b));
+  timed.sort((a, b) => a.times[0] - b.times[0]);
+  let [calls, returns] = [0, 0];
+  for (let rank = 0; ; rank++) {
+    const called = timed[calls];
+    const ended = byEnd[returns];
+    if (called !== undefined && (ended === undefined || called.times[0] <= endOf(ended))) {
+      called.call = rank;
+      called.return = null;
+      calls++;
+    } else if (ended !== undefined) {
+      ended.return = rank;
+      returns++;
+    } else return timed;
   }
-  return timed
-    .map((operation, at) => ({
-      ...operation,
-      call: calls[at] ?? 0,
-      return: returns[at] ?? null,
-    }))
-    .sort((a, b) => a.call - b.call);
 }
 
 /** One line per report: `{"node":"node1","group":3,"appliedIndex":118,"hash":"…"}`. */

@@ -38,16 +38,25 @@ export function show(value: Json): string {
 
 /** Assigns small numbers to values, starting at 0. Equal values get the same number. */
 export class Interner {
-  readonly #ids = new Map<string, number>();
+  /** Most values are no lists or maps, and need no canonical text. */
+  readonly #byValue = new Map<Json, number>();
+  readonly #byText = new Map<Json, number>();
   readonly #values: Json[] = [];
 
   idOf(value: Json): number {
-    const text = canonical(value);
-    const known = this.#ids.get(text);
+    const ids = typeof value === 'object' ? this.#byText : this.#byValue;
+    const name = typeof value === 'object' ? canonical(value) : value;
+    const known = ids.get(name);
     if (known !== undefined) return known;
-    this.#ids.set(text, this.#values.length);
+    ids.set(name, this.#values.length);
     this.#values.push(value);
     return this.#values.length - 1;
+  }
+
+  has(value: Json): boolean {
+    return typeof value === 'object'
+      ? this.#byText.has(canonical(value))
+      : this.#byValue.has(value);
   }
 
   valueOf(id: number): Json {

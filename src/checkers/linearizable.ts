@@ -70,6 +70,9 @@ type ObjectResult =
       readonly reached: string;
     };
 
+/** Gives a brief search about 30 steps for each operation. */
+const operationsPerQuestion = 32;
+
 /** Valid if the operations are linearizable for one of the possible initial values. */
 function checkObject(
   operations: readonly Operation[],
@@ -81,8 +84,15 @@ function checkObject(
   }));
   let gaveUp: ObjectResult | null = null;
   for (const initial of options.conventions.initials) {
-    if (options.kind.shortcut?.(operations, initial)) continue;
-    const finding = findLinearization(options.kind.problemOf(entries, initial), options.budget);
+    const problem = options.kind.problemOf(entries, initial);
+    const { shortcut } = options.kind;
+    if (shortcut !== undefined) {
+      // For most valid histories, the search is faster than the shortcut.
+      const brief = within(options.budget, Math.ceil(operations.length / operationsPerQuestion));
+      if (findLinearization(problem, brief).kind === 'linearizable') return { kind: 'valid' };
+      if (shortcut(operations, initial)) continue;
+    }
+    const finding = findLinearization(problem, options.budget);
     if (finding.kind === 'linearizable') return { kind: 'valid' };
     if (finding.kind === 'gave-up') gaveUp = finding;
     else if (options.kind.isIndivisible) return blockedOrder(operations, finding.deepest, initial);

@@ -27,7 +27,7 @@ export class Memo {
    * `bits` and `state`.
    */
   add(bits: Int32Array, state: number, hash: number): boolean {
-    const [from, to] = windowOf(bits, this.#openWords);
+    const { from, to } = windowOf(bits, this.#openWords);
     const mask = this.#slots.length - 1;
     let slot = hash & mask;
     for (let at = this.#slots[slot] ?? 0; at !== 0; at = this.#slots[slot] ?? 0) {
@@ -57,9 +57,14 @@ export class Memo {
     const open = this.#openWords;
     const size = headWords + open + to - from;
     if (at + size > this.#arena.length) this.#grow(at + size);
-    this.#arena.set([hash, state, from, to], at);
-    this.#arena.set(bits.subarray(0, open), at + headWords);
-    this.#arena.set(bits.subarray(from, to), at + headWords + open);
+    const arena = this.#arena;
+    arena[at] = hash;
+    arena[at + 1] = state;
+    arena[at + 2] = from;
+    arena[at + 3] = to;
+    let next = at + headWords;
+    for (let word = 0; word < open; word++) arena[next++] = bits[word] ?? 0;
+    for (let word = from; word < to; word++) arena[next++] = bits[word] ?? 0;
     this.#used += size;
     return at;
   }
@@ -92,10 +97,10 @@ interface Configuration {
 }
 
 /** After the first `start` words: words before `from` have all bits set, words from `to` on none. */
-function windowOf(bits: Int32Array, start: number): readonly [number, number] {
+function windowOf(bits: Int32Array, start: number): Pick<Configuration, 'from' | 'to'> {
   let from = start;
   while (from < bits.length && bits[from] === -1) from++;
   let to = bits.length;
   while (to > from && bits[to - 1] === 0) to--;
-  return [from, to];
+  return { from, to };
 }

@@ -98,7 +98,8 @@ export function modelNamed(
  * that fits.
  */
 export function workloadOf(operations: readonly Operation[]): Workload | null {
-  const names = new Set(operations.map(({ f }) => f));
+  const names = new Set<string>();
+  for (const { f } of operations) names.add(f);
   const only = (...those: string[]): boolean => [...names].every((name) => those.includes(name));
   if (operations.some(({ input }) => isMap(input) && 'Type' in input)) return 'etcd';
   if (only('txn')) return transactional(operations);

@@ -2,6 +2,7 @@
 // line, what was expected there, and what was found.
 
 import {
+  eachJsonLine,
   ednRows,
   jsonArrayRows,
   jsonLineRows,
@@ -14,6 +15,7 @@ import {
   isEtcdRow,
   isEventRow,
   isLog,
+  isNemesis,
   operationsOfEtcd,
   operationsOfIntervals,
   operationsOfRows,
@@ -58,7 +60,8 @@ export function readHistory(given: string, options: ReadingOptions = {}): Histor
 
 /** Without what editors and web pages add. All lines keep their numbers. */
 function plainText(given: string): string {
-  const text = given.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
+  const unmarked = given.replace(/^\uFEFF/, '');
+  const text = unmarked.includes('\r') ? unmarked.replace(/\r\n?/g, '\n') : unmarked;
   const isFenced = /^\s*```/.test(text);
   return isFenced ? text.replace(/^[ \t]*```.*$/gm, '') : text;
 }
@@ -71,8 +74,19 @@ function historyOfLog(text: string): History | Malformed {
 }
 
 function historyOfData(text: string): History | Malformed {
+  // The rows of a long run would need more memory than its operations.
+  if (hasIntervalLines(text)) return asHistory('dsys', operationsOfIntervals(eachJsonLine(text)));
   const rows = rowsOf(text);
   return rows.kind === 'malformed' ? rows : historyOf(rows.rows);
+}
+
+function hasIntervalLines(text: string): boolean {
+  if (!/^\s*\{ *"/.test(text)) return false;
+  for (const row of eachJsonLine(text)) {
+    if ('kind' in row) return false;
+    if (!isNemesis(row)) return 'call' in row.map && !('hash' in row.map) && !isEtcdRow(row);
+  }
+  return false;
 }
 
 function rowsOf(text: string): Rows {
@@ -89,8 +103,6 @@ function rowsOf(text: string): Rows {
   const expected = 'JSON lines, a JSON array, EDN, or a Jepsen log';
   return malformed(line, expected, start.split('\n')[0] ?? '');
 }
-
-const isNemesis = ({ map }: Row): boolean => map.process === 'nemesis';
 
 function historyOf(all: readonly Row[]): History | Malformed {
   // Without what happened to the cluster meanwhile.
@@ -119,7 +131,8 @@ function historyOf(all: readonly Row[]): History | Malformed {
 const names: Readonly<Record<string, string>> = { get: 'read', put: 'write', broadcast: 'add' };
 
 function renamed(operation: Operation): Operation {
-  return { ...operation, f: names[operation.f] ?? operation.f };
+  const f = names[operation.f];
+  return f === undefined ? operation : { ...operation, f };
 }
 
 function asHistory(

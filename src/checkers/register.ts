@@ -18,8 +18,10 @@ export const register: ObjectKind = {
   says,
   isReadOnly: ({ f, outcome }) => f === 'read' || (f === 'cas' && outcome === 'fail'),
   problemOf(entries, initial) {
-    const steps = entries.map(({ operation }) => stepOf(operation));
-    const model = new RegisterModel(steps, initial);
+    const model = new RegisterModel(
+      entries.map(({ operation }) => operation),
+      initial,
+    );
     return { intervals: entries.map((entry, at) => intervalOf(entry, model.kindOf(at))), model };
   },
   shortcut: findStaleRead,
@@ -32,56 +34,50 @@ function says({ f, outcome, output }: Operation, { failedCas, nullReads }: Conve
   return f !== 'read';
 }
 
-/**
- * A step of the model: read [value], write [value], append [text], cas [old, new], failed-cas
- * [old]. `write-unobserved` and `cas-to-unobserved` write a value that was never read.
- */
-type Step = readonly [
-  kind:
-    | 'read'
-    | 'write'
-    | 'append'
-    | 'cas'
-    | 'failed-cas'
-    | 'write-unobserved'
-    | 'cas-to-unobserved',
-  ...values: Json[],
-];
-
-function stepOf({ f, input, output, outcome }: Operation): Step {
-  if (f === 'read') return ['read', output];
-  if (f === 'append') return ['append', typeof input === 'string' ? input : show(input)];
-  if (f !== 'cas') return ['write', f === 'delete' ? null : input];
-  const [old, next] = pairOf(input);
-  return outcome === 'fail' ? ['failed-cas', old] : ['cas', old, next];
+/** What an operation does, in terms of states. */
+interface Step extends OperationRole {
+  readonly appends: string | null;
 }
 
 const unobserved = 0;
-const noRole: OperationRole = { needs: null, rejects: null, makes: null };
+const noStep: Step = { needs: null, rejects: null, makes: null, appends: null };
 
 class RegisterModel implements Model {
   readonly initial: number;
   readonly roles: Roles | null;
-  readonly #kinds = new Interner();
+  /** By kind. */
+  readonly #steps: Step[] = [];
   readonly #kindOf: readonly number[];
+  /** Those that were observed, or lead to one by appends. The state of a value is its id plus 1. */
   readonly #values = new Interner();
-  readonly #observed = new Set<string>();
-  readonly #observedTexts: readonly string[];
+  readonly #observedTexts: string[] = [];
   readonly #hasAppends: boolean;
   readonly #hasWrites: boolean;
-  readonly #next: number[][] = [];
+  /** The results of appends, by state and kind. */
+  readonly #appended: number[][] = [];
 
-  constructor(steps: readonly Step[], initial: Json) {
-    const observed = steps
-      .filter(([kind]) => kind === 'read' || kind === 'cas' || kind === 'failed-cas')
-      .map(([, value]) => value ?? null);
-    for (const value of observed) this.#observed.add(canonical(value));
-    this.#observedTexts = observed.filter((value) => typeof value === 'string');
-    this.#hasAppends = steps.some(([kind]) => kind === 'append');
-    this.#hasWrites = steps.some(([kind]) => kind === 'write');
-    this.#kindOf = steps.map((step) => this.#kinds.idOf(this.#mergeUnobserved(step)));
+  constructor(operations: readonly Operation[], initial: Json) {
+    for (const { f, input, output } of operations) {
+      if (f !== 'read' && f !== 'cas') continue;
+      const value = f === 'read' ? output : pairOf(input)[0];
+      this.#values.idOf(value);
+      if (typeof value === 'string') this.#observedTexts.push(value);
+    }
+    this.#hasAppends = operations.some(({ f }) => f === 'append');
+    const kinds = new Interner();
+    this.#kindOf = operations.map((operation) => {
+      const step = this.#stepOf(operation);
+      const kind = kinds.idOf(nameOf(step));
+      this.#steps[kind] = step;
+      return kind;
+    });
+    this.#hasWrites = this.#steps.some(({ needs, makes }) => needs === null && makes !== null);
     this.initial = this.#stateOf(initial);
-    this.roles = this.#hasAppends ? null : this.#rolesOfKinds();
+    const states = this.#values.size + 1;
+    // The result of an append depends on the previous value, so it has no role.
+    this.roles = this.#hasAppends
+      ? null
+      : { states, forgotten: unobserved, roleOf: (kind) => this.#steps[kind] ?? noStep };
   }
 
   /** The kind of the step at this position. */
@@ -90,23 +86,22 @@ class RegisterModel implements Model {
   }
 
   step(state: number, kind: number): number {
-    const row = this.#next[state] ?? [];
-    this.#next[state] = row;
-    const known = row[kind];
-    if (known !== undefined) return known;
-    const after = this.#compute(state, this.#stepOf(kind));
-    row[kind] = after;
-    return after;
+    const { needs, rejects, makes, appends } = this.#steps[kind] ?? noStep;
+    if ((needs !== null && state !== needs) || state === rejects) return impossible;
+    if (appends === null) return makes ?? state;
+    const row = this.#appended[state] ?? [];
+    this.#appended[state] = row;
+    row[kind] ??= this.#append(state, appends);
+    return row[kind];
   }
 
   isPure(kind: number): boolean {
-    const [step] = this.#stepOf(kind);
-    return step === 'read' || step === 'failed-cas';
+    const { makes, appends } = this.#steps[kind] ?? noStep;
+    return makes === null && appends === null;
   }
 
   observes(kind: number): boolean {
-    const [step] = this.#stepOf(kind);
-    return step === 'read' || step === 'cas' || step === 'cas-to-unobserved';
+    return (this.#steps[kind] ?? noStep).needs !== null;
   }
 
   isBlind(state: number): boolean {
@@ -119,50 +114,14 @@ class RegisterModel implements Model {
       : show(this.#values.valueOf(state - 1));
   }
 
-  /**
-   * The result of an append depends on the previous value, so there are no roles if there are
-   * appends.
-   */
-  #rolesOfKinds(): Roles {
-    const roles = Array.from({ length: this.#kinds.size }, (_, kind) =>
-      this.#role(this.#stepOf(kind)),
-    );
-    const states = this.#values.size + 1;
-    return { states, forgotten: unobserved, roleOf: (kind) => roles[kind] ?? noRole };
-  }
-
-  #role([kind, value = null, next = null]: Step): OperationRole {
-    if (kind === 'write-unobserved') return { ...noRole, makes: unobserved };
-    const state = this.#stateOf(value);
-    if (kind === 'write') return { ...noRole, makes: state };
-    if (kind === 'failed-cas') return { ...noRole, rejects: state };
-    if (kind === 'cas-to-unobserved') return { ...noRole, needs: state, makes: unobserved };
-    if (kind === 'cas') return { ...noRole, needs: state, makes: this.#stateOf(next) };
-    return { ...noRole, needs: state };
-  }
-
-  #stepOf(kind: number): Step {
-    return this.#kinds.valueOf(kind) as Step;
-  }
-
-  /** Writes of values that were never read become the same kind. */
-  #mergeUnobserved(step: Step): Step {
-    const [kind, value = null, next = null] = step;
-    if (kind === 'write' && this.#stateOf(value) === unobserved) return ['write-unobserved'];
-    return kind === 'cas' && this.#stateOf(next) === unobserved
-      ? ['cas-to-unobserved', value]
-      : step;
-  }
-
-  #compute(state: number, [kind, value = null, next = null]: Step): number {
-    if (kind === 'write-unobserved') return unobserved;
-    if (kind === 'write') return this.#stateOf(value);
-    if (kind === 'append') return this.#append(state, String(value));
-    const isThat = state !== unobserved && state === this.#stateOf(value);
-    if (kind === 'failed-cas') return isThat ? impossible : state;
-    if (!isThat) return impossible;
-    if (kind === 'cas-to-unobserved') return unobserved;
-    return kind === 'cas' ? this.#stateOf(next) : state;
+  #stepOf({ f, input, output, outcome }: Operation): Step {
+    if (f === 'read') return { ...noStep, needs: this.#stateOf(output) };
+    if (f === 'append')
+      return { ...noStep, appends: typeof input === 'string' ? input : show(input) };
+    if (f !== 'cas') return { ...noStep, makes: this.#stateOf(f === 'delete' ? null : input) };
+    const [old, next] = pairOf(input);
+    if (outcome === 'fail') return { ...noStep, rejects: this.#stateOf(old) };
+    return { ...noStep, needs: this.#stateOf(old), makes: this.#stateOf(next) };
   }
 
   #append(state: number, text: string): number {
@@ -173,7 +132,7 @@ class RegisterModel implements Model {
   }
 
   #stateOf(value: Json): number {
-    const isSeen = this.#observed.has(canonical(value)) || this.#leadsToObserved(value);
+    const isSeen = this.#values.has(value) || this.#leadsToObserved(value);
     return isSeen ? this.#values.idOf(value) + 1 : unobserved;
   }
 
@@ -183,6 +142,11 @@ class RegisterModel implements Model {
     const text = value === null ? '' : typeof value === 'string' ? value : show(value);
     return this.#observedTexts.some((each) => each.startsWith(text));
   }
+}
+
+/** Steps with the same name are of the same kind, for example all writes of values that were never read. */
+function nameOf({ needs, rejects, makes, appends }: Step): string {
+  return appends === null ? `${needs ?? ''} ${rejects ?? ''} ${makes ?? ''}` : `+${appends}`;
 }
 
 // Several registers that are read and written together atomically. The state is a map from name to

@@ -89,7 +89,7 @@ class Search {
   #observersLeft = 0;
   #requiredLeft = 0;
   #steps = 0;
-  #deepest: readonly number[] = [];
+  #deepest = new Int32Array();
 
   constructor(problem: Problem, budget: Budget) {
     this.#problem = problem;
@@ -122,7 +122,8 @@ class Search {
       const spent = this.#exceededLimit();
       if (spent !== null) return { kind: 'gave-up', why: spent, steps: this.#steps };
       const next = this.#pending.isCall(event) ? this.#tryCall(event) : this.#pass(event);
-      if (next === null) return { kind: 'violation', deepest: this.#deepest, steps: this.#steps };
+      if (next === null)
+        return { kind: 'violation', deepest: [...this.#deepest], steps: this.#steps };
       event = next;
     }
   }
@@ -250,7 +251,8 @@ class Search {
   #expireOptionals(): boolean {
     let missedAny = false;
     for (;;) {
-      const optional = this.#optionals[this.#expired] ?? -1;
+      const optional = this.#optionals[this.#expired];
+      if (optional === undefined) return missedAny;
       const interval = this.#problem.intervals[optional];
       if (interval === undefined || !this.#isTooLate(interval)) return missedAny;
       this.#expired++;
@@ -289,7 +291,7 @@ class Search {
   /** Undoes moves up to and including the last one that had alternatives. */
   #backtrack(): number | null {
     const trail = this.#trail;
-    if (trail.length > this.#deepest.length) this.#deepest = trail.operations();
+    if (trail.length > this.#deepest.length) this.#deepest = trail.operation.slice(0, trail.length);
     while (trail.length > 0) {
       trail.length--;
       const operation = trail.operation[trail.length] ?? 0;
@@ -335,7 +337,9 @@ function layoutOf(intervals: readonly Interval[]): {
   const open = intervals.filter((each) => each.return === null).length;
   const openWords = (open + 31) >> 5;
   let [nextOpen, next] = [0, openWords << 5];
-  const bitOf = Int32Array.from(intervals, (each) => (each.return === null ? nextOpen++ : next++));
+  const bitOf = new Int32Array(
+    intervals.map((each) => (each.return === null ? nextOpen++ : next++)),
+  );
   return { bitOf, words: (next + 31) >> 5, openWords };
 }
 
@@ -359,10 +363,11 @@ class PendingEvents {
   readonly #returnOf: Int32Array;
 
   constructor(intervals: readonly Interval[]) {
-    const events = intervals.flatMap((each, operation) => [
-      { time: each.call, operation, isCall: true },
-      ...(each.return === null ? [] : [{ time: each.return, operation, isCall: false }]),
-    ]);
+    const events: { time: number; operation: number; isCall: boolean }[] = [];
+    intervals.forEach(({ call, return: end }, operation) => {
+      events.push({ time: call, operation, isCall: true });
+      if (end !== null) events.push({ time: end, operation, isCall: false });
+    });
     events.sort((a, b) => a.time - b.time);
     const size = events.length + 2;
     this.#next = new Int32Array(size).map((_, at) => at + 1);
@@ -371,11 +376,11 @@ class PendingEvents {
     this.#isCall = new Uint8Array(size);
     this.#callOf = new Int32Array(intervals.length).fill(-1);
     this.#returnOf = new Int32Array(intervals.length).fill(-1);
-    for (const [index, { operation, isCall }] of events.entries()) {
+    events.forEach(({ operation, isCall }, index) => {
       this.#operations[index + 1] = operation;
       this.#isCall[index + 1] = isCall ? 1 : 0;
       (isCall ? this.#callOf : this.#returnOf)[operation] = index + 1;
-    }
+    });
   }
 
   get first(): number {
