@@ -1,40 +1,94 @@
 // `dsys replay FILE`: repeats a simulated run. Exit code 0 if it passes, 1 if it fails.
 
-import { readGivenFile } from '../src/home/atomic-files.ts';
+import { DsysError } from '../src/errors.ts';
+import { readGivenFile, writeGivenFile } from '../src/home/atomic-files.ts';
+import { awaitDebugger, parseCase } from '../src/search/case-file.ts';
 import type { Plan } from '../src/simulation/plan.ts';
 import { type ExpectedFailure, parseReplayFile } from '../src/simulation/replay.ts';
 import { summaryOf } from '../src/simulation/run-totals.ts';
 import { isAlike } from '../src/simulation/shrink.ts';
+import { TimelineObserver } from '../src/simulation/timeline.ts';
 import { failureLines, planLines, timeLine } from '../src/terminal/simulation-view.ts';
 import { paletteFor } from '../src/terminal/text.ts';
 import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
+import { numberFlag } from './cli/flags.ts';
 import type { Shown } from './cli/output.ts';
+import { pageFlag, viewerFlags, withPage } from './cli/viewer.ts';
 import { type ExplainedRun, runWithStory } from './simulation/explain.ts';
+import { replayCase, shownCase } from './simulation/program.ts';
+import { runPlan } from './simulation/run.ts';
 
 export default class Replay extends DsysCommand<typeof Replay> {
   static override summary = 'repeat a simulated run';
+  static override description =
+    'The file of a failed program runs that program or its test again. COMMAND replaces the ' +
+    'command in the file.';
+  static override usage = 'replay FILE [FLAGS] [-- COMMAND...]';
   static override group = 'prove';
   static override args = {
     file: Args.string({
       name: 'FILE',
       required: true,
       ignoreStdin: true,
-      description: 'file that dsys sim wrote for a failed seed',
+      description: 'file that a simulation wrote for a failed seed',
+    }),
+    command: Args.string({
+      name: 'COMMAND',
+      multiple: true,
+      ignoreStdin: true,
+      description: 'runs your test or program',
     }),
   };
   static override flags = {
     trace: Flags.string({ description: 'write every step to this file', helpValue: 'FILE' }),
+    ui: Flags.boolean({ description: 'show the run as a page, until Ctrl-C' }),
+    ...viewerFlags(['ui']),
+    html: pageFlag(),
+    inspect: Flags.boolean({ description: 'wait for a debugger before the run begins' }),
+    'inspect-port': numberFlag({
+      description: 'port for the debugger (default 9229; 0: a free one)',
+      min: 0,
+      max: 65_535,
+    })({ dependsOn: ['inspect'] }),
   };
-  static override examples = ['<%= config.bin %> replay sim-2.json'];
+  static override examples = [
+    '<%= config.bin %> replay sim-2.json',
+    '<%= config.bin %> replay sim-2.json --ui',
+  ];
 
-  async execute({ args, flags }: Input<typeof Replay>): Promise<Shown> {
-    const text = readGivenFile(args.file, 'a plan that dsys sim wrote for a failed seed');
-    const { plan, failure: before, story: about } = parseReplayFile(text, args.file);
+  async execute({ args, flags, output }: Input<typeof Replay>): Promise<Shown> {
+    const { file, command = [] } = args;
+    const text = readGivenFile(file, 'a file that a simulation wrote for a failed seed').replace(
+      /^\uFEFF/,
+      '',
+    );
+    const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
+    const saved = parseCase(text, file);
+    if (saved !== null) {
+      const run = await replayCase(saved, [command].flat(), port);
+      if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
+      return withPage(shownCase(file, saved, run), () => run.events, flags, output);
+    }
+    const { plan, failure: before, story: about } = parseReplayFile(text, file);
+    if (command.length > 0)
+      throw new DsysError({
+        code: 'usage',
+        message: `${file} takes no command`,
+        hint: 'leave it out',
+      });
+    if (port !== null) awaitDebugger(port);
     const startedAt = performance.now();
     const run = await runWithStory(plan, { trace: flags.trace ?? null });
     const elapsedMs = performance.now() - startedAt;
-    return shownReplay({ file: args.file, about, before, plan, run, elapsedMs });
+    const shown = shownReplay({ file, about, before, plan, run, elapsedMs });
+    return withPage(shown, () => eventsOf(plan), flags, output);
   }
+}
+
+async function eventsOf(plan: Plan): Promise<TimelineObserver['events']> {
+  const timeline = new TimelineObserver(plan);
+  await runPlan(plan, { observers: [timeline] });
+  return timeline.events;
 }
 
 interface ReplayResult {

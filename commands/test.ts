@@ -21,6 +21,8 @@ const workloads = Object.keys(exercises) as readonly ExerciseName[];
 /** A program reads its clock and writes its files without asking dsys. */
 const inside: readonly Disturbance[] = ['skew', 'power-cut', 'disk-slow', 'disk-full'];
 const possible = disturbances.filter((kind) => !inside.includes(kind));
+/** A program can survive these without a disk, and without looking for duplicates. */
+const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
 
 export default class Test extends DsysCommand<typeof Test> {
@@ -54,7 +56,7 @@ export default class Test extends DsysCommand<typeof Test> {
       max: 1000,
     })(),
     faults: Flags.string({
-      description: `random faults: all, or some of ${possible.join(', ')}`,
+      description: `random faults: all, none, or some of ${possible.join(', ')}`,
       helpValue: 'KINDS',
     }),
     latency: durationFlag({
@@ -78,6 +80,14 @@ export default class Test extends DsysCommand<typeof Test> {
     'start-timeout': durationFlag({ description: 'limit for the answer to init (default 10s)' }),
     settle: durationFlag({ description: 'limit for the nodes to agree at the end (default 10s)' }),
     seed: Flags.string({ description: 'seed for operations, faults and delays' }),
+    simulate: Flags.boolean({
+      description: 'run JavaScript or TypeScript in simulated time, where a seed repeats exactly',
+    }),
+    seeds: numberFlag({
+      description: 'number of simulated runs (default 100; with --seed, 1)',
+      min: 1,
+      max: 1_000_000,
+    })({ dependsOn: ['simulate'] }),
     ui: Flags.boolean({ description: 'show the test as a page while it runs, until Ctrl-C' }),
     ...viewerFlags(['ui']),
     html: pageFlag(),
@@ -87,12 +97,17 @@ export default class Test extends DsysCommand<typeof Test> {
     '<%= config.bin %> test echo -- python3 node.py',
     '<%= config.bin %> test broadcast --nodes 25 --latency 100ms -- ./broadcast',
     '<%= config.bin %> test lin-kv --faults kill,pause,split -- node raft.js',
+    '<%= config.bin %> test lin-kv --simulate --seeds 200 -- node raft.js',
   ];
 
   async execute({ args, flags, output }: Input<typeof Test>): Promise<Shown> {
     if (flags.new !== undefined) return shownStarter(flags.new);
     const [workload, ...command] = [args.workload ?? []].flat();
     const plan = planOf(workloadOf(workload), command, flags);
+    if (flags.simulate) {
+      const { shownSearch } = await import('./simulation/program.ts');
+      return shownSearch(plan, flags.seeds ?? (flags.seed === undefined ? 100 : 1), flags, output);
+    }
     const { shownTrial } = await import('./cli/trial.ts');
     return shownTrial(plan, flags, output);
   }
@@ -149,7 +164,7 @@ function planOf(
   return {
     ...{ workload, command, nodes, rate, topology, isolation, timeMs },
     clients: flags.clients ?? 2 * nodes,
-    faults: faultsOf(flags.faults),
+    faults: faultsOf(flags.faults ?? (flags.simulate ? simulatedFaults : 'none')),
     latency: { meanMs, distribution: flags['latency-dist'] },
     timeoutMs: flags.timeout ?? 1000 + 10 * meanMs,
     startMs: flags['start-timeout'] ?? 10_000,
@@ -158,7 +173,8 @@ function planOf(
   };
 }
 
-function faultsOf(text: string | undefined): readonly Disturbance[] {
+function faultsOf(text: string): readonly Disturbance[] {
+  if (text === 'none') return [];
   const faults = text === 'all' ? possible : parseDisturbances(text);
   const impossible = faults.find((kind) => inside.includes(kind));
   if (impossible === undefined) return faults;

@@ -93,6 +93,12 @@ export const errorCodes = {
   declined: facts(1, false, 'the user answered no'),
   'not-as-expected': facts(1, false, 'a scenario or lesson did not end as it should'),
   'program-failed': facts(1, false, 'a program under test has ended, or has broken the protocol'),
+  'not-simulated': facts(1, false, 'a simulated program uses files, sockets, processes or threads'),
+  'not-deterministic': facts(
+    1,
+    false,
+    'a simulated program does different things with the same seed',
+  ),
   interrupted: facts(130, false, 'interrupted by Ctrl-C'),
   internal: facts(70, false, 'a bug in dsys'),
 } as const satisfies Record<string, CodeFacts>;

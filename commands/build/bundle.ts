@@ -23,7 +23,7 @@ const installed = Object.keys(
 const rare = ['@grpc/grpc-js', 'execa', 'hdr-histogram-js', 'inquirer', 'ora', 'yaml'];
 
 /** The modules below src/ that package.json exports. */
-export const libraries = ['client/connect', 'testing/testing'];
+export const libraries = ['client/connect', 'testing/testing', 'sim/sim'];
 
 /** Code starts a module as a process of its own by such a path. Each of them becomes a bundle. */
 const programPath = /'dist\/src\/([\w/-]+)\.js'/g;

@@ -6,6 +6,7 @@ import { followRun, recordedTimeline } from '../../src/cluster/run-timeline.ts';
 import type { Run } from '../../src/cluster/runs.ts';
 import { advice, dsys } from '../../src/errors.ts';
 import {
+  failureOf,
   nodeOfClient,
   runTrial,
   type TrialPlan,
@@ -17,14 +18,9 @@ import { count, oneLine, verdictText } from '../../src/terminal/text.ts';
 import type { Viewer } from '../../src/viewer/server.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
 import { nothing, type Output, type Shown, verdictCodes } from './output.ts';
-import { pageLines, showViewer, type ViewerFlags, writePage } from './viewer.ts';
+import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
-interface TrialFlags extends ViewerFlags {
-  readonly ui: boolean;
-  readonly html: string | undefined;
-}
-
-export function shownTrial(plan: TrialPlan, flags: TrialFlags, output: Output): Promise<Shown> {
+export function shownTrial(plan: TrialPlan, flags: PageFlags, output: Output): Promise<Shown> {
   return interruptible(async (signal) => {
     const progress = await output.phases();
     let viewer = null as Viewer | null;
@@ -53,8 +49,8 @@ export function shownTrial(plan: TrialPlan, flags: TrialFlags, output: Output): 
   });
 }
 
-function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefined): Shown {
-  const { checked, failure, run, operations, failed, messages, latencyMs, faults } = result;
+export function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefined): Shown {
+  const { checked, misconduct, run, operations, failed, messages, latencyMs, faults } = result;
   const { workload, seed } = plan;
   const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
@@ -85,7 +81,7 @@ function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefi
     text,
     names: [checked.verdict],
     exitCode: verdictCodes[checked.verdict],
-    ...(failure !== null && { failure }),
+    ...(misconduct !== null && { failure: failureOf(misconduct, run) }),
   };
 }
 

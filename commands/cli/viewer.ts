@@ -27,6 +27,25 @@ export interface ViewerFlags {
   readonly port: number | undefined;
 }
 
+export interface PageFlags extends ViewerFlags {
+  readonly ui: boolean;
+  readonly html: string | undefined;
+}
+
+/** Prints the result of a run that is over, and writes or serves its page if that is wanted. */
+export async function withPage(
+  shown: Shown,
+  events: () => readonly TimelineEvent[] | Promise<readonly TimelineEvent[]>,
+  flags: PageFlags,
+  output: Output,
+): Promise<Shown> {
+  const { html, ui } = flags;
+  if (html !== undefined) await writePage(html, 'dsys', await events());
+  await output.finish({ ...shown, json: { ...shown.json, html } });
+  for (const line of pageLines(html)) output.note(line);
+  return ui ? serveViewer(finishedSource(await events()), flags, output) : nothing;
+}
+
 export async function serveViewer(
   source: ViewerSource,
   flags: ViewerFlags,

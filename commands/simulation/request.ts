@@ -38,10 +38,8 @@ export interface SimRequest {
 export function requestOf(flags: SimFlags): SimRequest {
   const { seed, seeds = 1, trace, workers = machineWorkers(), shrink, out } = flags;
   if (trace !== undefined && seeds > 1) throw oneTraceOnly(seeds);
-  if (seed !== undefined && !isSeed(seed)) throw wrongSeed('1 to 200 characters', seed);
-  const first = seed ?? String(freshSeed());
   return {
-    seeds: seeds === 1 ? [first] : seedsFrom(first, seeds),
+    seeds: seedsFrom(seed ?? String(freshSeed()), seeds),
     isFresh: seed === undefined,
     draw: drawOf(flags),
     workers: Math.min(workers, seeds),
@@ -76,7 +74,9 @@ export function drawFlags({ nodes, ticks, members, consensus }: DrawOptions): re
   ];
 }
 
-function seedsFrom(first: string, count: number): readonly string[] {
+export function seedsFrom(first: string, count: number): readonly string[] {
+  if (!isSeed(first)) throw wrongSeed('1 to 200 characters', first);
+  if (count === 1) return [first];
   const start = Number(first);
   if (!/^\d+$/.test(first) || !Number.isSafeInteger(start + count)) {
     throw wrongSeed(`a whole number with --seeds ${count}`, first);

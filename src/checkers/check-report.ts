@@ -52,7 +52,7 @@ function interval({ times: [call, end] }: Operation): string {
   return end === null ? `[${call}, …) outcome unknown` : `[${call}, ${end}]`;
 }
 
-function showOperation(operation: Operation): string {
+export function showOperation(operation: Operation): string {
   const { f, input, output, outcome } = operation;
   if (['read', 'write', 'cas', 'append', 'delete'].includes(f))
     return showRegisterOperation(operation);

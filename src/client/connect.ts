@@ -12,7 +12,7 @@ import type { ConnectOptions, Db } from './api.ts';
 import { type ClusterAccess, clusterAccess } from './cluster-home.ts';
 import type { Database } from './database.ts';
 import { openDatabase } from './open-database.ts';
-import type { ClientPlatform } from './platform.ts';
+import { type ClientPlatform, detour } from './platform.ts';
 import { loadPlatform } from './real-platform.ts';
 import { recordedDb, recordTo } from './recording-client.ts';
 import { checkName, invalid } from './requests.ts';
@@ -93,6 +93,8 @@ let opened = 0;
 export async function connect(options: ConnectOptions = {}): Promise<Db> {
   const { name, url } = options;
   checkName(name);
+  const simulated = detour.connect?.();
+  if (simulated !== undefined) return simulated;
   const platform = await loadPlatform();
   if (url?.startsWith('etcd://')) {
     const { connectToEtcd } = await import('../engines/etcd/engine.ts');

@@ -487,7 +487,7 @@ function delayOf({ delayMs, jitterMs }: Extract<Effect, { kind: 'slow' }>): stri
   return `${timeOf(delayMs)}${jitterMs === 0 ? '' : ` to ${timeOf(delayMs + jitterMs)}`}`;
 }
 
-function offsetOf(ms: number): string {
+export function offsetOf(ms: number): string {
   return `${ms < 0 ? '-' : '+'}${timeOf(Math.abs(ms))}`;
 }
 
@@ -495,7 +495,7 @@ function percentOf(share: number): string {
   return `${Math.round(share * 100)} %`;
 }
 
-function timeOf(ms: number): string {
+export function timeOf(ms: number): string {
   return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(2))} s`;
 }
 

@@ -1,7 +1,7 @@
 // Writes the timeline of a test while it runs, so that `dsys ui` can follow it.
 
 import { LineFile } from '../cluster/logs.ts';
-import type { TimelineEvent } from '../timeline/event.ts';
+import type { Opening, TimelineEvent } from '../timeline/event.ts';
 import { isClient } from './protocol.ts';
 import type { Parcel } from './switchboard.ts';
 
@@ -15,8 +15,9 @@ export class Journal {
   #messages = 0;
   #flushedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(path: string) {
+  constructor(path: string, opening: Pick<Opening, 'source' | 'cluster' | 'epochMs'>) {
     this.#file = new LineFile(path);
+    this.add({ t: 0, kind: 'opening', ...opening, partitions: 0 });
   }
 
   add(event: TimelineEvent): void {

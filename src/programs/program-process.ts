@@ -14,15 +14,42 @@ export interface ProgramLaunch {
   readonly guard: Guard;
 }
 
-interface Listener {
+export interface Listener {
   readonly onLine: (line: string) => void;
   /** Not after `kill`. For example `exit code 1`. */
   readonly onEnd: (how: string) => void;
 }
 
-export class ProgramProcess {
+/** A real or a simulated process. */
+export interface NodeProcess {
+  readonly printout: Printout;
+  /** The length of what it has not read yet, and of its unfinished line. */
+  readonly backlog: number;
+  send(line: string): void;
+  signal(name: 'SIGSTOP' | 'SIGCONT'): void;
+  kill(): Promise<void>;
+}
+
+/** Cuts the standard output of a process into lines. */
+export class Printout {
   /** What it has printed since its last line ended. */
   unfinished = '';
+  readonly #onLine: Listener['onLine'];
+
+  constructor(onLine: Listener['onLine']) {
+    this.#onLine = onLine;
+  }
+
+  add(text: string): void {
+    const lines = text.split('\n');
+    lines[0] = this.unfinished + lines[0];
+    this.unfinished = lines.pop() ?? '';
+    for (const line of lines) if (line.trim() !== '') this.#onLine(line);
+  }
+}
+
+export class ProgramProcess implements NodeProcess {
+  readonly printout: Printout;
   readonly #child: ChildProcess;
   readonly #ended: Promise<void>;
   #unsent = '';
@@ -43,12 +70,8 @@ export class ProgramProcess {
     const forget = child.pid === undefined ? null : guard.watchGroup(child.pid);
     // Its end says more than a broken pipe.
     child.stdin?.on('error', () => undefined).write('\n');
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-      const lines = text.split('\n');
-      lines[0] = this.unfinished + lines[0];
-      this.unfinished = lines.pop() ?? '';
-      for (const line of lines) if (!this.#isOver && line.trim() !== '') onLine(line);
-    });
+    this.printout = new Printout((line) => this.#isOver || onLine(line));
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => this.printout.add(text));
     this.#ended = new Promise<string>((resolve) => {
       child.on('error', ({ message }) => resolve(message));
       child.on('exit', (code, signal) => resolve(signal ?? `exit code ${code}`));
@@ -59,9 +82,8 @@ export class ProgramProcess {
     });
   }
 
-  /** The length of what it has not read yet, and of its unfinished line. */
   get backlog(): number {
-    return (this.#child.stdin?.writableLength ?? 0) + this.unfinished.length;
+    return (this.#child.stdin?.writableLength ?? 0) + this.printout.unfinished.length;
   }
 
   /** The lines of one turn of the event loop are written together. */

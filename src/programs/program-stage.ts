@@ -1,33 +1,38 @@
 // Programs that read and write JSON lines, as a stage for workloads and random faults. Every message passes
 // through it, and the first one that breaks the protocol ends the test.
 //
-//   request ─┐                    ┌─► ProgramProcess (n1, n2, …)
+//   request ─┐                    ┌─► NodeProcess (n1, n2, …)
 //   a line ──┼─► Switchboard ─────┼─► Store (lin-kv, …)
 //   a store ─┘                    └─► the request that it answers
 
 import { type JsonMap, show } from '../checkers/json.ts';
-import { pause } from '../cluster/wait-until.ts';
 import { type NodeId, nodeId } from '../core/model/ids.ts';
 import type { Random } from '../core/model/random.ts';
 import { isNetworkEffect, type LiveEffect } from '../faults/fault.ts';
-import { clearTimeout, monotonicMs, setTimeout } from '../real-time.ts';
+import type { Timer } from '../faults/faulty-transport.ts';
 import { faultEvent, type NodeCondition, type OperationEvent, rounded } from '../timeline/event.ts';
 import type { BareStage, StageAction } from '../world/stage.ts';
 import type { Journal } from './journal.ts';
-import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
+import type { Listener, NodeProcess } from './program-process.ts';
 import { isClient, type Message, type Misconduct, messageOf, parseMessage } from './protocol.ts';
 import { newStores, type Store } from './stores.ts';
 import { type Latency, type Parcel, Switchboard } from './switchboard.ts';
 
+/** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
+export interface ProgramHost extends Timer {
+  start(node: string, listener: Listener): NodeProcess;
+  onMessage?(node: string, message: Message): void;
+}
+
 interface ProgramStageOptions {
   readonly nodes: readonly NodeId[];
-  readonly launchOf: (node: string) => ProgramLaunch;
+  readonly host: ProgramHost;
   /** The requests that a node gets after `init`, whenever it starts. */
   readonly greetings: readonly JsonMap[];
   readonly startMs: number;
   readonly latency: Latency;
   readonly random: Random;
-  readonly journal: Journal;
+  readonly journal: Journal | null;
   readonly signal: AbortSignal;
 }
 
@@ -49,13 +54,12 @@ export class ProgramStage implements BareStage {
   readonly consensus = 'raft';
   /** Aborts after Ctrl-C or a misconduct. */
   readonly signal: AbortSignal;
-  misconduct: Misconduct | null = null;
+  misconduct: (Misconduct & { readonly atMs: number }) | null = null;
   readonly #options: ProgramStageOptions;
   readonly #over = new AbortController();
-  readonly #began = monotonicMs();
   readonly #switchboard: Switchboard;
   readonly #stores: ReadonlyMap<string, Store>;
-  readonly #processes = new Map<string, ProgramProcess>();
+  readonly #processes = new Map<string, NodeProcess>();
   /** Nodes that have answered their greetings. */
   readonly #ready = new Set<string>();
   readonly #faults = new Map<string, LiveEffect>();
@@ -78,9 +82,9 @@ export class ProgramStage implements BareStage {
       nodes,
       latency,
       random: random.stream('network'),
-      timer: { monotonicMs: () => this.nowMs(), after },
+      timer: options.host,
       deliver: (parcel) => this.#deliver(parcel),
-      lose: (parcel) => journal.addMessage(this.nowMs(), parcel, true),
+      lose: (parcel) => journal?.addMessage(this.nowMs(), parcel, true),
     });
     void this.#watchBacklog();
   }
@@ -91,11 +95,11 @@ export class ProgramStage implements BareStage {
   }
 
   nowMs(): number {
-    return rounded(monotonicMs() - this.#began);
+    return this.#options.host.monotonicMs();
   }
 
   sleep(ms: number): Promise<void> {
-    return pause(ms);
+    return new Promise((resolve) => this.#options.host.after(ms, resolve));
   }
 
   async act(action: StageAction, node: string): Promise<void> {
@@ -124,18 +128,19 @@ export class ProgramStage implements BareStage {
   async request(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
     const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
     const trouble = faults.find((effect) => effect.node === node);
-    if (trouble?.how === 'slow') await pause(trouble.delayMs);
+    if (trouble?.how === 'slow') await this.sleep(trouble.delayMs);
     // Without the pause, a client that retries immediately would block the event loop.
-    if (!this.#ready.has(node) || trouble?.how === 'refuse') return pause(1).then(() => 'refused');
+    if (!this.#ready.has(node) || trouble?.how === 'refuse')
+      return this.sleep(1).then(() => 'refused');
     if (trouble === undefined || trouble.how === 'slow')
       return this.#ask(client, node, body, timeoutMs);
-    if (trouble.how !== 'reset') await pause(timeoutMs);
+    if (trouble.how !== 'reset') await this.sleep(timeoutMs);
     return 'silent';
   }
 
   /** Ends the test. Only the first misconduct counts, because it may cause others. */
   blame(misconduct: Misconduct): void {
-    if (!this.signal.aborted) this.misconduct = misconduct;
+    if (!this.signal.aborted) this.misconduct = { ...misconduct, atMs: this.nowMs() };
     this.#over.abort();
   }
 
@@ -146,9 +151,9 @@ export class ProgramStage implements BareStage {
   }
 
   async #start(node: string): Promise<void> {
-    const { launchOf, greetings, startMs } = this.#options;
+    const { host, greetings, startMs } = this.#options;
     if (this.#processes.has(node) || this.signal.aborted) return;
-    const started = new ProgramProcess(launchOf(node), {
+    const started = host.start(node, {
       onLine: (line) => this.#onLine(node, line),
       onEnd: (how) => {
         this.#report(node, 'crashed');
@@ -175,14 +180,14 @@ export class ProgramStage implements BareStage {
   }
 
   #report(node: string, condition: NodeCondition): void {
-    this.#options.journal.add({ t: this.nowMs(), kind: 'condition', node, condition });
+    this.#options.journal?.add({ t: this.nowMs(), kind: 'condition', node, condition });
   }
 
   #changeFault(id: string, effect: LiveEffect, phase: 'start' | 'end'): void {
     if (phase === 'start') this.#faults.set(id, effect);
     else if (!this.#faults.delete(id)) return;
     this.#switchboard.change([...this.#faults.values()].filter(isNetworkEffect));
-    this.#options.journal.add(
+    this.#options.journal?.add(
       faultEvent({ t: this.nowMs(), id, phase, effect, nodes: this.nodes }),
     );
   }
@@ -192,13 +197,13 @@ export class ProgramStage implements BareStage {
     const id = this.#askers.push(client) - 1;
     const began = this.nowMs();
     const answered = new Promise<Reply>((resolve) => this.#open.set(id, resolve));
-    const cancel = after(timeoutMs, () => this.#open.get(id)?.('silent'));
+    const cancel = this.#options.host.after(timeoutMs, () => this.#open.get(id)?.('silent'));
     this.#switchboard.send(client, messageOf(client, node, { ...body, msg_id: id }));
     const reply = await answered;
     cancel();
     this.#open.delete(id);
     if (client !== usher)
-      this.#options.journal.add(operationOf(client, body, reply, [began, this.nowMs()]));
+      this.#options.journal?.add(operationOf(client, body, reply, [began, this.nowMs()]));
     return reply;
   }
 
@@ -206,8 +211,10 @@ export class ProgramStage implements BareStage {
     if (this.signal.aborted) return;
     const message = parseMessage(line);
     if (typeof message === 'string') this.blame(garbage(node, line, message));
-    else if (this.#exists(message.dest)) this.#switchboard.send(node, message);
-    else this.blame(unknownReceiver(node, message, [...this.#stores.keys()]));
+    else if (this.#exists(message.dest)) {
+      this.#options.host.onMessage?.(node, message);
+      this.#switchboard.send(node, message);
+    } else this.blame(unknownReceiver(node, message, [...this.#stores.keys()]));
   }
 
   #exists(name: string): boolean {
@@ -218,7 +225,7 @@ export class ProgramStage implements BareStage {
     const { src, dest, body, line } = parcel.message;
     const [receiver, store] = [this.#processes.get(dest), this.#stores.get(dest)];
     const isLost = receiver === undefined && store === undefined && !isClient(dest);
-    this.#options.journal.addMessage(this.nowMs(), parcel, isLost);
+    this.#options.journal?.addMessage(this.nowMs(), parcel, isLost);
     if (receiver !== undefined) receiver.send(numbered(parcel.message, this.#delivered++));
     else if (store !== undefined) {
       const answer = { ...store(body, src), in_reply_to: body.msg_id ?? null };
@@ -237,17 +244,12 @@ export class ProgramStage implements BareStage {
   }
 
   async #watchBacklog(): Promise<void> {
-    for (; !this.signal.aborted; await pause(backlogEveryMs)) {
+    for (; !this.signal.aborted; await this.sleep(backlogEveryMs)) {
       const queues = [...this.#processes].sort(([, a], [, b]) => b.backlog - a.backlog);
       const all = queues.reduce((sum, [, { backlog }]) => sum + backlog, this.#switchboard.backlog);
       if (all > backlogMax) this.blame(flooded(queues[0]?.[0] ?? ''));
     }
   }
-}
-
-function after(ms: number, callback: () => void): () => void {
-  const timer = setTimeout(callback, ms);
-  return () => clearTimeout(timer);
 }
 
 /** For the charts of a page that follows the test. */
@@ -289,7 +291,7 @@ function silent(
   node: string,
   { type }: JsonMap,
   ms: number,
-  { unfinished }: ProgramProcess,
+  { printout: { unfinished } }: NodeProcess,
 ): Misconduct {
   const what = `has not answered ${type} within ${ms / 1000} s`;
   if (unfinished !== '')

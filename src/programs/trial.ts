@@ -24,8 +24,8 @@ import { createRun, programTests, type Run, saveHistory, saveSummary } from '../
 import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { DsysError } from '../errors.ts';
-import { monotonicMs, wallMs } from '../real-time.ts';
-import { formatEvents } from '../timeline/event.ts';
+import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../real-time.ts';
+import { formatEvents, rounded } from '../timeline/event.ts';
 import { percentile } from '../timeline/operations.ts';
 import { filled } from '../world/cast.ts';
 import { type Recorded, Recorder } from '../world/recorder.ts';
@@ -33,8 +33,8 @@ import { type LoadPlan, playWorkload } from '../world/workloads.ts';
 import { type Exercise, type ExerciseName, exercises, type Setting } from './exercises.ts';
 import { Journal } from './journal.ts';
 import { ProgramClient, type Tally } from './program-client.ts';
-import type { ProgramLaunch } from './program-process.ts';
-import { nodeNames, ProgramStage } from './program-stage.ts';
+import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
+import { nodeNames, type ProgramHost, ProgramStage } from './program-stage.ts';
 import type { Misconduct } from './protocol.ts';
 import type { Latency } from './switchboard.ts';
 
@@ -51,11 +51,14 @@ export interface TrialPlan extends LoadPlan {
   readonly settleMs: number;
 }
 
-export interface TrialResult {
-  readonly run: Run;
+export interface Judged {
+  readonly history: string;
+  readonly model: string;
   readonly checked: CheckerResult;
   /** Set if the program has broken the protocol. */
-  readonly failure: DsysError | null;
+  readonly misconduct: ProgramStage['misconduct'];
+  /** Why a history without a violation proves too little. */
+  readonly doubt: string | null;
   /** While the workload ran. `failed`: with an error, or without an answer. */
   readonly operations: number;
   readonly failed: number;
@@ -64,6 +67,20 @@ export interface TrialResult {
   /** True if a latency is the time until all reads have an element. */
   readonly isSpread: boolean;
   readonly faults: Readonly<Record<string, number>>;
+}
+
+export interface TrialResult extends Omit<Judged, 'history'> {
+  readonly run: Run;
+}
+
+interface Venue {
+  readonly host: ProgramHost;
+  readonly journal: Journal | null;
+  readonly signal: AbortSignal;
+  /** Runs while the workload does. */
+  readonly beside?: () => Promise<void>;
+  /** Before the checker runs, which can take long. */
+  readonly onCheck?: () => void;
 }
 
 const checkMsMax = 60_000;
@@ -89,9 +106,16 @@ export async function runTrial(
     const run = createRun(programTests(), plan.workload);
     guard.watchDirectory(run.directory);
     await onBegin(run);
-    const result = await new Trial(plan, run, guard, signal).play(progress);
+    const journal = new Journal(timelineFile(run), {
+      source: 'live',
+      cluster: run.name,
+      epochMs: wallMs(),
+    });
+    const host = liveHost(plan, run, guard);
+    const judged = await new Trial(plan, { host, journal, signal }).play(progress);
+    recordTrial(plan, run, judged);
     guard.dismiss();
-    return result;
+    return { ...judged, run };
   } finally {
     await guard.end();
   }
@@ -102,80 +126,70 @@ export function nodeOfClient(client: number, { clients, nodes }: TrialPlan): str
   return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + 1}`;
 }
 
-class Trial {
-  readonly #plan: TrialPlan;
-  readonly #run: Run;
-  readonly #signal: AbortSignal;
-  readonly #journal: Journal;
-  readonly #exercise: Exercise;
-  readonly #stage: ProgramStage;
-  readonly #recorder = new Recorder(() => Math.round(this.#stage.nowMs() * 1000));
-  readonly #tally: Tally = new Map();
+export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged): void {
+  const { history, checked, misconduct, doubt, model } = judged;
+  saveHistory(run, history);
+  if (checked.verdict === 'invalid') {
+    const violation = violationOf(checked, recordedTimeline({ ...run, text: history }));
+    appendFileSync(timelineFile(run), formatEvents([violation]));
+  }
+  saveSummary(run, { model, isolation, difference: misconduct && (checked.why ?? null), doubt });
+}
 
-  constructor(plan: TrialPlan, run: Run, guard: Guard, signal: AbortSignal) {
+export class Trial {
+  readonly stage: ProgramStage;
+  readonly #plan: TrialPlan;
+  readonly #venue: Venue;
+  readonly #exercise: Exercise;
+  readonly #recorder = new Recorder(() => this.#nextMicros());
+  readonly #tally: Tally = new Map();
+  #micros = 0;
+
+  constructor(plan: TrialPlan, venue: Venue) {
     const nodes = nodeNames(plan.nodes);
-    const journal = new Journal(timelineFile(run));
     this.#plan = plan;
-    this.#run = run;
-    this.#signal = signal;
-    this.#journal = journal;
-    this.#exercise = exercises[plan.workload]({ ...plan, nodes, nowMs: () => this.#stage.nowMs() });
-    this.#stage = new ProgramStage({
-      ...plan,
-      nodes,
-      launchOf: (node) => ({ ...launchOf(node, plan, run), guard }),
-      greetings: this.#exercise.greetings ?? [],
-      random: seededRandom(plan.seed),
-      journal,
-      signal,
-    });
-    journal.add({
-      t: 0,
-      kind: 'opening',
-      source: 'live',
-      cluster: run.name,
-      epochMs: wallMs(),
-      partitions: 0,
-    });
+    this.#venue = venue;
+    this.#exercise = exercises[plan.workload]({ ...plan, nodes, nowMs: () => this.stage.nowMs() });
+    const greetings = this.#exercise.greetings ?? [];
+    const random = seededRandom(plan.seed);
+    this.stage = new ProgramStage({ ...plan, ...venue, nodes, greetings, random });
   }
 
-  async play(progress: WaitProgress): Promise<TrialResult> {
-    const { doubt, ...facts } = await this.#perform(progress).finally(async () => {
-      await this.#stage.close();
-      this.#journal.close();
+  async play(progress: WaitProgress): Promise<Judged> {
+    const facts = await this.#perform(progress).finally(async () => {
+      await this.stage.close();
+      this.#venue.journal?.close();
     });
-    assertNotInterrupted({ signal: this.#signal });
+    assertNotInterrupted(this.#venue);
     progress.begin('checking the history');
-    const { misconduct } = this.#stage;
-    const difference = misconduct && `${misconduct.node} ${misconduct.what}`;
+    const { misconduct } = this.stage;
+    const why = misconduct && `${misconduct.node} ${misconduct.what}`;
     const { model, format } = this.#exercise;
     const history = formatHistory(format, this.#recorder.operations, []);
     const checked: CheckerResult =
-      difference === null
-        ? withDoubt(this.#check(history), doubt)
-        : { verdict: 'invalid', model, operations: facts.operations, why: difference };
-    saveHistory(this.#run, history);
-    if (checked.verdict === 'invalid') {
-      const violation = violationOf(checked, recordedTimeline({ ...this.#run, text: history }));
-      appendFileSync(timelineFile(this.#run), formatEvents([violation]));
-    }
-    saveSummary(this.#run, { model, isolation: this.#plan.isolation, difference, doubt });
-    return {
-      ...facts,
-      run: this.#run,
-      checked,
-      failure: misconduct && failureOf(misconduct, this.#run),
-    };
+      why === null
+        ? withDoubt(this.#check(history), facts.doubt)
+        : { verdict: 'invalid', model, operations: facts.operations, why };
+    return { ...facts, history, model, checked, misconduct };
+  }
+
+  /** In simulated time, many things happen in the same instant. The history keeps their order. */
+  #nextMicros(): number {
+    this.#micros = Math.max(this.#micros + 1, Math.round(this.stage.nowMs() * 1000));
+    return this.#micros;
   }
 
   async #perform(progress: WaitProgress) {
-    const [plan, stage, workload] = [this.#plan, this.#stage, this.#exercise];
+    const [plan, stage, workload] = [this.#plan, this.stage, this.#exercise];
     progress.begin('starting the nodes');
     await stage.act('start', 'all');
     progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const all = this.#connect();
     const clients = all.slice(0, plan.clients);
-    const faults = await playWorkload({ stage, workload, clients, plan, signal: stage.signal });
+    const [faults] = await Promise.all([
+      playWorkload({ stage, workload, clients, plan, signal: stage.signal }),
+      this.#venue.beside?.(),
+    ]);
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
@@ -204,7 +218,7 @@ class Trial {
           node: nodeOfClient(at + 1, plan),
           random: seededRandom(`${plan.seed}/client/${at}`),
           timeoutMs: plan.timeoutMs,
-          stage: this.#stage,
+          stage: this.stage,
           recorder: this.#recorder,
           tally: this.#tally,
         }),
@@ -218,7 +232,7 @@ class Trial {
   async #settle(clients: readonly ProgramClient[]): Promise<string | null> {
     const { finish, format } = this.#exercise;
     const { operations } = this.#recorder;
-    const [stage, before] = [this.#stage, operations.length];
+    const [stage, before] = [this.stage, operations.length];
     const endMs = stage.nowMs() + this.#plan.settleMs;
     while (finish !== undefined && !stage.signal.aborted) {
       await stage.sleep(Math.min(calmMs, this.#plan.settleMs));
@@ -234,11 +248,12 @@ class Trial {
   }
 
   #check(history: string): CheckerResult {
+    this.#venue.onCheck?.();
     const endMs = monotonicMs() + checkMsMax;
     const budget = { memoryBytesMax: checkBytesMax, isOver: () => monotonicMs() > endMs };
     const { isolation } = this.#plan;
     const result = checkText(history, { model: this.#exercise.model, isolation, budget });
-    if ('kind' in result) throw invalidHistory(this.#run.name, result);
+    if ('kind' in result) throw invalidHistory(this.#plan.workload, result);
     return result;
   }
 }
@@ -249,23 +264,44 @@ function durationsOf(operations: readonly Recorded[]): readonly number[] {
     .map(({ call, return: end }) => ((end ?? call) - call) / 1000);
 }
 
-const logOf = ({ directory }: Run, node: string): string => join(directory, `${node}.log`);
+export const logOf = ({ directory }: Run, node: string): string => join(directory, `${node}.log`);
+
+function liveHost(plan: TrialPlan, run: Run, guard: Guard): ProgramHost {
+  const began = monotonicMs();
+  return {
+    monotonicMs: () => rounded(monotonicMs() - began),
+    after(ms, callback) {
+      const timer = setTimeout(callback, ms);
+      return () => clearTimeout(timer);
+    },
+    start(node, listener) {
+      const dir = join(run.directory, node);
+      mkdirSync(dir, { recursive: true });
+      return new ProgramProcess(
+        { ...commandOf(node, plan, dir), log: logOf(run, node), guard },
+        listener,
+      );
+    },
+  };
+}
 
 /** A node keeps its directory when it is killed and started again. */
-function launchOf(node: string, { command }: TrialPlan, run: Run): Omit<ProgramLaunch, 'guard'> {
-  const names = { node, index: node.slice(1), dir: join(run.directory, node) };
-  mkdirSync(names.dir, { recursive: true });
+export function commandOf(
+  node: string,
+  { command }: TrialPlan,
+  dir: string,
+): Pick<ProgramLaunch, 'command' | 'env'> {
+  const index = node.slice(1);
   return {
-    command: command.map((word) => filled(word, names)),
-    env: { ...process.env, DSYS_NODE: node, DSYS_INDEX: names.index, DSYS_DIR: names.dir },
-    log: logOf(run, node),
+    command: command.map((word) => filled(word, { node, index, dir })),
+    env: { ...process.env, DSYS_NODE: node, DSYS_INDEX: index, DSYS_DIR: dir },
   };
 }
 
 const logLines = 15;
 const shownLengthMax = 300;
 
-function failureOf({ node, what, line, hint }: Misconduct, run: Run): DsysError {
+export function failureOf({ node, what, line, hint }: Misconduct, run: Run): DsysError {
   const log = logOf(run, node);
   const ending = lastLines(log, logLines);
   const quoted = (text: string) => `  ${text.slice(0, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;

@@ -100,7 +100,7 @@ export function planOf(
   };
 }
 
-class SimulatedStage implements Stage {
+export class SimulatedStage implements Stage {
   readonly db: Db;
   nodes: readonly string[];
   readonly consensus: ConsensusName;

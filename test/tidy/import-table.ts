@@ -214,13 +214,54 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       cluster: 'values',
       faults: 'values',
       home: 'values',
+      sandbox: 'values',
+      search: 'values',
+      simulation: 'values',
       timeline: 'values',
       world: 'values',
       'real-time': 'values',
       errors: 'values',
     },
     [],
-    ['node:child_process', 'node:fs', 'node:path'],
+    ['node:child_process', 'node:events', 'node:fs', 'node:os', 'node:path', 'node:worker_threads'],
+  ),
+  // Runs the JavaScript of users deterministically. It knows nothing of clusters.
+  sandbox: allow(
+    { 'core/model': 'types', home: 'values', 'real-time': 'values', errors: 'values' },
+    ['memfs', 'sucrase'],
+    'all',
+  ),
+  // Looks for a seed with which a user's program fails, and tells its story.
+  search: allow(
+    {
+      faults: 'values',
+      home: 'values',
+      sandbox: 'types',
+      simulation: 'values',
+      timeline: 'types',
+      wire: 'values',
+      world: 'types',
+      errors: 'values',
+    },
+    [],
+    ['node:crypto', 'node:fs', 'node:inspector', 'node:module', 'node:path'],
+  ),
+  // What a test suite imports to run its code against simulated clusters.
+  sim: allow(
+    {
+      'core/model': 'values',
+      client: 'values',
+      faults: 'values',
+      home: 'values',
+      sandbox: 'values',
+      search: 'values',
+      simulation: 'values',
+      terminal: 'values',
+      world: 'values',
+      errors: 'values',
+    },
+    [],
+    'all',
   ),
   // The process that plays network faults for servers that use TCP.
   proxy: allow(
@@ -273,6 +314,8 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     home: 'values',
     lessons: 'values',
     programs: 'values',
+    search: 'values',
+    sim: 'values',
     simulation: 'values',
     checkers: 'values',
     faults: 'values',
@@ -353,6 +396,8 @@ export const packageImporters: Readonly<Record<string, readonly string[]>> = {
   // not load the node.
   zeromq: ['src/runtime/transport/zeromq.ts', 'src/client/real-platform.ts'],
   'classic-level': ['src/runtime/storage/engine.ts'],
+  memfs: ['src/sandbox/directory.ts'],
+  sucrase: ['src/sandbox/sources.ts'],
   msgpackr: ['src/wire/msgpack.ts'],
   'prom-client': ['src/runtime/monitoring/metrics.ts'],
   // In browsers, keys are hashed without Node's Buffer.
@@ -384,6 +429,8 @@ export const entries = {
     'src/client/connect.ts',
     'src/client/socket-process.ts',
     'src/testing/testing.ts',
+    'src/sim/sim.ts',
+    'src/programs/trial-thread.ts',
     'src/cluster/guard.ts',
     'src/gateways/redis/main.ts',
     'src/proxy/main.ts',

@@ -1,0 +1,5 @@
+// The types of `import … from 'dsys/sim'`.
+
+/// <reference path="./globals.d.ts" />
+
+export * from '../../dist/lib/sim/sim.js';

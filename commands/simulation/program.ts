@@ -1,0 +1,143 @@
+// A user's program in the simulator: `dsys test --simulate`, and `dsys replay` for its failures and those of
+// `dsys/sim`.
+
+import { historyOf } from '../../src/cluster/history-file.ts';
+import { recordedTimeline } from '../../src/cluster/run-timeline.ts';
+import type { Run } from '../../src/cluster/runs.ts';
+import { advice, dsys } from '../../src/errors.ts';
+import type { AmbushPlan } from '../../src/programs/ambushes.ts';
+import { scriptIn } from '../../src/programs/script.ts';
+import type { TrialPlan } from '../../src/programs/trial.ts';
+import { recordPlan, searchTrials, type TrialFinding } from '../../src/programs/trial-search.ts';
+import { type Case, type Replayed, saveCase } from '../../src/search/case-file.ts';
+import { hashOf } from '../../src/search/search.ts';
+import { replayInTest } from '../../src/sim/test-runner.ts';
+import { folded, terminalWidth } from '../../src/terminal/columns.ts';
+import { runnable } from '../../src/terminal/invocation.ts';
+import { RunProgress } from '../../src/terminal/phases.ts';
+import { count, oneLine, verdictText } from '../../src/terminal/text.ts';
+import { interruptible } from '../cli/interrupt.ts';
+import { type Output, type Shown, verdictCodes } from '../cli/output.ts';
+import { shownResult } from '../cli/trial.ts';
+import { type PageFlags, withPage } from '../cli/viewer.ts';
+import { seedsFrom } from './request.ts';
+
+export async function shownSearch(
+  wanted: TrialPlan,
+  total: number,
+  flags: PageFlags,
+  output: Output,
+): Promise<Shown> {
+  const seeds = seedsFrom(wanted.seed, total);
+  const phases = await output.phases();
+  const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
+  const { found, run } = await interruptible(async (signal) => {
+    const found = await searchTrials(wanted, seeds, signal, ({ verdict }) => {
+      if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
+      else progress.advance(null);
+    });
+    return { found, ...(await recordPlan(found.plan, signal, null)) };
+  }).finally(() => progress.end());
+  return withPage(shownFinding(wanted, found, run), () => eventsOf(run), flags, output);
+}
+
+function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
+  const { plan, seeds, undecided, traceHash } = found;
+  const { verdict, why, story, judged } = found.run;
+  const { json, failure, ...live } = shownResult(plan.trial, { ...judged, run }, undefined);
+  const failures =
+    verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];
+  const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
+  const { latency, rate } = plan.trial;
+  const text = () => [
+    `WORKLOAD  ${wanted.workload}, ${count(wanted.nodes, 'node')}, ${count(wanted.clients, 'client')}, simulated`,
+    `FAULTS    ${wanted.faults.join(', ').replace('partition', 'split') || 'none'}`,
+    `SEEDS     ${seeds} from ${wanted.seed}${undecided > 0 ? `, ${undecided} without a verdict` : ''}, trace ${traceHash}`,
+    `LOGS      ${run.directory}`,
+    '',
+    verdict === 'valid'
+      ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
+      : `${verdictText(verdict)}  seed ${plan.seed}: latency ${latency.meanMs} ms, ${rate} operations per second`,
+    ...(verdict === 'valid' ? [] : storyLines(story, why)),
+    ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(runnable),
+  ];
+  return {
+    ...live,
+    json: { ...json, firstSeed: wanted.seed, seeds, undecided, traceHash, failures },
+    text,
+    ...(failure && {
+      failure: failure.with({
+        message: [`seed ${plan.seed}:`, ...story.slice(0, -1), failure.message].join('\n'),
+        hint: advice`${failure.advice}; repeat it: ${dsys`replay ${failures[0]?.replay ?? ''}`}`,
+      }),
+    }),
+  };
+}
+
+/**
+ * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
+ * debugger.
+ */
+export async function replayCase(
+  { caller, plan, directory }: Case,
+  command: readonly string[],
+  port: number | null,
+): Promise<Replayed> {
+  return interruptible(async (signal) => {
+    if (caller !== null)
+      return replayInTest({ caller, plan, port }, { command, directory, signal });
+    const { run, played } = await recordPlan(
+      withCommand(plan as AmbushPlan, command),
+      signal,
+      port,
+    );
+    return { ...played, events: eventsOf(run) };
+  });
+}
+
+function withCommand(plan: AmbushPlan, given: readonly string[]): AmbushPlan {
+  const command = scriptIn(given.length > 0 ? given : ['node', ...plan.trial.command]);
+  return { ...plan, trial: { ...plan.trial, command } };
+}
+
+export function shownCase(file: string, before: Case, run: Replayed): Shown {
+  const { why, story, symptom } = run;
+  const { seed } = before.plan;
+  const traceHash = hashOf(run);
+  const failing = symptom === before.symptom ? 'fails-as-before' : 'fails-otherwise';
+  const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[
+    run.verdict
+  ];
+  const words = {
+    passes: 'no longer fails',
+    'fails-as-before': 'still fails in the same way',
+    'fails-otherwise': 'fails differently',
+    undecided: 'proves nothing',
+  };
+  const failure = run.verdict === 'valid' ? null : { seed, message: why, story };
+  const isSame = traceHash === before.traceHash;
+  return {
+    json: { file, seed, verdict, failure, before: { message: before.why }, traceHash },
+    text: () => [
+      ...storyLines(story, before.caller === null ? why : ''),
+      '',
+      `${verdictText(run.verdict)}  seed ${seed} ${words[verdict]}`,
+      `trace ${traceHash}, ${isSame ? 'as before' : 'which is another one: try all seeds again'}`,
+    ],
+    names: [verdict],
+    exitCode: verdictCodes[run.verdict],
+  };
+}
+
+function eventsOf(run: Run): Replayed['events'] {
+  return recordedTimeline(historyOf(run)).events;
+}
+
+function storyLines(story: readonly string[], why: string): readonly string[] {
+  const wrapped = (line: string, indent: number) =>
+    folded(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
+  return [
+    ...story.map((line) => wrapped(line, 18)),
+    ...(why === '' ? [] : [wrapped(oneLine(why), 4)]),
+  ];
+}

@@ -1,0 +1,189 @@
+// One run of `dsys test --simulate`: the same stage, clients and checker as in a live test, but the nodes are
+// guests of the sandbox, and time is that of an agenda.
+
+import { writeFileSync } from 'node:fs';
+import { showOperation } from '../checkers/check-report.ts';
+import { timelineFile } from '../cluster/run-timeline.ts';
+import type { Run } from '../cluster/runs.ts';
+import { noProgress } from '../cluster/wait-until.ts';
+import { seededRandom } from '../core/model/random.ts';
+import { DsysError } from '../errors.ts';
+import { Agenda } from '../sandbox/agenda.ts';
+import { Directory } from '../sandbox/directory.ts';
+import type { Globals } from '../sandbox/globals.ts';
+import { ScriptProcess } from '../sandbox/script-process.ts';
+import { Saboteur } from '../search/saboteur.ts';
+import type { Played } from '../search/search.ts';
+import { type Step, storyOf } from '../search/story.ts';
+import { trueMs } from '../simulation/machine.ts';
+import { Ambusher, type AmbushPlan } from './ambushes.ts';
+import { Journal } from './journal.ts';
+import { type Listener, type NodeProcess, Printout } from './program-process.ts';
+import type { ProgramHost } from './program-stage.ts';
+import { isClient, type Message } from './protocol.ts';
+import { commandOf, type Judged, logOf, nodeOfClient, recordTrial, Trial } from './trial.ts';
+
+export interface PlayedTrial extends Played {
+  readonly judged: Omit<Judged, 'history'>;
+  /** When the last operation that proves the failure began. */
+  readonly provedMs: number;
+}
+
+interface Surroundings {
+  readonly globals: Globals;
+  /** Where it is recorded; null: nowhere. */
+  readonly run: Run | null;
+  /** Before code of this node runs; null: of dsys. */
+  readonly onTurn: (node: string | null) => void;
+}
+
+/** Of all that the nodes print in one run. */
+const messagesMax = 1_000_000;
+const printedMax = 256 << 20;
+/** Of a longer log, only the end is kept. */
+const logLengthMax = 4 << 20;
+
+export class SimulatedTrial implements ProgramHost {
+  readonly #plan: AmbushPlan;
+  readonly #around: Surroundings;
+  readonly #agenda = new Agenda();
+  readonly #refused = new AbortController();
+  readonly #trial: Trial;
+  readonly #saboteur: Saboteur;
+  readonly #ambusher: Ambusher;
+  readonly #nodes = new Map<
+    string,
+    { readonly directory: Directory; starts: number; log: string }
+  >();
+  readonly #steps: Step[] = [];
+  readonly #trace: string[] = [];
+  #printed = 0;
+
+  constructor(plan: AmbushPlan, around: Surroundings) {
+    const { run } = around;
+    const journal =
+      run &&
+      new Journal(timelineFile(run), { source: 'simulated', cluster: run.name, epochMs: null });
+    const beside = () => this.#ambusher.play(plan);
+    this.#plan = plan;
+    this.#around = around;
+    this.#trial = new Trial(
+      { ...plan.trial, faults: [] },
+      {
+        host: this,
+        journal,
+        signal: this.#refused.signal,
+        beside,
+        onCheck: () => around.onTurn(null),
+      },
+    );
+    this.#saboteur = new Saboteur(this.#trial.stage, this.#agenda, (text) =>
+      this.#steps.push({ t: this.monotonicMs(), who: '', role: 'fault', text }),
+    );
+    this.#ambusher = new Ambusher(this.#agenda, this.#saboteur);
+  }
+
+  async play(): Promise<PlayedTrial> {
+    const { run } = this.#around;
+    const whole = await this.#agenda
+      .run(this.#trial.play(noProgress))
+      .finally(() => this.#refused.signal.throwIfAborted());
+    if (run !== null) {
+      recordTrial(this.#plan.trial, run, whole);
+      for (const [node, { log }] of this.#nodes) writeFileSync(logOf(run, node), log);
+    }
+    const { history, ...judged } = { ...whole, faults: this.#saboteur.counts };
+    const { verdict, why = '' } = judged.checked;
+    const proof = this.#proofOf(whole);
+    const provedMs = proof.at(-1)?.t ?? this.#plan.trial.timeMs;
+    const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
+      (a, b) => a.t - b.t,
+    );
+    return {
+      ...{ verdict, why, judged, provedMs },
+      symptom: judged.misconduct?.hint ?? verdict,
+      story: storyOf(steps),
+      trace: [...this.#trace, verdict].join('\n'),
+      cues: this.#ambusher.cues,
+    };
+  }
+
+  monotonicMs(): number {
+    return this.#agenda.nowMs;
+  }
+
+  after(ms: number, callback: () => void): () => void {
+    return this.#agenda.after(Math.ceil(ms), callback);
+  }
+
+  onMessage(node: string, { dest, body, line }: Message): void {
+    this.#trace.push(`${this.monotonicMs()} ms ${line}`);
+    if (!isClient(dest) && typeof body.type === 'string') this.#ambusher.onMessage(node, body.type);
+  }
+
+  start(node: string, { onLine, onEnd }: Listener): NodeProcess {
+    const state = this.#nodes.get(node) ?? {
+      directory: new Directory(`/dsys/${node}`),
+      starts: 0,
+      log: '',
+    };
+    const { command, env } = commandOf(node, this.#plan.trial, state.directory.path);
+    const printout = new Printout(onLine);
+    this.#nodes.set(node, state);
+    const script = new ScriptProcess({
+      agenda: this.#agenda,
+      random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
+      wallMs: () => trueMs(this.monotonicMs(), 1),
+      argv: command,
+      env,
+      directory: state.directory,
+      globals: this.#around.globals,
+      onTurn: () => this.#around.onTurn(node),
+      onStdout: (text) => this.#mayPrint(text) && printout.add(text),
+      onStderr: (text) => {
+        state.log =
+          (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
+      },
+      onExit: (code) => onEnd(`exit code ${code}`),
+      onRefusal: (error) =>
+        this.#refused.abort(error.with({ message: `${node}: ${error.message}` })),
+    });
+    return {
+      printout,
+      backlog: 0,
+      send: (line) => script.write(`${line}\n`),
+      signal: (name) => (name === 'SIGSTOP' ? script.guest.pause() : script.guest.resume()),
+      kill: async () => script.guest.kill(),
+    };
+  }
+
+  #mayPrint(text: string): boolean {
+    this.#printed += text.length;
+    if (this.#refused.signal.aborted) return false;
+    if (this.#printed <= printedMax && this.#trace.length < messagesMax) return true;
+    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${messagesMax} messages or ${printedMax >> 20} MiB within ${this.monotonicMs()} ms`;
+    const hint = 'do not pass on what a node has seen before, or lower --time or --rate';
+    this.#refused.abort(new DsysError({ code: 'program-failed', message, hint }));
+    return false;
+  }
+
+  /** The operations that contradict each other, or the misconduct. */
+  #proofOf({ checked, misconduct, history }: Judged): readonly Step[] {
+    if (misconduct !== null)
+      return [{ t: misconduct.atMs, who: misconduct.node, role: 'failure', text: misconduct.what }];
+    const lines = checked.witness === undefined ? [] : history.split('\n');
+    const steps = (checked.witness ?? []).map((operation): Step => {
+      const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
+      const key = operation.key === null ? '' : `key ${operation.key}: `;
+      const doubt = operation.outcome === 'unknown' ? ', outcome unknown' : '';
+      const who = nodeOfClient(Number(operation.client), this.#plan.trial);
+      return {
+        t: Math.floor(time / 1000),
+        who,
+        role: 'failure',
+        text: `${key}${showOperation(operation)}${doubt}`,
+      };
+    });
+    return steps.sort((a, b) => a.t - b.t);
+  }
+}

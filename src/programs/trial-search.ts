@@ -1,0 +1,63 @@
+// `dsys test --simulate`: plays a test with many seeds, and records the simplest failure, or else the
+// last run.
+
+import { rmSync } from 'node:fs';
+import { createRun, programTests, type Run } from '../cluster/runs.ts';
+import { type Attempt, type Finding, type Subject, search } from '../search/search.ts';
+import { type AmbushPlan, drawAmbushes } from './ambushes.ts';
+import { scriptIn } from './script.ts';
+import type { PlayedTrial } from './simulated-trial.ts';
+import type { TrialPlan } from './trial.ts';
+import { TrialThreads } from './trial-threads.ts';
+
+export type TrialFinding = Finding<AmbushPlan, PlayedTrial>;
+
+export async function searchTrials(
+  wanted: TrialPlan,
+  seeds: readonly string[],
+  signal: AbortSignal,
+  onSeed: (played: PlayedTrial) => void,
+): Promise<TrialFinding> {
+  const trial = { ...wanted, command: scriptIn(wanted.command) };
+  const threads = new TrialThreads(signal);
+  const subject: Subject<AmbushPlan, PlayedTrial> = {
+    lanes: threads.lanes,
+    draw: (seed, cues) => drawAmbushes(seed, cues, trial),
+    play: (plan) => threads.play({ plan, run: null, port: null }),
+    simpler: shorter,
+  };
+  return search(subject, seeds, onSeed).finally(() => threads.close());
+}
+
+/** `port`: for a debugger. */
+export async function recordPlan(
+  plan: AmbushPlan,
+  signal: AbortSignal,
+  port: number | null,
+): Promise<{ readonly run: Run; readonly played: PlayedTrial }> {
+  const threads = new TrialThreads(signal);
+  const run = createRun(programTests(), plan.trial.workload);
+  try {
+    return { run, played: await threads.play({ plan, run, port }) };
+  } catch (error) {
+    rmSync(run.directory, { recursive: true, force: true });
+    throw error;
+  } finally {
+    await threads.close();
+  }
+}
+
+const timeMsMin = 100;
+
+function shorter({ plan, run }: Attempt<AmbushPlan, PlayedTrial>): readonly AmbushPlan[] {
+  const { trial } = plan;
+  return [trial.timeMs / 8, trial.timeMs / 2, run.provedMs + 1, run.provedMs + trial.timeoutMs]
+    .map(Math.ceil)
+    .filter((timeMs) => timeMs >= timeMsMin && timeMs < trial.timeMs)
+    .sort((a, b) => a - b)
+    .map((timeMs) => ({
+      ...plan,
+      trial: { ...trial, timeMs },
+      faults: plan.faults.filter(({ afterMs }) => afterMs < timeMs),
+    }));
+}

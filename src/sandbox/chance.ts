@@ -1,0 +1,62 @@
+// The random numbers of guests, which all follow from the seed.
+
+import crypto from 'node:crypto';
+import type { Guest } from './guest.ts';
+import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
+
+export function replaceChance(): void {
+  replace(Math, { random: ({ guest }) => fraction(guest) });
+  replace(crypto.webcrypto, { getRandomValues: fill, randomUUID });
+  replace(crypto, {
+    randomUUID,
+    randomBytes: withCallback((call, size: number) => fill(call, Buffer.alloc(size))),
+    randomInt: withCallback(randomInt),
+    randomFill: withCallback(fill),
+    randomFillSync: fill,
+  });
+}
+
+/** With 53 bits, because programs make ids of it. */
+function fraction({ random }: Guest): number {
+  return (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
+}
+
+/** `offset` and `size` count elements. */
+function fill<Target extends ArrayBufferView | ArrayBuffer>(
+  { guest }: Call,
+  target: Target,
+  offset = 0,
+  size = Number.POSITIVE_INFINITY,
+): Target {
+  const view = ArrayBuffer.isView(target) ? target : new Uint8Array(target);
+  const width = 'BYTES_PER_ELEMENT' in view ? Number(view.BYTES_PER_ELEMENT) : 1;
+  const all = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+  const bytes = all.subarray(offset * width, (offset + size) * width);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = guest.random.below(256);
+  return target;
+}
+
+/** Version 4 (RFC 9562). */
+function randomUUID({ guest: { random } }: Call): string {
+  const digits = (count: number): string =>
+    Array.from({ length: count }, () => random.below(16).toString(16)).join('');
+  const variant = random.between(8, 11).toString(16);
+  return `${digits(8)}-${digits(4)}-4${digits(3)}-${variant}${digits(3)}-${digits(12)}`;
+}
+
+function randomInt({ guest, real }: Call, first: number, second?: number): number {
+  const [min, max] = second === undefined ? [0, first] : [first, second];
+  // Throws if the range is invalid.
+  real(min, max);
+  return min + Math.floor(fraction(guest) * (max - min));
+}
+
+/** If the last argument is a function, it gets the result later. */
+function withCallback(draw: Replacement): Replacement {
+  return (call, ...given) => {
+    const callback: unknown = given.at(-1);
+    if (typeof callback !== 'function') return draw(call, ...given);
+    setImmediate(callback as AnyFunction, null, draw(call, ...given.slice(0, -1)));
+    return undefined;
+  };
+}

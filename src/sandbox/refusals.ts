@@ -1,0 +1,103 @@
+// What guests cannot use, because its result or its timing would not follow from the seed. This keeps honest
+// programs from being judged wrongly. It is no protection against hostile ones.
+
+import { createHook } from 'node:async_hooks';
+import childProcess from 'node:child_process';
+import crypto from 'node:crypto';
+import dgram from 'node:dgram';
+import dns from 'node:dns';
+import fs from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
+import net from 'node:net';
+import threads from 'node:worker_threads';
+import zlib from 'node:zlib';
+import { currentGuest, outside } from './guest.ts';
+import { type Call, type Replacement, replace } from './replacement.ts';
+
+const hints = {
+  files: 'keep state in the cluster, or as a node in $DSYS_DIR; import what is only read',
+  sockets: 'pass the program a function that stands for the other side',
+  processes: 'run the other program as a simulated one, or leave it out',
+  threads: 'this work runs on another thread; use a synchronous function',
+  exit: 'return from the program, or call crash()',
+  early: 'import dsys/sim before the program, and all modules before the simulation begins',
+};
+
+export function replaceTheRest(): void {
+  const { subtle } = crypto.webcrypto;
+  const withSyncTwin = (owner: object) =>
+    Object.keys(owner).filter((name) => `${name}Sync` in owner);
+  const synchronous = functionsOf(fs).filter((name) => name.endsWith('Sync'));
+  replace(fs, Object.fromEntries(synchronous.map((name) => [name, unlessForNode(name)])));
+  refuse('fs.', fs, functionsOf(fs), hints.files);
+  refuse('fs.promises.', fs.promises, functionsOf(fs.promises), hints.files);
+  refuse('', globalThis, ['fetch'], hints.sockets);
+  refuse('net.', net, ['connect', 'createConnection', 'createServer'], hints.sockets);
+  refuse('socket.', net.Socket.prototype, ['connect'], hints.sockets);
+  refuse('server.', net.Server.prototype, ['listen'], hints.sockets);
+  refuse('http.', http, ['request', 'get', 'createServer'], hints.sockets);
+  refuse('https.', https, ['request', 'get', 'createServer'], hints.sockets);
+  refuse('dgram.', dgram, ['createSocket'], hints.sockets);
+  refuse('dns.', dns, functionsOf(dns), hints.sockets);
+  refuse('dns.promises.', dns.promises, functionsOf(dns.promises), hints.sockets);
+  refuse('child_process.', childProcess, functionsOf(childProcess), hints.processes);
+  refuse('process.', process, ['kill', 'dlopen'], hints.processes);
+  refuse('process.', process, ['exit', 'abort'], hints.exit);
+  for (const owner of [globalThis, threads])
+    refuse('new ', owner, ['Worker', 'MessageChannel', 'BroadcastChannel'], hints.processes);
+  refuse('Atomics.', Atomics, ['wait', 'waitAsync'], 'wait with a timer');
+  refuse('crypto.', crypto, withSyncTwin(crypto), hints.threads);
+  refuse('crypto.subtle.', subtle, functionsOf(Object.getPrototypeOf(subtle)), hints.threads);
+  refuse('zlib.', zlib, withSyncTwin(zlib), hints.threads);
+}
+
+function functionsOf(owner: object): readonly string[] {
+  return Object.keys(owner).filter((name) => /^[a-z]/.test(name));
+}
+
+function refuse(prefix: string, owner: object, names: readonly string[], hint: string): void {
+  for (const name of names)
+    replace(owner, {
+      [name]: ({ guest }: Call) => {
+        throw guest.refuse(`${prefix}${name}`, hint);
+      },
+    });
+}
+
+/** Source files are read for `require`, for the message of an assertion, and for source maps. */
+function unlessForNode(name: string): Replacement {
+  return ({ guest, real }, ...given) => {
+    if (readsSource()) return outside(() => real(...given));
+    throw guest.refuse(`fs.${name}`, hints.files);
+  };
+}
+
+function readsSource(): boolean {
+  const { prepareStackTrace } = Error;
+  Error.prepareStackTrace = (_, frames) => frames.map((frame) => frame.getFileName());
+  const files: unknown = new Error().stack;
+  Error.prepareStackTrace = prepareStackTrace;
+  // V8 does not call that function while it formats another stack trace.
+  if (!Array.isArray(files)) return true;
+  // Above the caller are this function, the replacement, and two functions of its proxy.
+  return /^node:(assert|internal\/(assert|modules|source_map))/.test(String(files[4]));
+}
+
+/** By the type of the resource in async_hooks. */
+const realWork: readonly (readonly [RegExp, string])[] = [
+  [/^(Timeout|Immediate)$/, 'a real timer'],
+  [/^(FSREQ|FSEVENT|FILEHANDLE|STATWATCHER)/, 'access to a file'],
+  [/^(TCP|UDP|PIPECONNECT|GETADDRINFO|QUERYWRAP)/, 'a socket'],
+  [/^(PROCESSWRAP|WORKER$)/, 'another process or thread'],
+];
+
+/** Notices what has bypassed the replacements, for example with a reference from before them. */
+export const realWorkWatch = createHook({
+  init(_, type) {
+    if (type === 'PROMISE') return;
+    const guest = currentGuest();
+    const what = guest && realWork.find(([types]) => types.test(type))?.[1];
+    if (what) guest?.refuse(what, hints.early);
+  },
+});

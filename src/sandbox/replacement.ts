@@ -1,0 +1,45 @@
+// Replaces a function of Node.js by one that behaves differently for guests, and as before for all other
+// code.
+
+import { currentGuest, type Guest } from './guest.ts';
+
+export type AnyFunction = (...given: unknown[]) => unknown;
+
+export interface Call {
+  readonly guest: Guest;
+  readonly isNew: boolean;
+  /** Calls or constructs the original. */
+  readonly real: AnyFunction;
+}
+
+/** The arguments are whatever the program has passed. */
+export type Replacement = (call: Call, ...given: never[]) => unknown;
+
+const proxies = new WeakSet<object>();
+
+/** Skips what this version of Node.js does not have, and what is replaced already. */
+export function replace(owner: object, replacements: Readonly<Record<string, Replacement>>): void {
+  for (const [name, replacement] of Object.entries(replacements)) {
+    const original: unknown = Reflect.get(owner, name);
+    if (typeof original !== 'function' || proxies.has(original)) continue;
+    const proxy = proxyOf(original as AnyFunction, replacement);
+    proxies.add(proxy);
+    Reflect.defineProperty(owner, name, { value: proxy, writable: true, configurable: true });
+    // Keeps `date.constructor === Date` true.
+    if (original.prototype?.constructor === original)
+      Reflect.set(original.prototype, 'constructor', proxy);
+  }
+}
+
+function proxyOf(original: AnyFunction, replacement: Replacement): AnyFunction {
+  const call = (real: AnyFunction, given: unknown[], isNew: boolean): unknown => {
+    const guest = currentGuest();
+    if (guest === undefined) return real(...given);
+    return replacement({ guest, isNew, real }, ...(given as never[]));
+  };
+  return new Proxy(original, {
+    apply: (_, self, given) => call((...all) => Reflect.apply(original, self, all), given, false),
+    construct: (_, given, target) =>
+      call((...all) => Reflect.construct(original, all, target), given, true) as object,
+  });
+}

@@ -1,0 +1,218 @@
+// One program of a simulation through all its starts, with the faults that hit its calls.
+
+import type { Db } from '../client/api.ts';
+import { seededRandom } from '../core/model/random.ts';
+import { DsysError } from '../errors.ts';
+import { offsetOf, timeOf } from '../faults/fault.ts';
+import type { Agenda } from '../sandbox/agenda.ts';
+import { currentGuest, Guest, outside } from '../sandbox/guest.ts';
+import { placeIn, stackHere } from '../sandbox/places.ts';
+import type { Saboteur } from '../search/saboteur.ts';
+import type { Step } from '../search/story.ts';
+import type { SimulatedClients } from '../simulation/clients.ts';
+import type { Program, World } from './api.ts';
+import { GuestLink } from './guest-link.ts';
+import type { Mishap } from './mishaps.ts';
+import { type Act, narratedDb } from './narrated-db.ts';
+import { wrong } from './settings.ts';
+
+/** What the actors of a run share. */
+export interface Scene {
+  readonly seed: string;
+  readonly agenda: Agenda;
+  readonly clients: SimulatedClients;
+  readonly saboteur: Saboteur;
+  readonly isHealed: boolean;
+  wallMs(): number;
+  tell(step: Omit<Step, 't'>): void;
+  /** Counts a call, and returns the faults that hit it. */
+  mishapsAt(cue: string): readonly Mishap[];
+  onError(actor: Actor, error: unknown): void;
+  onRefusal(error: DsysError): void;
+  crash(target: string): Promise<void>;
+  heal(): Promise<void>;
+  finished(names: readonly string[], caller: Actor): Promise<void>;
+}
+
+interface Life {
+  readonly guest: Guest;
+  readonly link: GuestLink;
+  /** The calls that have not ended. */
+  readonly open: Set<() => string>;
+}
+
+const worlds = new WeakMap<Guest, World>();
+
+/** That of the simulated program that calls this. */
+export function currentWorld(): World | undefined {
+  const guest = currentGuest();
+  return guest && worlds.get(guest);
+}
+
+export class Actor {
+  readonly name: string;
+  /** Resolves when its function has returned for the first time. */
+  readonly returned: Promise<void>;
+  readonly #program: Program;
+  readonly #scene: Scene;
+  #onReturn = (): void => undefined;
+  #life: Life | null = null;
+  #starts = 0;
+  #clients = 0;
+  #clockOffMs = 0;
+  /** Ends its pause, or starts it after a crash; null: it runs. */
+  #recover: (() => void) | null = null;
+
+  constructor(name: string, program: Program, scene: Scene) {
+    this.name = name;
+    this.#program = program;
+    this.#scene = scene;
+    this.returned = new Promise((resolve) => {
+      this.#onReturn = resolve;
+    });
+  }
+
+  get openCalls(): readonly string[] {
+    return [...(this.#life?.open ?? [])].map((text) => text());
+  }
+
+  start(): void {
+    const scene = this.#scene;
+    this.#starts += 1;
+    if (this.#starts > 1) this.#tell('write', 'starts again');
+    const guest = new Guest({
+      agenda: scene.agenda,
+      random: seededRandom(`${scene.seed}/program/${this.name}/${this.#starts}`),
+      wallMs: () => scene.wallMs() + this.#clockOffMs,
+      log: (line) => this.#tell('log', `logs: ${line}`),
+      onError: (error) => scene.onError(this, error),
+      onRefusal: (error) => scene.onRefusal(error),
+    });
+    this.#life = { guest, link: new GuestLink(guest, scene.agenda), open: new Set() };
+    const world = this.#worldOf(this.#life);
+    worlds.set(guest, world);
+    const run = async (): Promise<void> => {
+      await this.#program(world);
+      if (guest.isAlive) this.#onReturn();
+    };
+    guest.after(0, () => void run().catch((error) => guest.fail(error)));
+  }
+
+  /** `circumstances` follow the word "crashes". */
+  crash(forMs: number, circumstances = '', place: string | null = null): void {
+    if (this.#life === null) return;
+    this.#tell('fault', `crashes${circumstances}`, place);
+    this.stop();
+    this.#recoverAfter(forMs, () => this.start());
+  }
+
+  stop(): void {
+    this.#life?.guest.kill();
+    this.#life?.link.close();
+    this.#life = null;
+  }
+
+  heal(): void {
+    this.#clockOffMs = 0;
+    this.#life?.link.troubles.clear();
+    this.#recover?.();
+  }
+
+  #recoverAfter(ms: number, work: () => void): void {
+    const recover = (): void => {
+      if (this.#recover !== recover) return;
+      this.#recover = null;
+      work();
+    };
+    this.#recover = recover;
+    this.#scene.agenda.after(ms, recover);
+  }
+
+  #worldOf(life: Life): World {
+    const [scene, { guest }] = [this.#scene, life];
+    // The program goes on in an event of its own, so not while it is paused or after it has crashed.
+    const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
+    return {
+      seed: Number(scene.seed),
+      name: this.name,
+      starts: this.#starts,
+      connect: async () => this.#connect(life),
+      async sleep(ms) {
+        if (typeof ms !== 'number' || Number.isNaN(ms))
+          throw wrong('the time to sleep', 'a number', ms);
+        await guest.sleep(Math.max(1, Math.ceil(ms)));
+      },
+      crash: (target = this.name === 'test' ? 'leader' : this.name) =>
+        ask(() => scene.crash(target)),
+      heal: () => ask(() => scene.heal()),
+      finished: (...names) => ask(() => scene.finished(names, this)),
+    };
+  }
+
+  #connect(life: Life): Db {
+    this.#clients += 1;
+    // The name of a client is short and plain.
+    const id = life.guest.random.stream('client').below(2 ** 32);
+    const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
+    const db = this.#scene.clients.open({ name, adapt: life.link.adapt });
+    return narratedDb(db, (act) => this.#perform(act, life));
+  }
+
+  async #perform<Result>(act: Act<Result>, life: Life): Promise<Result> {
+    const { guest, link, open } = life;
+    if (!guest.isAlive) await guest.sleep(0);
+    const mishaps = this.#scene.mishapsAt(`${act.method} ${this.name}`);
+    const place = mishaps.length === 0 ? null : outside(() => placeIn(stackHere()));
+    const ofLink = mishaps.filter(({ kind }) => kind === 'lose' || kind === 'delay');
+    const strike = (some: readonly Mishap[]): void => {
+      for (const mishap of some)
+        if (guest.isAlive) outside(() => this.#strike(mishap, life, act.text(), place));
+    };
+    const meet = (when: Mishap['when']): Promise<void> => {
+      strike(mishaps.filter((mishap) => mishap.when === when && !ofLink.includes(mishap)));
+      return new Promise((resolve) => guest.soon(resolve));
+    };
+    // Only one fault can happen to a frame, and only at the first attempt of a transaction.
+    const unsent = ofLink.slice(0, 1);
+    if (mishaps.length > 0) await meet('before');
+    open.add(act.text);
+    try {
+      const result = await act.work(() => strike(unsent.splice(0)));
+      this.#tell(act.role, `${act.text()} → ${act.shown(result)}`);
+      return result;
+    } catch (error) {
+      this.#tell(act.role, `${act.text()} → ${error instanceof DsysError ? error.code : 'throws'}`);
+      throw error;
+    } finally {
+      open.delete(act.text);
+      for (const mishap of ofLink) link.troubles.delete(mishap);
+      // Also without a fault: a loop of calls that fail at once must let time pass.
+      await meet('after');
+    }
+  }
+
+  #strike(mishap: Mishap, { guest, link }: Life, call: string, place: string | null): void {
+    const { kind, when, ms, effect } = mishap;
+    const tell = (text: string): void => this.#tell('fault', text, place);
+    if (this.#scene.isHealed) return;
+    if (effect !== undefined) this.#scene.saboteur.start(effect, ms);
+    else if (kind === 'crash') this.crash(ms, ` ${when} \`${call}\``, place);
+    else if (kind === 'skew') {
+      tell(`its clock jumps by ${offsetOf(ms)} ${when} \`${call}\``);
+      this.#clockOffMs += ms;
+    } else if (kind === 'pause') {
+      tell(`is paused for ${timeOf(ms)} ${when} \`${call}\``);
+      guest.pause();
+      this.#recoverAfter(ms, () => guest.resume());
+    } else {
+      const what = when === 'after' ? 'the answer of' : 'the request';
+      tell(`${what} \`${call}\` is ${kind === 'lose' ? 'lost' : `delayed by ${timeOf(ms)}`}`);
+      link.troubles.add(mishap);
+      this.#scene.agenda.after(ms, () => link.troubles.delete(mishap));
+    }
+  }
+
+  #tell(role: Step['role'], text: string, place: string | null = null): void {
+    this.#scene.tell({ who: this.name, role, text, place });
+  }
+}

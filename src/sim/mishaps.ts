@@ -1,0 +1,100 @@
+// Draws the faults of one world. Each is tied to a call that a program makes, because a program that
+// takes 30 ms would hardly ever meet a fault at a random time.
+
+import { tick } from '../core/model/ids.ts';
+import { pick, type Random, seededRandom } from '../core/model/random.ts';
+import { effectOf } from '../faults/fault.ts';
+import type { StageEffect } from '../search/saboteur.ts';
+import type { Cues, WorldPlan } from '../search/search.ts';
+import { memberNames } from '../simulation/initial-cluster.ts';
+import { drawFault } from '../world/random-faults.ts';
+import type { FaultName } from './api.ts';
+import type { Settings } from './settings.ts';
+
+export interface Mishap {
+  readonly kind: FaultName;
+  /** A method and the program that calls it, such as `incr shop`. */
+  readonly cue: string;
+  /** It hits the first, second, … such call. */
+  readonly call: number;
+  /** Before or after the call takes effect. */
+  readonly when: 'before' | 'after';
+  /** Its duration; for `skew`, how far the clock jumps. */
+  readonly ms: number;
+  /** If it hits the cluster. */
+  readonly effect?: StageEffect;
+}
+
+export interface MishapPlan extends WorldPlan {
+  readonly faults: readonly Mishap[];
+}
+
+/** The faults of programs find more mistakes than those of the cluster, which dsys mostly hides. */
+const weights: Readonly<Record<FaultName, number>> = {
+  lose: 4,
+  pause: 4,
+  crash: 3,
+  skew: 2,
+  delay: 1,
+  kill: 1,
+  split: 1,
+  slow: 1,
+};
+const ofCluster = { kill: 'kill', split: 'partition', slow: 'slow' } as const;
+
+/** `cues`: how often each call was made without faults. */
+export function drawMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
+  const random = seededRandom(`${seed}/mishaps`);
+  const calls = Object.entries(cues ?? {});
+  const faults: Mishap[] = [];
+  for (let left = calls.length === 0 ? 0 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
+    const [cue, count] = pick(random, calls);
+    const last = faults.at(-1);
+    // What a program does about one fault is rarely ready for another.
+    const call =
+      last !== undefined && random.chance(0.3)
+        ? { cue: last.cue, call: last.call + 1 }
+        : { cue, call: random.between(1, count) };
+    const kinds = settings.faults
+      .filter((kind) => kind !== 'crash' || !/^\w+ test$/.test(call.cue))
+      .flatMap((kind) => Array<FaultName>(weights[kind]).fill(kind));
+    if (kinds.length > 0)
+      faults.push({ ...call, ...drawMishap(random, pick(random, kinds), settings.nodes) });
+  }
+  return { seed, faults };
+}
+
+function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap, 'cue' | 'call'> {
+  const when = random.chance(0.35) ? 'before' : 'after';
+  switch (kind) {
+    case 'lose':
+      // At most: it ends when the call gives up.
+      return { kind, when, ms: 6000 };
+    case 'delay':
+      return { kind, when: 'before', ms: random.between(2000, 2500) };
+    case 'pause':
+      // The longest outlast a lock with the default duration.
+      return { kind, when, ms: pick(random, [50, 300, 1500, 4000, 15_000]) };
+    case 'crash':
+      return { kind, when, ms: pick(random, [10, 100, 1000]) };
+    case 'skew':
+      return {
+        kind,
+        when,
+        ms: pick(random, [-1, 1]) * pick(random, [200, 5000, 60_000, 3_600_000]),
+      };
+    default: {
+      const fault = drawFault(random, {
+        kind: ofCluster[kind],
+        at: tick(0),
+        members: memberNames(nodes),
+      });
+      return {
+        kind,
+        when: 'before',
+        ms: random.between(100, 3000),
+        effect: effectOf(fault) as StageEffect,
+      };
+    }
+  }
+}

@@ -1,0 +1,226 @@
+// One run of `simulate`: a simulated cluster starts, and the test and its programs play on it until the test
+// returns or something fails. The ticks of the cluster are events of the same agenda as those of the
+// programs.
+
+import { inspect, stripVTControlCharacters } from 'node:util';
+import { nodeId } from '../core/model/ids.ts';
+import { limits } from '../core/model/limits.ts';
+import { seededRandom } from '../core/model/random.ts';
+import { DsysError, type ErrorCode } from '../errors.ts';
+import { timeOf } from '../faults/fault.ts';
+import { Agenda } from '../sandbox/agenda.ts';
+import { placeIn } from '../sandbox/places.ts';
+import type { Replayed } from '../search/case-file.ts';
+import { Saboteur } from '../search/saboteur.ts';
+import type { Played } from '../search/search.ts';
+import { passagesOf, type Step, storyOf, traceOf } from '../search/story.ts';
+import type { SimulatedClients } from '../simulation/clients.ts';
+import { trueMs } from '../simulation/machine.ts';
+import type { Plan } from '../simulation/plan.ts';
+import { planOf, SimulatedStage } from '../simulation/stage.ts';
+import { playTick } from '../simulation/tick.ts';
+import { TimelineObserver } from '../simulation/timeline.ts';
+import { World } from '../simulation/world.ts';
+import { leaderOf, repeatUntil } from '../world/stage.ts';
+import { Actor, type Scene } from './actor.ts';
+import type { Mishap, MishapPlan } from './mishaps.ts';
+import { expectAmong, type Settings } from './settings.ts';
+
+export interface Performed extends Replayed {
+  /** What the program has thrown. */
+  readonly cause?: unknown;
+}
+
+type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
+
+const readyMsMax = 30_000;
+const restartMs = 300;
+const stepsMax = 200_000;
+
+export class Performance implements Scene {
+  readonly seed: string;
+  readonly agenda = new Agenda();
+  readonly clients: SimulatedClients;
+  readonly saboteur: Saboteur;
+  isHealed = false;
+  readonly #mishaps: readonly Mishap[];
+  readonly #settings: Settings;
+  readonly #world: World;
+  readonly #stage: SimulatedStage;
+  readonly #timeline: TimelineObserver | null;
+  readonly #setup: Actor;
+  readonly #test: Actor;
+  readonly #programs: ReadonlyMap<string, Actor>;
+  readonly #steps: Step[] = [];
+  readonly #cues: Record<string, number> = {};
+  #startMs = 0;
+  #hasFaults = false;
+  /** null: the run is over. */
+  #resolve: ((ending: Ending | Promise<never>) => void) | null = null;
+
+  /** `isRecorded`: with the events for the page. */
+  constructor({ seed, faults }: MishapPlan, settings: Settings, isRecorded = false) {
+    const plan = clusterOf(seed, settings.nodes);
+    this.seed = seed;
+    this.#mishaps = faults;
+    this.#settings = settings;
+    this.#timeline = isRecorded ? new TimelineObserver(plan) : null;
+    const observer = this.#timeline ?? {};
+    this.#world = new World({ plan, random: seededRandom(`${seed}/world`), observers: [observer] });
+    this.#stage = new SimulatedStage(this.#world, 'raft', observer);
+    this.clients = this.#world.clients;
+    this.saboteur = new Saboteur(this.#stage, this.agenda, (text) =>
+      this.tell({ who: '', role: 'fault', text }),
+    );
+    this.#setup = new Actor('setup', settings.setup, this);
+    this.#test = new Actor('test', settings.test, this);
+    const programs = Object.entries(settings.programs);
+    this.#programs = new Map(
+      programs.map(([name, program]) => [name, new Actor(name, program, this)]),
+    );
+  }
+
+  async play(): Promise<Performed> {
+    const over = new Promise<Ending>((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#perform().catch(reject);
+    });
+    const ending = await this.agenda.run(over);
+    const steps = this.#steps;
+    const events =
+      this.#timeline?.events.concat(passagesOf(steps, `Seed ${this.seed}`, this.#startMs)) ?? [];
+    return {
+      ...ending,
+      story: ending.verdict === 'valid' && this.#timeline === null ? [] : storyOf(steps),
+      trace: traceOf(steps),
+      cues: this.#cues,
+      events: events.sort((a, b) => a.t - b.t),
+    };
+  }
+
+  wallMs(): number {
+    return trueMs(this.agenda.nowMs, 1);
+  }
+
+  tell(step: Omit<Step, 't'>): void {
+    if (this.#resolve === null) return;
+    this.#hasFaults ||= step.role === 'fault';
+    const steps = this.#steps.push({ t: this.agenda.nowMs - this.#startMs, ...step });
+    if (steps === stepsMax) this.#neverEnds(`${stepsMax} steps`);
+  }
+
+  mishapsAt(cue: string): readonly Mishap[] {
+    if (this.isHealed || /^\w+ setup$/.test(cue)) return [];
+    const call = (this.#cues[cue] ?? 0) + 1;
+    this.#cues[cue] = call;
+    return this.#mishaps.filter((mishap) => mishap.cue === cue && mishap.call === call);
+  }
+
+  onError(actor: Actor, cause: unknown): void {
+    const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
+    const why = stripVTControlCharacters(String(message));
+    const isExcused = this.#hasFaults && !this.#settings.strict && comesFromFaults(cause);
+    if (isExcused && this.#programs.has(actor.name)) {
+      actor.crash(restartMs, ', because nothing catches that error');
+      return;
+    }
+    const place = placeIn(stack);
+    this.tell({ who: actor.name, role: 'failure', text: why, place });
+    const symptom = cause instanceof DsysError ? cause.code : (place ?? 'error');
+    this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
+  }
+
+  onRefusal(error: DsysError): void {
+    if (this.#resolve !== null) this.#end(Promise.reject(error));
+  }
+
+  async crash(target: string): Promise<void> {
+    const stage = this.#stage;
+    expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...stage.nodes]);
+    if (this.#programs.has(target)) return this.#programs.get(target)?.crash(restartMs);
+    const node =
+      target === 'leader'
+        ? await repeatUntil(stage, readyMsMax, () => leaderOf(stage), Boolean)
+        : target;
+    if (node !== null) this.saboteur.start({ kind: 'kill', node: nodeId(node) }, restartMs);
+  }
+
+  async heal(): Promise<void> {
+    this.isHealed = true;
+    this.tell({ who: '', role: 'write', text: 'all faults end' });
+    for (const actor of this.#actors) actor.heal();
+    await this.saboteur.heal();
+    await this.#untilReady();
+  }
+
+  async finished(names: readonly string[], caller: Actor): Promise<void> {
+    const others = [...this.#programs.keys()].filter((name) => name !== caller.name);
+    for (const name of names) expectAmong('program', name, others);
+    await Promise.all(
+      (names.length > 0 ? names : others).map((name) => this.#programs.get(name)?.returned),
+    );
+  }
+
+  get #actors(): readonly Actor[] {
+    return [this.#setup, ...this.#programs.values(), this.#test];
+  }
+
+  async #perform(): Promise<void> {
+    const { timeMs } = this.#settings;
+    const tick = (): Promise<void> => {
+      this.agenda.after(limits.tickMs, tick);
+      return playTick(this.#world, null);
+    };
+    this.clients.onCalm();
+    await this.#world.start();
+    this.agenda.after(limits.tickMs, tick);
+    await this.#untilReady();
+    this.#startMs = this.agenda.nowMs;
+    this.agenda.after(timeMs, () =>
+      this.#neverEnds(`${timeOf(timeMs)} of simulated time (timeMs)`),
+    );
+    this.#setup.start();
+    await this.#setup.returned;
+    for (const actor of [...this.#programs.values(), this.#test]) actor.start();
+    await this.#test.returned;
+    // A rejection that the test has left unhandled is reported first.
+    await this.agenda.sleep(0);
+    this.tell({ who: 'test', role: 'write', text: 'returns' });
+    this.#end({ verdict: 'valid', why: '', symptom: '' });
+  }
+
+  /** A scan needs a leader in every partition. */
+  async #untilReady(): Promise<void> {
+    for await (const _ of this.#stage.db.scan({ limit: 1, timeoutMs: readyMsMax })) break;
+  }
+
+  #neverEnds(limit: string): void {
+    const why = `the test has not ended after ${limit}`;
+    for (const { name, openCalls } of this.#actors)
+      for (const call of openCalls.slice(0, 3))
+        this.tell({ who: name, role: 'write', text: `still waits for \`${call}\`` });
+    this.tell({ who: '', role: 'failure', text: why });
+    this.#end({ verdict: 'invalid', why, symptom: 'never ends' });
+  }
+
+  #end(ending: Ending | Promise<never>): void {
+    this.#resolve?.(ending);
+    this.#resolve = null;
+    for (const actor of this.#actors) actor.stop();
+  }
+}
+
+/** Its network and its disks are quick, because the programs are under test, not the nodes. */
+function clusterOf(seed: string, nodes: number): Plan {
+  const plan = planOf({ nodes, consensus: 'raft' }, seed);
+  const quick = { delayMin: 0, delayMax: 0 };
+  return { ...plan, network: { ...plan.network, ...quick }, disk: quick };
+}
+
+/** Besides those that can be retried, or whose outcome is unknown. */
+const faultCodes: readonly ErrorCode[] = ['lock-lost', 'fenced', 'not-at-all'];
+
+function comesFromFaults(error: unknown): boolean {
+  if (!(error instanceof DsysError)) return false;
+  return error.retryable || error.outcome === 'unknown' || faultCodes.includes(error.code);
+}

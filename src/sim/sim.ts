@@ -1,0 +1,115 @@
+// `import { simulate } from 'dsys/sim'`: runs a user's code against hundreds of simulated clusters, and
+// tells the shortest story of a failure.
+//
+//   simulate ─► search ─► Performance (one world) ─► Actor (one program) ─► the user's function
+//                              ▲ frames                                          ▼ calls
+//                          GuestLink ◄──────── the client library ◄───────── narratedDb
+
+import { detour } from '../client/platform.ts';
+import { advice, DsysError, dsys } from '../errors.ts';
+import { inSandbox, prepareSandbox } from '../sandbox/sandbox.ts';
+import { awaitDebugger, saveCase, type TestCall } from '../search/case-file.ts';
+import { type Finding, hashOf, search } from '../search/search.ts';
+import { runnable } from '../terminal/invocation.ts';
+import { currentWorld } from './actor.ts';
+import type { Program, SimulateOptions, SimulateResult } from './api.ts';
+import { drawMishaps, type MishapPlan } from './mishaps.ts';
+import { Performance, type Performed } from './performance.ts';
+import { type Settings, settingsOf, wrong } from './settings.ts';
+import { noteCall, replayOrder } from './test-runner.ts';
+
+export type { FaultName, Program, SimulateOptions, SimulateResult, World } from './api.ts';
+
+// Now, because the modules of the program may keep references to timers when they are loaded.
+prepareSandbox();
+detour.connect = () => currentWorld()?.connect();
+
+/**
+ * Calls `test` once or more for each seed. Rejects with `not-as-expected` if it or one of the programs
+ * throws, with `not-simulated`, or with `not-deterministic`. Without `test`, a run ends when all programs
+ * have returned.
+ */
+export function simulate(test: Program): Promise<SimulateResult>;
+export function simulate(options: SimulateOptions, test?: Program): Promise<SimulateResult>;
+export async function simulate(
+  options: SimulateOptions | Program,
+  test?: Program,
+): Promise<SimulateResult> {
+  if (typeof options === 'function') {
+    if (test !== undefined) throw wrong('the first of two arguments', 'the options', options);
+    return simulate({}, options);
+  }
+  if (currentWorld() !== undefined)
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: 'a simulated program cannot call simulate',
+    });
+  try {
+    const settings = settingsOf(options, test);
+    const caller = noteCall();
+    const replayed = await replay(caller, settings);
+    if (replayed !== null) return replayed;
+    const found = await inSandbox(() => searchWorlds(settings));
+    const { seeds, undecided, traceHash, run } = found;
+    if (run.verdict === 'valid') return { seeds, undecided, traceHash };
+    throw failureOf(found, saveCase(found, { ...caller, args: caller.args() }, options.out));
+  } catch (error) {
+    // Test runners print only the message.
+    if (!(error instanceof DsysError) || error.hint === '') throw error;
+    throw error.with({
+      message: `${error.message}\n${runnable(error.advice)}`,
+      cause: error.cause,
+    });
+  }
+}
+
+function searchWorlds(settings: Settings): Promise<Finding<MishapPlan, Performed>> {
+  return search<MishapPlan, Performed>(
+    {
+      lanes: 1,
+      draw: (seed, cues) => drawMishaps(seed, cues, settings),
+      play: (plan) => new Performance(plan, settings).play(),
+    },
+    settings.seeds,
+  );
+}
+
+/** null: no replay is wanted. If it is that of another call, this one is skipped. */
+async function replay(
+  { test, call }: Omit<TestCall, 'args'>,
+  settings: Settings,
+): Promise<SimulateResult | null> {
+  const order = replayOrder();
+  if (order === null) return null;
+  if (order.caller.test !== test || order.caller.call !== call)
+    return { seeds: 0, undecided: 0, traceHash: '' };
+  if (order.port !== null) awaitDebugger(order.port);
+  try {
+    const { cause, ...run } = await inSandbox(() =>
+      new Performance(order.plan as MishapPlan, settings, true).play(),
+    );
+    order.answer({ run });
+    return { seeds: 1, undecided: Number(run.verdict === 'unknown'), traceHash: hashOf(run) };
+  } catch (error) {
+    if (error instanceof DsysError) order.answer({ error: { ...error, message: error.message } });
+    throw error;
+  }
+}
+
+function failureOf(
+  { plan, run, seeds, undecided }: Finding<MishapPlan, Performed>,
+  replay: string,
+): DsysError {
+  const { verdict, why, story, cause } = run;
+  const opening =
+    verdict === 'invalid'
+      ? `seed ${plan.seed}: ${why.split('\n')[0]}`
+      : `${undecided} of ${seeds} runs prove nothing, because the test does not catch an error that faults cause, as in seed ${plan.seed}:`;
+  return new DsysError({
+    code: 'not-as-expected',
+    message: [opening, ...story].join('\n'),
+    hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to step through it, or --inspect for a debugger`,
+    details: { seed: Number(plan.seed), seeds, verdict, story, replay, traceHash: hashOf(run) },
+    cause,
+  });
+}
