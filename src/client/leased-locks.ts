@@ -10,7 +10,7 @@ import type { Holder, LockOptions, Office, ReadOptions } from './api.ts';
 import type { Success } from './call.ts';
 import { checkLockName, expectKind, invalid, type Requests } from './requests.ts';
 
-const ttlMsDefault = 10_000;
+export const ttlMsDefault = 10_000;
 /** The lock counts as lost after this share of its duration without a renewal. */
 const trustedShare = 0.9;
 const renewalsPerTtl = 3;

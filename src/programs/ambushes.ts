@@ -8,17 +8,22 @@ import { effectOf } from '../faults/fault.ts';
 import type { Agenda } from '../sandbox/agenda.ts';
 import type { Saboteur, StageEffect } from '../search/saboteur.ts';
 import type { Cues, WorldPlan } from '../search/search.ts';
+import { DefaultMap } from '../simulation/observers.ts';
 import { type Disturbance, drawFault } from '../world/random-faults.ts';
 import { nodeNames } from './program-stage.ts';
+import { isClient, type Message } from './protocol.ts';
 import type { TrialPlan } from './trial.ts';
 
 export interface Ambush {
   /** A type of message. Its sender takes the place of n1 in the effect. null: the start of the workload. */
   readonly cue: string | null;
+  /** True: after its cue, it also waits until a client is told of a success. */
+  readonly awaitsSuccess?: boolean;
   readonly afterMs: number;
   /** One with a cue also ends when the next one begins. */
   readonly forMs: number;
-  readonly effect: StageEffect;
+  /** null: the clients send nothing, so that all nodes catch up. */
+  readonly effect: StageEffect | null;
 }
 
 export interface AmbushPlan extends WorldPlan {
@@ -26,22 +31,21 @@ export interface AmbushPlan extends WorldPlan {
   readonly faults: readonly Ambush[];
 }
 
-/** `cues`: for each type of message, how many nodes send it when there are no faults. */
+/** `cues`: for each type of message, how much it looks like the mark of a role. */
 export function drawAmbushes(seed: string, cues: Cues | null, wanted: TrialPlan): AmbushPlan {
   const random = seededRandom(`${seed}/ambushes`);
   // With a single node, there are no links.
   const possible = wanted.faults.filter((kind) => wanted.nodes > 1 || ofOneNode.includes(kind));
   const trial = { ...wanted, seed, ...drawPace(cues === null ? null : random, wanted) };
   if (cues === null || possible.length === 0) return { seed, trial, faults: [] };
-  // Worlds with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
-  // 2012).
-  const kinds = shuffled(random, possible).slice(0, random.between(1, 3));
-  const isHunt = Object.keys(cues).length > 0 && random.chance(0.6);
-  return {
-    seed,
-    trial,
-    faults: isHunt ? drawHunt(random, trial, cues) : drawStorm(random, trial, kinds),
-  };
+  const mayDuel = wanted.nodes > 2 && possible.includes('partition') && possible.includes('pause');
+  const mayHunt = wanted.nodes > 1 && Object.keys(cues).length > 0;
+  const draw = pick(random, [
+    drawStorm,
+    mayDuel ? drawDuels : drawStorm,
+    ...(mayHunt ? [drawHunt, drawHunt] : []),
+  ]);
+  return { seed, trial, faults: draw(random, { ...trial, faults: possible }, cues) };
 }
 
 const ofOneNode: readonly Disturbance[] = ['kill', 'restart', 'pause', 'clients'];
@@ -49,8 +53,8 @@ const ofOneNode: readonly Disturbance[] = ['kill', 'restart', 'pause', 'clients'
 /** Messages always take time: otherwise two nodes that keep answering each other would stop the clock. */
 function drawPace(
   random: Random | null,
-  { latency, rate, faults }: TrialPlan,
-): Pick<TrialPlan, 'latency' | 'rate'> {
+  { latency, rate, faults, clients }: TrialPlan,
+): Pick<TrialPlan, 'latency' | 'rate' | 'clients'> {
   const drawn = <Item>(items: readonly [Item, ...Item[]]) =>
     random === null ? items[0] : pick(random, items);
   const distribution = faults.includes('reorder')
@@ -59,14 +63,15 @@ function drawPace(
   return {
     latency: latency.meanMs > 0 ? latency : { meanMs: drawn([1, 3, 10, 30]), distribution },
     rate: Math.ceil(rate / drawn([1, 3, 10])),
+    // A few clients soon all wait for a node that is cut off. More of them leave it with unfinished work.
+    clients: clients * drawn([1, 4, 4]),
   };
 }
 
-function drawStorm(
-  random: Random,
-  { nodes, timeMs }: TrialPlan,
-  kinds: readonly Disturbance[],
-): readonly Ambush[] {
+function drawStorm(random: Random, { nodes, timeMs, faults }: TrialPlan): readonly Ambush[] {
+  // Worlds with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
+  // 2012).
+  const kinds = shuffled(random, faults).slice(0, random.between(1, 3));
   const members = nodeNames(nodes);
   const everyMs = pick(random, [400, 800, 2000]);
   const storm: Ambush[] = [];
@@ -77,7 +82,6 @@ function drawStorm(
   ) {
     const kind = pick(random, kinds);
     const forMs = random.between(everyMs / 4, 2 * everyMs);
-    // Nodes that come back together find their timers expired together.
     const hit = shuffled(random, members).slice(
       0,
       ofOneNode.includes(kind) ? random.between(1, nodes) : 1,
@@ -90,24 +94,52 @@ function drawStorm(
   return storm;
 }
 
+/**
+ * Two nodes that know as much as all others wake up with expired timers. Both reach the others, but not each
+ * other.
+ */
+function drawDuels(random: Random, { nodes, timeMs, latency }: TrialPlan): readonly Ambush[] {
+  const sleepMs = pick(random, [400, 400, 700, 2000]);
+  const tripMs = 2 * latency.meanMs;
+  const duels: Ambush[] = [];
+  for (let startMs = 2 * sleepMs; startMs < timeMs; startMs += 4 * sleepMs) {
+    const members = shuffled(random, nodeNames(nodes));
+    const rivals = members.slice(0, 2);
+    const groups = rivals.map((rival) => members.filter((node) => node !== rival).sort());
+    const lateMs = pick(random, [0, random.between(0, 3 * tripMs)]);
+    const afterMs = startMs + sleepMs / 2;
+    duels.push(
+      { cue: null, afterMs: startMs, forMs: 1.5 * sleepMs + 4 * tripMs, effect: null },
+      {
+        cue: null,
+        afterMs,
+        forMs: 2.5 * sleepMs,
+        effect: { kind: 'partition', groups, oneWay: false, breaks: false },
+      },
+      ...rivals.map(
+        (node, at): Ambush => ({
+          cue: null,
+          afterMs,
+          forMs: sleepMs + at * lateMs,
+          effect: { kind: 'pause', node },
+        }),
+      ),
+    );
+  }
+  return duels;
+}
+
 /** Hits one node after the other as soon as it takes up a role. */
 function drawHunt(random: Random, trial: TrialPlan, cues: Cues): readonly Ambush[] {
   const members = nodeNames(trial.nodes);
-  // What few nodes send is the mark of a role.
-  const types = Object.entries(cues).flatMap(([type, senders]) =>
-    Array<string>(Math.ceil(12 / senders ** 2)).fill(type),
-  );
+  const types = Object.entries(cues).flatMap(([type, weight]) => Array<string>(weight).fill(type));
   const cue = pick(random, types);
   const cuts = trial.faults.filter((kind) => ['partition', 'isolate', 'kill'].includes(kind));
   const kind = pick(random, cuts.length > 0 && random.chance(0.8) ? cuts : trial.faults);
   return Array.from({ length: Math.ceil(trial.timeMs / 300) }, () => ({
     cue,
-    afterMs: pick(random, [
-      0,
-      0,
-      random.between(0, 8 * trial.latency.meanMs),
-      random.between(0, 300),
-    ]),
+    awaitsSuccess: random.chance(0.5),
+    afterMs: random.chance(0.8) ? 0 : random.between(1, 300),
     forMs: random.between(1000, 3000),
     effect: drawEffect(random, kind, members, members.slice(0, 1)),
   }));
@@ -122,6 +154,12 @@ function drawEffect(
   const effect = effectOf(
     drawFault(random, { kind, at: tick(0), members, ...(victims && { victims }) }),
   );
+  if (effect.kind === 'partition' && victims !== undefined)
+    return {
+      ...effect,
+      groups: [victims, members.filter((node) => !victims.includes(node))],
+      breaks: false,
+    };
   // Programs have no connections that could break.
   return ('breaks' in effect ? { ...effect, breaks: false } : effect) as StageEffect;
 }
@@ -132,10 +170,12 @@ const silenceMs = 200;
 export class Ambusher {
   readonly #agenda: Agenda;
   readonly #saboteur: Saboteur;
-  /** By type and sender. */
-  readonly #sentAt = new Map<string, Map<string, number>>();
+  readonly #types = new DefaultMap(() => ({ count: 0, sentAt: new Map<string, number>() }));
+  /** Springs the ambush that has had its cue. */
+  #onSuccess: (() => void) | null = null;
   #waiting: Ambush[] = [];
   #endLast = (): void => undefined;
+  #quietUntil = 0;
   #isOver = false;
 
   constructor(agenda: Agenda, saboteur: Saboteur) {
@@ -143,37 +183,60 @@ export class Ambusher {
     this.#saboteur = saboteur;
   }
 
+  /** How long clients must wait. */
+  get quietMs(): number {
+    return Math.max(0, this.#quietUntil - this.#agenda.nowMs);
+  }
+
+  /** What few nodes send, and send often, is the mark of a role. */
   get cues(): Cues {
-    return Object.fromEntries([...this.#sentAt].map(([type, senders]) => [type, senders.size]));
+    const weights = [...this.#types].map(([type, { count, sentAt }]) => [
+      type,
+      Math.ceil(Math.sqrt(count) / sentAt.size ** 2),
+    ]);
+    return Object.fromEntries(weights);
   }
 
   /** Resolves when the time of the workload is over, and everything is healed. */
   async play({ faults, trial }: AmbushPlan): Promise<void> {
     this.#waiting = faults.filter(({ cue }) => cue !== null);
     for (const { afterMs, effect, forMs } of faults.filter(({ cue }) => cue === null))
-      this.#agenda.after(afterMs, () => this.#isOver || this.#saboteur.start(effect, forMs));
+      this.#agenda.after(afterMs, () => {
+        if (effect === null) this.#quietUntil = this.#agenda.nowMs + forMs;
+        else if (!this.#isOver) this.#saboteur.start(effect, forMs);
+      });
     await this.#agenda.sleep(trial.timeMs);
     this.#isOver = true;
     await this.#saboteur.heal();
   }
 
-  /** A node has sent a message to another one, or to a service. */
-  onMessage(node: string, type: string): void {
+  onMessage(node: string, { dest, body: { type } }: Message): void {
+    if (typeof type !== 'string') return;
+    if (isClient(dest)) {
+      if (type.endsWith('_ok')) this.#onSuccess?.();
+      return;
+    }
     const { nowMs } = this.#agenda;
-    const senders = this.#sentAt.get(type) ?? new Map<string, number>();
-    const isNew = nowMs - (senders.get(node) ?? -silenceMs) >= silenceMs;
-    this.#sentAt.set(type, senders.set(node, nowMs));
+    const known = this.#types.get(type);
+    const isNew = nowMs - (known.sentAt.get(node) ?? -silenceMs) >= silenceMs;
+    known.count += 1;
+    known.sentAt.set(node, nowMs);
     const ambush = isNew && this.#waiting[0]?.cue === type ? this.#waiting.shift() : undefined;
-    if (ambush === undefined) return;
-    const { afterMs, effect, forMs } = ambush;
-    const moment = afterMs === 0 ? `as ${node} begins` : `${afterMs} ms after ${node} began`;
+    if (ambush?.awaitsSuccess) this.#onSuccess = () => this.#spring(ambush, node, nowMs);
+    else if (ambush !== undefined) this.#spring(ambush, node, nowMs);
+  }
+
+  #spring({ cue, afterMs, effect, forMs }: Ambush, node: string, cueMs: number): void {
+    this.#onSuccess = null;
+    this.#agenda.after(afterMs, () => this.#endLast());
     this.#agenda.after(afterMs, () => {
-      if (this.#isOver) return;
-      this.#endLast();
+      if (this.#isOver || effect === null) return;
+      const sinceMs = this.#agenda.nowMs - cueMs;
+      const moment = sinceMs === 0 ? `as ${node} begins` : `${sinceMs} ms after ${node} began`;
       this.#endLast = this.#saboteur.start(
         aimedAt(node, effect),
         forMs,
-        `, ${moment} to send ${type}`,
+        `, ${moment} to send ${cue}`,
       );
     });
   }

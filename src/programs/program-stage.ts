@@ -21,6 +21,8 @@ import { type Latency, type Parcel, Switchboard } from './switchboard.ts';
 /** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
 export interface ProgramHost extends Timer {
   start(node: string, listener: Listener): NodeProcess;
+  /** How long clients must wait before they send anything. */
+  readonly quietMs?: number;
   onMessage?(node: string, message: Message): void;
 }
 
@@ -126,6 +128,8 @@ export class ProgramStage implements BareStage {
 
   /** Sends the request of a client. */
   async request(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
+    const { quietMs = 0 } = this.#options.host;
+    if (quietMs > 0) await this.sleep(quietMs);
     const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
     const trouble = faults.find((effect) => effect.node === node);
     if (trouble?.how === 'slow') await this.sleep(trouble.delayMs);

@@ -20,7 +20,7 @@ import { Ambusher, type AmbushPlan } from './ambushes.ts';
 import { Journal } from './journal.ts';
 import { type Listener, type NodeProcess, Printout } from './program-process.ts';
 import type { ProgramHost } from './program-stage.ts';
-import { isClient, type Message } from './protocol.ts';
+import type { Message } from './protocol.ts';
 import { commandOf, type Judged, logOf, nodeOfClient, recordTrial, Trial } from './trial.ts';
 
 export interface PlayedTrial extends Played {
@@ -108,6 +108,10 @@ export class SimulatedTrial implements ProgramHost {
     };
   }
 
+  get quietMs(): number {
+    return this.#ambusher.quietMs;
+  }
+
   monotonicMs(): number {
     return this.#agenda.nowMs;
   }
@@ -116,9 +120,9 @@ export class SimulatedTrial implements ProgramHost {
     return this.#agenda.after(Math.ceil(ms), callback);
   }
 
-  onMessage(node: string, { dest, body, line }: Message): void {
-    this.#trace.push(`${this.monotonicMs()} ms ${line}`);
-    if (!isClient(dest) && typeof body.type === 'string') this.#ambusher.onMessage(node, body.type);
+  onMessage(node: string, message: Message): void {
+    this.#trace.push(`${this.monotonicMs()} ms ${message.line}`);
+    this.#ambusher.onMessage(node, message);
   }
 
   start(node: string, { onLine, onEnd }: Listener): NodeProcess {

@@ -32,7 +32,7 @@ export interface Pulse {
 const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve', '--no-warnings'];
 const lanesMax = 8;
 /** Node.js frees some modules only with their thread. */
-const jobsPerThread = 200;
+const jobsPerThread = 120;
 const pulseMs = 250;
 
 export class TrialThreads {

@@ -44,7 +44,7 @@ export class Guest {
   readonly #options: GuestOptions;
   readonly #startMs: number;
   /** The events that became due in a pause; null: it is not paused. */
-  #held: (() => void)[] | null = null;
+  #held: { readonly turn: () => void; readonly isTimer: boolean }[] | null = null;
   #isAlive = true;
   #clockReads = 0;
   #immediates = 0;
@@ -77,7 +77,7 @@ export class Guest {
   after(ms: number, callback: () => void): () => void {
     let isCanceled = false;
     const turn = (): void => {
-      if (this.#held !== null) this.#held.push(turn);
+      if (this.#held !== null) this.#held.push({ turn, isTimer: ms > 0 });
       else if (!isCanceled) this.#turn(callback);
     };
     const cancel = this.#options.agenda.after(ms, turn);
@@ -129,8 +129,11 @@ export class Guest {
     this.#held ??= [];
   }
 
+  /** Whether a real process sees its timers or its input first depends on where it was stopped. */
   resume(): void {
-    for (const turn of this.#held ?? []) this.#options.agenda.after(0, turn);
+    const held = this.#held ?? [];
+    if (this.random.chance(0.7)) held.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
+    for (const { turn } of held) this.#options.agenda.after(0, turn);
     this.#held = null;
   }
 

@@ -12,7 +12,7 @@ import type { Step } from '../search/story.ts';
 import type { SimulatedClients } from '../simulation/clients.ts';
 import type { Program, World } from './api.ts';
 import { GuestLink } from './guest-link.ts';
-import type { Mishap } from './mishaps.ts';
+import { cueOf, lockMsMax, type Mishap } from './mishaps.ts';
 import { type Act, narratedDb } from './narrated-db.ts';
 import { wrong } from './settings.ts';
 
@@ -155,13 +155,17 @@ export class Actor {
     const id = life.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
     const db = this.#scene.clients.open({ name, adapt: life.link.adapt });
-    return narratedDb(db, (act) => this.#perform(act, life));
+    return narratedDb(db, (act, lockMs) => this.#perform(act, life, lockMs));
   }
 
-  async #perform<Result>(act: Act<Result>, life: Life): Promise<Result> {
+  async #perform<Result>(act: Act<Result>, life: Life, lockMs: number): Promise<Result> {
     const { guest, link, open } = life;
     if (!guest.isAlive) await guest.sleep(0);
-    const mishaps = this.#scene.mishapsAt(`${act.method} ${this.name}`);
+    const mishaps = this.#scene
+      .mishapsAt(cueOf(this.name, act.method, lockMs > 0))
+      .map((each) =>
+        each.outlastsLock ? { ...each, ms: each.ms + Math.min(lockMs, lockMsMax) } : each,
+      );
     const place = mishaps.length === 0 ? null : outside(() => placeIn(stackHere()));
     const ofLink = mishaps.filter(({ kind }) => kind === 'lose' || kind === 'delay');
     const strike = (some: readonly Mishap[]): void => {

@@ -2,6 +2,7 @@
 // takes 30 ms would hardly ever meet a fault at a random time.
 
 import { tick } from '../core/model/ids.ts';
+import { limits } from '../core/model/limits.ts';
 import { pick, type Random, seededRandom } from '../core/model/random.ts';
 import { effectOf } from '../faults/fault.ts';
 import type { StageEffect } from '../search/saboteur.ts';
@@ -13,7 +14,7 @@ import type { Settings } from './settings.ts';
 
 export interface Mishap {
   readonly kind: FaultName;
-  /** A method and the program that calls it, such as `incr shop`. */
+  /** See `cueOf`. */
   readonly cue: string;
   /** It hits the first, second, … such call. */
   readonly call: number;
@@ -21,6 +22,8 @@ export interface Mishap {
   readonly when: 'before' | 'after';
   /** Its duration; for `skew`, how far the clock jumps. */
   readonly ms: number;
+  /** True: the pause is longer by the duration of the program's lock, up to `lockMsMax`. */
+  readonly outlastsLock?: boolean;
   /** If it hits the cluster. */
   readonly effect?: StageEffect;
 }
@@ -42,6 +45,29 @@ const weights: Readonly<Record<FaultName, number>> = {
 };
 const ofCluster = { kill: 'kill', split: 'partition', slow: 'slow' } as const;
 
+export const lockMsMax = 60_000;
+/** After a lock has expired, it takes a while until another program gets it and has used it. */
+const outlasting = {
+  kind: 'pause',
+  when: 'before',
+  ms: limits.coolingTicks * limits.tickMs + 3000,
+  outlastsLock: true,
+} as const;
+
+/** For example `shop: incr`, or `shop: put with a lock`. */
+export function cueOf(program: string, method: string, hasLock: boolean): string {
+  return `${program}: ${method}${hasLock ? ' with a lock' : ''}`;
+}
+
+/** The longest time for which these faults can hold a run up. */
+export function delayOf(mishaps: readonly Mishap[]): number {
+  const lasting = mishaps.filter(({ kind }) => kind !== 'skew');
+  return lasting.reduce(
+    (sum, { ms, outlastsLock }) => sum + ms + (outlastsLock ? lockMsMax : 0),
+    0,
+  );
+}
+
 /** `cues`: how often each call was made without faults. */
 export function drawMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
   const random = seededRandom(`${seed}/mishaps`);
@@ -56,9 +82,11 @@ export function drawMishaps(seed: string, cues: Cues | null, settings: Settings)
         ? { cue: last.cue, call: last.call + 1 }
         : { cue, call: random.between(1, count) };
     const kinds = settings.faults
-      .filter((kind) => kind !== 'crash' || !/^\w+ test$/.test(call.cue))
+      .filter((kind) => kind !== 'crash' || !call.cue.startsWith('test: '))
       .flatMap((kind) => Array<FaultName>(weights[kind]).fill(kind));
-    if (kinds.length > 0)
+    if (kinds.includes('pause') && call.cue.endsWith(' with a lock') && random.chance(0.5))
+      faults.push({ ...call, ...outlasting });
+    else if (kinds.length > 0)
       faults.push({ ...call, ...drawMishap(random, pick(random, kinds), settings.nodes) });
   }
   return { seed, faults };
@@ -73,8 +101,7 @@ function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap
     case 'delay':
       return { kind, when: 'before', ms: random.between(2000, 2500) };
     case 'pause':
-      // The longest outlast a lock with the default duration.
-      return { kind, when, ms: pick(random, [50, 300, 1500, 4000, 15_000]) };
+      return { kind, when, ms: pick(random, [50, 300, 1500, 4000, 12_000]) };
     case 'crash':
       return { kind, when, ms: pick(random, [10, 100, 1000]) };
     case 'skew':

@@ -1,7 +1,16 @@
 // The client that a simulated program gets. Each call becomes a step of the story, and a moment for faults.
 
 import { inspect } from 'node:util';
-import type { BatchOperation, Db, Lock, PutOptions, Transaction } from '../client/api.ts';
+import type {
+  BatchOperation,
+  Db,
+  Holder,
+  Lock,
+  LockOptions,
+  PutOptions,
+  Transaction,
+} from '../client/api.ts';
+import { ttlMsDefault } from '../client/leased-locks.ts';
 
 export interface Act<Result> {
   readonly method: string;
@@ -13,71 +22,101 @@ export interface Act<Result> {
   readonly shown: (result: Result) => string;
 }
 
-export type Perform = <Result>(act: Act<Result>) => Promise<Result>;
+/** `lockMs`: the longest duration of the locks that the client believes to hold; 0: none. */
+type Perform = <Result>(act: Act<Result>, lockMs: number) => Promise<Result>;
 
 const ok = (): string => 'ok';
 
 export function narratedDb(db: Db, perform: Perform): Db {
-  const single =
-    (role: Act<unknown>['role']) =>
-    <Result>(text: string, work: () => Promise<Result>, shown: (result: Result) => string = ok) => {
-      const sent = (send: () => void): Promise<Result> => {
-        send();
-        return work();
-      };
-      return perform({
-        method: text.split(' ')[0] ?? '',
-        text: () => text,
-        role,
-        shown,
-        work: sent,
-      });
-    };
-  const [read, write] = [single('read'), single('write')];
-  const held = async <Held extends Lock>(
-    text: string,
-    work: () => Promise<Held>,
-  ): Promise<Held> => {
-    const lock = await write(text, work, ({ token }) => `token ${token}`);
-    const release = lock.release.bind(lock);
-    return Object.assign(lock, { release: () => write(`release ${lock.name}`, release) });
-  };
-  const each = <Item, Items>(
-    text: string,
-    items: Items & AsyncIterable<Item>,
-    shown: (item: Item) => string,
-  ): Items => {
-    // The iterables of the library are their own iterators.
-    const iterator = items[Symbol.asyncIterator]();
-    const next = iterator.next.bind(iterator);
-    iterator.next = () => read(text, next, ({ done, value }) => (done ? 'end' : shown(value)));
-    return items;
-  };
+  const told = new Narrator(perform);
   return {
     ...db,
-    get: (key, options) => read(`get ${key}${howOf(options)}`, () => db.get(key, options), foundOf),
-    put: (key, value, options) =>
-      write(`put ${key} ${shownValue(value)}${howOf(options)}`, () => db.put(key, value, options)),
-    del: (key, options) => write(`del ${key}${howOf(options)}`, () => db.del(key, options)),
-    incr: (key, delta, options) =>
-      write(
-        `incr ${key}${byOf(delta)}${howOf(options)}`,
-        () => db.incr(key, delta, options),
-        ({ value }) => String(value),
+    get: (key, how) =>
+      told.call('read', `get ${key}${howOf(how)}`, () => db.get(key, how), foundOf),
+    put: (key, value, how) =>
+      told.call('write', `put ${key} ${shownValue(value)}${howOf(how)}`, () =>
+        db.put(key, value, how),
       ),
-    batch: (operations, options) =>
-      write(`batch [${operations.map(partOf).join(', ')}]`, () => db.batch(operations, options)),
-    transaction: (callback, options) => perform(transactionAct(db, callback, options)),
-    lock: (name, options) => held(`lock ${name}`, () => db.lock(name, options)),
-    elect: (name, value, options) => held(`elect ${name}`, () => db.elect(name, value, options)),
-    scan: (options) => each(`scan ${options?.prefix ?? ''}*`, db.scan(options), entryOf),
-    watch: (options) =>
-      each(`watch ${options?.key ?? `${options?.prefix ?? ''}*`}`, db.watch(options), entryOf),
-    observe: (name, options) =>
-      each(`observe ${name}`, db.observe(name, options), (holder: { value: string } | null) =>
+    del: (key, how) => told.call('write', `del ${key}${howOf(how)}`, () => db.del(key, how)),
+    incr(key, delta, how) {
+      const text = `incr ${key}${byOf(delta)}${howOf(how)}`;
+      return told.call(
+        'write',
+        text,
+        () => db.incr(key, delta, how),
+        ({ value }) => String(value),
+      );
+    },
+    batch: (parts, how) =>
+      told.call('write', `batch [${parts.map(partOf).join(', ')}]`, () => db.batch(parts, how)),
+    transaction: (callback, how) => told.act(transactionAct(db, callback, how)),
+    lock: (name, how) => told.lock(`lock ${name}`, how, () => db.lock(name, how)),
+    elect: (name, value, how) => told.lock(`elect ${name}`, how, () => db.elect(name, value, how)),
+    scan: (how) => told.each(`scan ${how?.prefix ?? ''}*`, db.scan(how), entryOf),
+    watch: (how) =>
+      told.each(`watch ${how?.key ?? `${how?.prefix ?? ''}*`}`, db.watch(how), entryOf),
+    observe: (name, how) =>
+      told.each(`observe ${name}`, db.observe(name, how), (holder: Holder | null) =>
         shownValue(holder?.value ?? null),
       ),
   };
+}
+
+class Narrator {
+  readonly #perform: Perform;
+  /** With their durations. */
+  readonly #locks = new Map<Lock, number>();
+
+  constructor(perform: Perform) {
+    this.#perform = perform;
+  }
+
+  act<Result>(act: Act<Result>): Promise<Result> {
+    return this.#perform(act, Math.max(0, ...this.#locks.values()));
+  }
+
+  call<Result>(
+    role: Act<Result>['role'],
+    text: string,
+    request: () => Promise<Result>,
+    shown: Act<Result>['shown'] = ok,
+  ): Promise<Result> {
+    const work = (send: () => void): Promise<Result> => {
+      send();
+      return request();
+    };
+    return this.act({ method: text.split(' ')[0] ?? '', text: () => text, role, shown, work });
+  }
+
+  async lock<Held extends Lock>(
+    text: string,
+    options: LockOptions | undefined,
+    request: () => Promise<Held>,
+  ): Promise<Held> {
+    const lock = await this.call('write', text, request, ({ token }) => `token ${token}`);
+    this.#locks.set(lock, options?.ttlMs ?? ttlMsDefault);
+    const told = (end: () => PromiseLike<void>) => () => {
+      this.#locks.delete(lock);
+      return this.call('write', `release ${lock.name}`, async () => end.call(lock));
+    };
+    return Object.assign(lock, {
+      release: told(lock.release),
+      [Symbol.asyncDispose]: told(lock[Symbol.asyncDispose]),
+    });
+  }
+
+  /** The iterables of the library are their own iterators. */
+  each<Item, Items>(
+    text: string,
+    items: Items & AsyncIterable<Item>,
+    shown: (item: Item) => string,
+  ): Items {
+    const iterator = items[Symbol.asyncIterator]();
+    const next = iterator.next.bind(iterator);
+    iterator.next = () =>
+      this.call('read', text, next, ({ done, value }) => (done ? 'end' : shown(value)));
+    return items;
+  }
 }
 
 /** Tells the last attempt, which is the one that counts. */

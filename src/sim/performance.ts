@@ -23,7 +23,7 @@ import { TimelineObserver } from '../simulation/timeline.ts';
 import { World } from '../simulation/world.ts';
 import { leaderOf, repeatUntil } from '../world/stage.ts';
 import { Actor, type Scene } from './actor.ts';
-import type { Mishap, MishapPlan } from './mishaps.ts';
+import { delayOf, type Mishap, type MishapPlan } from './mishaps.ts';
 import { expectAmong, type Settings } from './settings.ts';
 
 export interface Performed extends Replayed {
@@ -110,7 +110,7 @@ export class Performance implements Scene {
   }
 
   mishapsAt(cue: string): readonly Mishap[] {
-    if (this.isHealed || /^\w+ setup$/.test(cue)) return [];
+    if (this.isHealed || cue.startsWith('setup: ')) return [];
     const call = (this.#cues[cue] ?? 0) + 1;
     this.#cues[cue] = call;
     return this.#mishaps.filter((mishap) => mishap.cue === cue && mishap.call === call);
@@ -176,7 +176,7 @@ export class Performance implements Scene {
     this.agenda.after(limits.tickMs, tick);
     await this.#untilReady();
     this.#startMs = this.agenda.nowMs;
-    this.agenda.after(timeMs, () =>
+    this.agenda.after(timeMs + delayOf(this.#mishaps), () =>
       this.#neverEnds(`${timeOf(timeMs)} of simulated time (timeMs)`),
     );
     this.#setup.start();

@@ -1,0 +1,190 @@
+// `dsys test --simulate` and `dsys replay` with programs as people write them.
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, expect, test } from 'vitest';
+import { eventually, Lab } from './lab.ts';
+
+const lab = await Lab.open();
+afterAll(() => lab.close());
+
+const inProject = (path: string) => new URL(`../../${path}`, import.meta.url).pathname;
+
+/** Returns the path of the first. */
+function written(files: Record<string, string>): string {
+  for (const [name, text] of Object.entries(files)) {
+    const path = join(lab.home, 'my app.d', name);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+  }
+  return join(lab.home, 'my app.d', Object.keys(files)[0] ?? '');
+}
+
+async function dsys(words: string, ...rest: string[]) {
+  const { code, stdout } = await lab.run([...words.split(' '), '--json', ...rest]);
+  return { code, ...JSON.parse(stdout) };
+}
+
+const simulated = (words: string, ...command: string[]) =>
+  dsys(`test ${words} --simulate --seed 1 --nodes 3`, '--', 'node', ...command);
+
+/** Answers `generate` with the value of this expression. */
+const serving = (id: string) => `
+  process.stdin.on('data', async (text) => {
+    for (const { src, dest, body } of String(text).trim().split('\\n').map((line) => JSON.parse(line))) {
+      const answer = { type: body.type + '_ok', in_reply_to: body.msg_id, id: [dest, ${id}] };
+      console.log(JSON.stringify({ src: dest, dest: src, body: answer }));
+    }
+  });`;
+
+test.each(['node.mjs', 'node.mts'])(
+  'the starter %s passes, with the same trace each time',
+  async (file) => {
+    const run = () =>
+      simulated('echo --time 1s --seeds 4 --faults all', inProject(`templates/programs/${file}`));
+    const first = await run();
+    expect(first).toMatchObject({ code: 0, verdict: 'valid', seeds: 4, failures: [] });
+    expect(first.operations).toBeGreaterThan(0);
+    expect((await run()).traceHash).toBe(first.traceHash);
+  },
+);
+
+test('each node has its own modules, packages and global variables', async () => {
+  const main = written({
+    'main.ts': `\uFEFFimport assert from 'node:assert';\r
+      import { env } from 'node:process';
+      import { createRequire } from 'node:module';
+      import { next } from 'old';
+      import modern from 'modern';
+      import { Step, type Unused } from './step.js';
+      const [{ default: data }, again] = await Promise.all([import('./data.json', { with: { type: 'json' } }), import('./step')]);
+      const others: number[] = [modern(), createRequire(import.meta.url)('old').next(), ++data.count];
+      assert.deepStrictEqual(structuredClone([others, again.Step.One, typeof me]), [[1, 1, 1], Step.One, 'undefined']);
+      globalThis.me = env.DSYS_NODE;
+      ${serving('next(), assert.equal(me, dest)')}`,
+    'step.ts': 'export enum Step { One = 1 }; export interface Unused {}',
+    'data.json': '{"count":0}',
+    'node_modules/old/index.js':
+      'count = require("./zero.mjs").zero; exports.next = () => ++count;',
+    'node_modules/old/zero.mjs': 'export const zero = 0;',
+    'node_modules/modern/package.json': '{"type":"module","exports":{"import":"./it.js"}}',
+    'node_modules/modern/it.js': 'let count = 0; export default () => ++count;',
+  });
+  expect(await simulated('unique-ids --time 1s --seeds 3', main)).toMatchObject({ code: 0 });
+});
+
+test('a killed node loses its memory but keeps its directory, and a replay shows the repair', async () => {
+  const program = (start: string) =>
+    written({
+      'ids.cjs': `const fs = require('fs'), file = process.argv[2] + '/starts';
+      fs.appendFileSync(file, '.');
+      let count = 0;
+      ${serving(`count++, ${start}`)}`,
+    });
+  const found = await simulated(
+    'unique-ids --time 3s --seeds 9 --faults kill',
+    program('0'),
+    '{dir}',
+  );
+  const [{ story, replay }] = found.failures;
+  expect(found).toMatchObject({ code: 1, verdict: 'invalid' });
+  expect(story.join('\n')).toMatch(/generate.*kill (n\d).*start \1.*generate/s);
+  expect(await dsys('check', found.run)).toMatchObject({ verdict: 'invalid' });
+  const html = join(lab.home, 'page.html');
+  expect(await dsys('replay', replay, '--html', html)).toMatchObject({
+    code: 1,
+    verdict: 'fails-as-before',
+    failure: { story },
+  });
+  expect(readFileSync(html, 'utf8')).toContain('<html');
+  program('(await fs.promises.readFile(file)).length');
+  expect(await dsys('replay', replay)).toMatchObject({ code: 0, verdict: 'passes' });
+  writeFileSync(replay, readFileSync(replay, 'utf8').replace('"nodes": 3', '"nodes": -1'));
+  expect(await dsys('replay', replay)).toMatchObject({ error: { code: 'config-invalid' } });
+});
+
+const ping = `console.log(JSON.stringify({ src: 'n1', dest: 'n1', body: { x: 'x'.repeat(1e6) } }))`;
+
+test.each([
+  [
+    'a.cjs',
+    '\ntry { require("fs").readFileSync(__filename) } catch {}',
+    /^n1: fs.readFileSync is not simulated, at .*a.cjs:2:/,
+  ],
+  [
+    'b.mts',
+    'import { spawn } from "child_process";\ntype A = 1;\nspawn("true")',
+    /child_process.spawn .*b.mts:3:/,
+  ],
+  [
+    'c.mjs',
+    'setTimeout(async () => { throw new Error("oops") }, 5)',
+    /exit code 1.*oops.*c.mjs:1/s,
+  ],
+  ['d.mjs', 'process.exit(3)', /exit code 3/],
+  ['e.mjs', '\nlet = = 1', /e.mjs.*\(2:/],
+  ['f.mjs', 'import "./missing.mjs"', /cannot find the module .\/missing.mjs/],
+  ['g.mjs', 'console.log("hello")', /no message/],
+  ['h.mjs', serving('process.cpuUsage().user'), /not deterministic.*first run.*second run/s],
+  [
+    'i.mjs',
+    `process.stdin.on('data', () => { ${ping}; ${ping} })`,
+    /more than 1000000 messages or 256 MiB/,
+  ],
+])('what is wrong with %s is said', async (name, text, message) => {
+  const { code, error } = await simulated('unique-ids --time 1s', written({ [name]: text }));
+  expect(error.message).toMatch(message);
+  expect(code).toBe(1);
+});
+
+test('an endless loop is stopped', async () => {
+  const { error } = await simulated('echo --start-timeout 1s', written({ 'loop.js': 'for (;;);' }));
+  expect(error.message).toMatch(/n1 has computed for 1 s/);
+});
+
+test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], ['node']])(
+  'the command %s %s is refused',
+  async (...command) => {
+    expect(await dsys('test echo --simulate', '--', ...command)).toMatchObject({ code: 64 });
+  },
+);
+
+test('a failure of simulate is repeated in its test, also for a debugger', async () => {
+  const script = written({
+    'shop.test.mjs': `import { test } from 'node:test';
+      import { simulate } from '${inProject('dist/lib/sim/sim.js')}';
+      import { payment } from '${inProject('templates/samples/mistakes.mjs')}';
+      for (const isRight of [true, false]) test('pays', () => simulate({ seeds: 20 }, payment(isRight)[1]));`,
+  });
+  const { stdout } = await execa(process.execPath, ['--test', script], {
+    reject: false,
+    env: { DSYS_HOME: lab.home },
+  });
+  const [, file = ''] = /dsys replay (\S+\.json)/.exec(stdout) ?? [];
+  const { traceHash } = JSON.parse(readFileSync(file, 'utf8'));
+  expect(await dsys('replay', file)).toMatchObject({
+    code: 1,
+    verdict: 'fails-as-before',
+    traceHash,
+  });
+  expect((await dsys('replay', file, '--', 'true')).error.message).toMatch(
+    /has not come to its call 2/,
+  );
+
+  const debugged = lab.start(['replay', file, '--inspect', '--inspect-port', '0', '--json']);
+  let said = '';
+  debugged.stderr?.on('data', (text) => {
+    said += text;
+  });
+  await eventually(() => /ws:\S+\n/.test(said));
+  const attach = `const socket = new WebSocket('${/ws:\S+/.exec(said)}');
+    const send = (method) => socket.send(JSON.stringify({ id: 1, method }));
+    socket.onopen = () => ['Debugger.enable', 'Runtime.runIfWaitingForDebugger'].forEach(send);
+    socket.onmessage = ({ data }) => data.includes('Debugger.paused') && process.exit(7);`;
+  const attached = await execa(process.execPath, ['--experimental-websocket', '-e', attach], {
+    reject: false,
+  });
+  expect(attached.exitCode).toBe(7);
+  expect(JSON.parse((await debugged).stdout)).toMatchObject({ traceHash });
+});
