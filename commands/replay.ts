@@ -58,10 +58,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
 
   async execute({ args, flags, output }: Input<typeof Replay>): Promise<Shown> {
     const { file, command = [] } = args;
-    const text = readGivenFile(file, 'a file that a simulation wrote for a failed seed').replace(
-      /^\uFEFF/,
-      '',
-    );
+    const text = readGivenFile(file, 'the file of a failed seed').replace(/^\uFEFF/, '');
     const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
     const saved = parseCase(text, file);
     if (saved !== null) {
@@ -70,12 +67,8 @@ export default class Replay extends DsysCommand<typeof Replay> {
       return withPage(shownCase(file, saved, run), () => run.events, flags, output);
     }
     const { plan, failure: before, story: about } = parseReplayFile(text, file);
-    if (command.length > 0)
-      throw new DsysError({
-        code: 'usage',
-        message: `${file} takes no command`,
-        hint: 'leave it out',
-      });
+    const message = `${file} takes no command`;
+    if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });
     if (port !== null) awaitDebugger(port);
     const startedAt = performance.now();
     const run = await runWithStory(plan, { trace: flags.trace ?? null });

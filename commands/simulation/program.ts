@@ -48,16 +48,18 @@ function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
   const failures =
     verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];
   const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
-  const { latency, rate } = plan.trial;
+  const { nodes, clients, latency, rate } = plan.trial;
+  const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
+  const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
   const text = () => [
-    `WORKLOAD  ${wanted.workload}, ${count(wanted.nodes, 'node')}, ${count(wanted.clients, 'client')}, simulated`,
+    `WORKLOAD  ${wanted.workload}, ${count(nodes, 'node')}, simulated`,
     `FAULTS    ${wanted.faults.join(', ').replace('partition', 'split') || 'none'}`,
-    `SEEDS     ${seeds} from ${wanted.seed}${undecided > 0 ? `, ${undecided} without a verdict` : ''}, trace ${traceHash}`,
+    `SEEDS     ${seeds} from ${wanted.seed}${open}, trace ${traceHash}`,
     `LOGS      ${run.directory}`,
     '',
     verdict === 'valid'
       ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
-      : `${verdictText(verdict)}  seed ${plan.seed}: latency ${latency.meanMs} ms, ${rate} operations per second`,
+      : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
     ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(runnable),
   ];

@@ -8,13 +8,18 @@ import { readGivenBytes } from '../home/atomic-files.ts';
 
 const launchers = /^(node(js)?|npx|tsx|ts-node)$/;
 /** They change nothing about what a program does, or only let Node.js read TypeScript. */
-const harmless =
-  /^(-y|--yes|--no-warnings|--enable-source-maps|--experimental-(strip|transform)-types|--(disable-warning|max-old-space-size)=.*|--import=tsx)$/;
+const harmless = [
+  /^(-y|--yes|--no-warnings|--enable-source-maps)$/,
+  /^--(experimental-(strip|transform)-types|import=tsx)$/,
+  /^--(disable-warning|max-old-space-size)=/,
+];
 
 /** Returns its real path and its arguments. */
 export function scriptIn(command: readonly string[]): readonly string[] {
   const words = command.join('\0').replace('--import\0tsx', '--import=tsx').split('\0');
-  const at = words.findIndex((word) => !launchers.test(basename(word)) && !harmless.test(word));
+  const at = words.findIndex(
+    (word) => !launchers.test(basename(word)) && !harmless.some((flag) => flag.test(word)),
+  );
   const [word = '', ...args] = at === -1 ? [] : words.slice(at);
   if (word.startsWith('-'))
     throw unsupported(`the simulator does not know the flag ${word} of Node.js`);

@@ -165,7 +165,8 @@ export class SimulatedTrial implements ProgramHost {
     this.#printed += text.length;
     if (this.#refused.signal.aborted) return false;
     if (this.#printed <= printedMax && this.#trace.length < messagesMax) return true;
-    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${messagesMax} messages or ${printedMax >> 20} MiB within ${this.monotonicMs()} ms`;
+    const sent = `${messagesMax} messages or ${printedMax >> 20} MiB within ${this.monotonicMs()} ms`;
+    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${sent}`;
     const hint = 'do not pass on what a node has seen before, or lower --time or --rate';
     this.#refused.abort(new DsysError({ code: 'program-failed', message, hint }));
     return false;

@@ -109,7 +109,7 @@ class Lane {
       const [turns, node] = [Atomics.load(this.#pulse.turns, 0), Atomics.load(this.#pulse.node, 0)];
       [seen, stillMs] = [turns, turns === seen && node > 0 ? stillMs + pulseMs : 0];
       if (stillMs < trial.startMs) return;
-      const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without waiting for anything`;
+      const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';
       stuck.abort(
         new DsysError({

@@ -36,7 +36,7 @@ export function withoutOwnFrames(stack: string): string {
 }
 
 /** Relative to the current directory, if it is inside of it. */
-export function nearby(path: string): string {
+function nearby(path: string): string {
   const short = relative('.', path);
   return short.startsWith('..') ? path : short;
 }

@@ -25,7 +25,7 @@ interface ScriptOptions extends Omit<GuestOptions, 'log' | 'onError'> {
 }
 
 /** What all processes share. Members that begin with `_` hold the listeners of the real one. */
-function commonMembers(): object {
+function inheritedMembers(): object {
   const names = Object.keys(realProcess).filter((name) => !/^(_|std)/.test(name));
   return Object.fromEntries(names.map((name) => [name, Reflect.get(realProcess, name)]));
 }
@@ -49,7 +49,7 @@ export class ScriptProcess {
       },
     });
     const [stdout, stderr] = [this.#output(1, options.onStdout), this.#output(2, options.onStderr)];
-    const process = Object.assign(this.#process, commonMembers(), this.#ownMembers(), {
+    const process = Object.assign(this.#process, inheritedMembers(), this.#ownMembers(), {
       stdout,
       stderr,
     });

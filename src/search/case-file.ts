@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
+import { runInThisContext } from 'node:vm';
 import { jsonObjectIn, writeFileWhole } from '../home/atomic-files.ts';
 import { homeDirectory } from '../home/home.ts';
 import type { TimelineEvent } from '../timeline/event.ts';
@@ -67,6 +68,5 @@ export function awaitDebugger(port: number): void {
     'node:inspector',
   );
   inspector.open(port, '127.0.0.1', true);
-  // biome-ignore lint/suspicious/noDebugger: Set your breakpoints now, then continue.
-  debugger;
+  runInThisContext('debugger; // Set your breakpoints, then continue.', 'dsys-replay.js');
 }

@@ -132,9 +132,9 @@ const shownLengthMax = 120;
 function expectSame(seed: string, one: Played, other: Played): void {
   if (one.trace === other.trace) return;
   const [a, b] = [one.trace.split('\n'), other.trace.split('\n')];
-  const step = commonLength(a, b);
+  const step = firstDifference(a, b);
   const [first = 'nothing more', second = 'nothing more'] = [a[step], b[step]];
-  const from = Math.max(0, commonLength(first, second) - shownLengthMax + 30);
+  const from = Math.max(0, firstDifference(first, second) - shownLengthMax + 30);
   const shown = (line: string) =>
     `${from > 0 ? '…' : ''}${line.slice(from, from + shownLengthMax)}`;
   throw new DsysError({
@@ -149,7 +149,7 @@ function expectSame(seed: string, one: Played, other: Played): void {
   });
 }
 
-function commonLength(a: ArrayLike<string>, b: ArrayLike<string>): number {
+function firstDifference(a: ArrayLike<string>, b: ArrayLike<string>): number {
   let length = 0;
   while (length < a.length && a[length] === b[length]) length += 1;
   return length;

@@ -25,7 +25,8 @@ export function storyOf(steps: readonly Step[]): readonly string[] {
   return told.flatMap(({ step, at }, position) => {
     const skipped = at - (told[position - 1]?.at ?? -1) - 1;
     const { t, role, who } = step;
-    const line = `${(t / 1000).toFixed(3).padStart(7)} s ${marks[role]} ${who.padEnd(width)}  ${textOf(step)}`;
+    const seconds = (t / 1000).toFixed(3).padStart(7);
+    const line = `${seconds} s ${marks[role]} ${who.padEnd(width)}  ${textOf(step)}`;
     return skipped === 0 ? [line] : [`${' '.repeat(12)}… ${skipped} more`, line];
   });
 }

@@ -104,11 +104,11 @@ function failureOf(
   const opening =
     verdict === 'invalid'
       ? `seed ${plan.seed}: ${why.split('\n')[0]}`
-      : `${undecided} of ${seeds} runs prove nothing, because the test does not catch an error that faults cause, as in seed ${plan.seed}:`;
+      : `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
   return new DsysError({
     code: 'not-as-expected',
     message: [opening, ...story].join('\n'),
-    hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to step through it, or --inspect for a debugger`,
+    hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
     details: { seed: Number(plan.seed), seeds, verdict, story, replay, traceHash: hashOf(run) },
     cause,
   });

@@ -1,8 +1,8 @@
 // `node test/testing/examples.mjs TARBALL`: does what docs/testing.md describes, in an empty project with the
-// installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several versions
-// of TypeScript. Needs the npm registry, so .ci/run calls it and `npm test` does not.
+// installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several
+// versions of TypeScript. Needs the npm registry, so .ci/run calls it and `npm test` does not.
 
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -30,6 +30,8 @@ const strict = {
 const use = `
 import { connect, DsysError, type Db } from 'dsys';
 import { startCluster, type TestCluster } from 'dsys/testing';
+import { simulate } from 'dsys/sim';
+export const simulated = simulate({ faults: ['lose'] }, ({ sleep }) => sleep(1));
 export async function use(): Promise<string | null> {
   const cluster: TestCluster = await startCluster({ nodes: 3 });
   const db: Db = await connect({ home: cluster.home });
@@ -58,6 +60,38 @@ function compileEverywhere() {
       writeJson('tsconfig.json', { compilerOptions, files: ['use.ts'] });
       run(process.execPath, [`node_modules/typescript-${version}/bin/tsc`]);
     }
+}
+
+/** The first example of docs/simulating-your-code.md must fail in each runner, and be repeated there. */
+function simulateEverywhere() {
+  const text = readFileSync(new URL('../../docs/simulating-your-code.md', import.meta.url), 'utf8');
+  const [, example] = /```js\n(.*?)```/s.exec(text);
+  const env = {
+    ...process.env,
+    DSYS_HOME: join(project, 'home'),
+    NODE_OPTIONS: '--experimental-vm-modules',
+  };
+  const expectFailure = (line, pattern) => {
+    const { status, output } = spawnSync(line, { cwd: project, env, shell: true });
+    const found = pattern.exec(output.join(''));
+    if (status !== 1 || found === null) throw new Error(`${line}: ${output.join('')}`);
+    return found;
+  };
+  const runners = {
+    'node:test': 'node --test',
+    vitest: 'npx vitest run',
+    '@jest/globals': 'npx jest',
+  };
+  for (const [name, command] of Object.entries(runners)) {
+    write('src/pay.test.mjs', example.replace('node:test', name));
+    const [, file] = expectFailure(
+      `${command} src/pay.test.mjs`,
+      /is lost \(src.pay.test.mjs:9:.*?replay (\S+json)/s,
+    );
+    expectFailure(`npx dsys replay ${file}`, /in the same way\ntrace \w+, as before/);
+  }
+  run('npx', ['dsys', 'test', '--new', 'ts']);
+  run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
 }
 
 /** An error ends the installation in other projects, too. */
@@ -90,6 +124,7 @@ try {
     run('npx', ['vitest', 'run', `--pool=${pool}`, 'src/orders.test.ts']);
   run(process.execPath, ['--test', 'out/split.test.js']);
   run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
+  simulateEverywhere();
   compileEverywhere();
   installWithPnpm();
 } finally {

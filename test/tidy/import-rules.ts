@@ -137,8 +137,10 @@ export const nodePrefix: Rule = (tree) =>
 const libraries = [
   'src/client/connect.ts',
   'src/testing/testing.ts',
+  'src/sim/sim.ts',
   'bin/types/index.d.ts',
   'bin/types/testing.d.ts',
+  'bin/types/sim.d.ts',
 ];
 
 /**

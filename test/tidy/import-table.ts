@@ -244,7 +244,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       errors: 'values',
     },
     [],
-    ['node:crypto', 'node:fs', 'node:inspector', 'node:module', 'node:path'],
+    ['node:crypto', 'node:fs', 'node:inspector', 'node:module', 'node:path', 'node:vm'],
   ),
   // What a test suite imports to run its code against simulated clusters.
   sim: allow(
@@ -376,6 +376,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   // Benchmarks use dsys from outside, through the client library and the command line.
   bench: allow(
     {
+      sim: 'values',
       'core/model': 'values',
       client: 'values',
       home: 'values',
