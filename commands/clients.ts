@@ -1,26 +1,30 @@
-// `dsys clients refuse|reset|ignore|slow|lose NODE…`: faults between clients and a node, as an application
-// sees them.
+// `dsys clients refuse|reset|ignore|slow|lose|readonly NODE…`: faults between clients and a node or the Redis
+// gateway, as an application sees them.
 
-import { DsysError } from '../src/errors.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
+import { advice, DsysError, dsys } from '../src/errors.ts';
+import { clientWays, lossesMax } from '../src/faults/fault.ts';
+import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from './cli/fault.ts';
 import { numberFlag } from './cli/flags.ts';
 import type { Shown } from './cli/output.ts';
 
-const ways = ['refuse', 'reset', 'ignore', 'slow', 'lose'] as const;
-
-/** Why `--first` does not work with these. */
-const uncounted = {
-  refuse: 'no request arrives that could be counted',
-  lose: 'it affects answers, not requests',
+const ruleFlags = {
+  key: Flags.string({ description: "lose: only for keys with this pattern, such as 'order:*'" }),
+  operation: Flags.string({
+    description:
+      'lose: only put, get, del, incr, transaction, or a Redis command (default: writes)',
+  }),
+  times: numberFlag({
+    description: 'lose: only N operations (default 1 with --key, --operation or --before)',
+    min: 1,
+    max: lossesMax,
+  })(),
+  before: Flags.boolean({ description: 'lose: the request instead of the answer' }),
 };
 
-function notCountable(how: keyof typeof uncounted): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `--first cannot be used with ${how}: ${uncounted[how]}`,
-    hint: 'use reset, ignore or slow',
-  });
+function usage(message: string): DsysError {
+  const hint = advice`for example: ${dsys`clients refuse node1`}, or ${dsys`clients lose --times 1`}`;
+  return new DsysError({ code: 'usage', message, hint });
 }
 
 export default class Clients extends DsysCommand<typeof Clients> {
@@ -31,41 +35,55 @@ export default class Clients extends DsysCommand<typeof Clients> {
       name: 'HOW',
       required: true,
       ignoreStdin: true,
-      options: [...ways],
+      options: [...clientWays],
       description:
-        'refuse connections, reset them when a request comes, ignore requests, ' +
-        'see them late (slow), or execute them and lose the answers',
+        'refuse connections, reset them when a request comes, ignore requests, see them late (slow), ' +
+        'execute them and lose the answers, or refuse writes as Redis does after a failover (readonly)',
     }),
-    node: nodesArgument,
+    node: Args.string({
+      name: 'NODE',
+      multiple: true,
+      ignoreStdin: true,
+      description: `${nodesArgument.description}, redis`,
+    }),
   };
   static override flags = {
     ...faultFlags,
     first: numberFlag({
-      description: 'only the first N requests; not for refuse and lose',
+      description: 'only the first N requests; for reset, ignore and slow',
       min: 1,
       max: 1_000_000,
     })(),
+    after: Flags.boolean({ description: 'reset redis: after the command has taken effect' }),
+    ...ruleFlags,
   };
   static override examples = [
     '<%= config.bin %> clients refuse node1',
     '<%= config.bin %> clients reset leader --first 3',
     '<%= config.bin %> clients slow all 200ms --for 10s',
+    "<%= config.bin %> clients lose --key 'order:*' --times 1",
+    '<%= config.bin %> clients readonly redis',
   ];
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<Shown> {
-    const { words, delayMs } = withDelay([args.node].flat());
-    const how = ways.find((each) => each === args.how) ?? 'refuse';
-    if ((how === 'refuse' || how === 'lose') && flags.first !== undefined) throw notCountable(how);
-    const fault = {
-      kind: 'clients',
-      how,
-      delayMs: how === 'slow' ? delayMs : 0,
-      first: flags.first ?? null,
-    } as const;
+    const { checkDisturbance, clientFaults, lossRule } = await import(
+      '../src/cluster/client-faults.ts'
+    );
+    const { words, delayMs } = withDelay([args.node ?? []].flat());
+    const how = clientWays.find((each) => each === args.how) ?? 'refuse';
+    const wanted = { ...flags, how, delayMs };
+    const rule = (['key', 'operation', 'times', 'before'] as const).find(
+      (name) => flags[name] !== undefined,
+    );
+    checkDisturbance(wanted);
+    if (rule && how !== 'lose') throw usage(`--${rule} can only be used with lose`);
+    if (!rule && words.length === 0) throw usage('NODE is missing');
     return runFault({
       flags,
-      words: [words.join(',')],
-      effects: ({ sets }) => sets.flat().map((node) => ({ ...fault, node })),
+      words: words.length === 0 ? [] : [words.join(',')],
+      acceptsGateway: true,
+      effects: ({ sets }, cluster) =>
+        rule ? [lossRule(cluster, sets.flat(), flags)] : clientFaults(sets.flat(), wanted),
     });
   }
 }

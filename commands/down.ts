@@ -26,6 +26,9 @@ export default class Down extends DsysCommand<typeof Down> {
       output.note(`cluster.json cannot be used, so nodes are found by their processes: ${damage}`);
     const words = args.node === undefined ? [] : [args.node].flat();
     const result = await stopNodes(cluster, words, flags.timeout ?? defaultTimeoutMs);
+    const { unmatchedRules } = await import('../src/cluster/faults.ts');
+    if (words.length === 0)
+      for (const warning of unmatchedRules(cluster)) output.note(`warning: ${warning}`);
     const { stopped, already } = result;
     return {
       json: { cluster: { name: cluster.paths.name }, ...result, damage },

@@ -1,7 +1,7 @@
 // `dsys faults`: lists the active faults.
 
 import { openCluster } from '../src/cluster/cluster.ts';
-import { activeFaults, faultReport } from '../src/cluster/faults.ts';
+import { activeFaults, countedFaultReport } from '../src/cluster/faults.ts';
 import { faultLine } from '../src/terminal/status-view.ts';
 import { DsysCommand, type Input } from './cli/command.ts';
 import { clusterFlag } from './cli/flags.ts';
@@ -14,7 +14,8 @@ export default class Faults extends DsysCommand<typeof Faults> {
   static override examples = ['<%= config.bin %> faults'];
 
   async execute({ flags }: Input<typeof Faults>): Promise<Shown> {
-    const faults = activeFaults(await openCluster(flags.name)).map(faultReport);
+    const cluster = await openCluster(flags.name);
+    const faults = activeFaults(cluster).map((fault) => countedFaultReport(cluster, fault));
     return {
       json: { faults },
       text: () => (faults.length === 0 ? ['no faults'] : faults.map(faultLine)),

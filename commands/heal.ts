@@ -1,7 +1,7 @@
 // `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes.
 
 import { openCluster } from '../src/cluster/cluster.ts';
-import { endFaults, faultReport } from '../src/cluster/faults.ts';
+import { countedFaultReport, endFaults, unmatchedRules } from '../src/cluster/faults.ts';
 import { faultLine } from '../src/terminal/status-view.ts';
 import { Args, DsysCommand, type Input } from './cli/command.ts';
 import { clusterFlag } from './cli/flags.ts';
@@ -16,9 +16,11 @@ export default class Heal extends DsysCommand<typeof Heal> {
   static override flags = clusterFlag;
   static override examples = ['<%= config.bin %> heal', '<%= config.bin %> heal f3'];
 
-  async execute({ args, flags }: Input<typeof Heal>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Heal>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const ended = (await endFaults(cluster, args.id ?? null)).map(faultReport);
+    for (const warning of unmatchedRules(cluster, args.id)) output.note(`warning: ${warning}`);
+    const faults = await endFaults(cluster, args.id ?? null);
+    const ended = faults.map((fault) => countedFaultReport(cluster, fault));
     return {
       json: { ended },
       text: () =>

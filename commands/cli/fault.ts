@@ -49,6 +49,8 @@ export interface FaultInput {
   readonly words: readonly string[];
   /** An example of what may follow the nodes, such as `100ms`. */
   readonly amount?: string;
+  /** `redis` is a node, too. */
+  readonly acceptsGateway?: boolean;
   readonly effects: (drawn: DrawnNodes, cluster: Cluster) => readonly LiveEffect[];
   /** Additional lines of the output. */
   readonly notes?: (effects: readonly LiveEffect[], cluster: Cluster) => readonly string[];
@@ -58,13 +60,16 @@ export async function runFault({
   flags,
   words,
   amount,
+  acceptsGateway,
   effects,
   notes,
 }: FaultInput): Promise<Shown> {
   const cluster = await openCluster(flags.name);
   const { drawNodes } = await import('../../src/cluster/target.ts');
   const { startFaults } = await import('../../src/cluster/faults.ts');
-  const drawn = await drawNodes(cluster, words, flags.seed).catch((cause: unknown) => {
+  const { gatewayOf } = await import('../../src/cluster/redis-gateway.ts');
+  const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
+  const drawn = await drawNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
     throw amount === undefined ? cause : withAmount(cause, words, amount);
   });
   const wanted = effects(drawn, cluster);

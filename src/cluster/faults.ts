@@ -2,11 +2,12 @@
 // returns when every running node has confirmed it. If the command is killed in between, the nodes read
 // the file by themselves, and `dsys heal` still ends the fault.
 
-import { rmSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { abilityFor, can, expectAbility } from '../client/abilities.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
-import { describeEffect, type LiveEffect } from '../faults/fault.ts';
+import { describeEffect, type LiveEffect, type LossRule } from '../faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,
@@ -14,6 +15,7 @@ import {
   formatFaultFile,
   isActive,
   parseFaultFile,
+  tallyFileOf,
 } from '../faults/file.ts';
 import { readTextIfAny, writeFileWhole } from '../home/atomic-files.ts';
 import { nodePaths } from '../home/home.ts';
@@ -24,6 +26,7 @@ import { withFaultsLock } from './locks.ts';
 import { liveProcess, signalProcess } from './node-process.ts';
 import { readSeenFaults, recordedProcess } from './processes.ts';
 import { hasProxy, proxyName, restartLostProxy, runsWithoutProxy } from './proxy-process.ts';
+import { gatewayName } from './sidecar.ts';
 import { waitUntil } from './wait-until.ts';
 
 const pollMs = 5;
@@ -59,7 +62,7 @@ export function nodesWithoutClients(cluster: Pick<Cluster, 'paths'>): readonly s
     const isMute =
       (effect.kind === 'clients' && effect.how !== 'slow') ||
       (effect.kind === 'corrupt' && effect.how === 'silent');
-    return isMute ? [effect.node] : [];
+    return isMute && effect.node !== gatewayName ? [effect.node] : [];
   });
 }
 
@@ -76,9 +79,10 @@ export async function startFaults(
   forMs: number | null,
 ): Promise<StartedFaults> {
   for (const effect of effects) {
-    expectFault(cluster, effect.kind);
-    if (effect.kind === 'clients' && effect.first !== null)
+    expectFault(cluster, effect.kind === 'lose' ? 'clients' : effect.kind);
+    if (effect.kind === 'clients' && effect.first !== null && effect.node !== gatewayName)
       expectAbility(kindOf(cluster), 'counted faults');
+    if (effect.kind === 'lose') startTally(cluster, effect);
   }
   const result = await withFaultsLock(cluster.paths, async () => {
     const active = activeFaults(cluster);
@@ -104,6 +108,30 @@ export async function startFaults(
   }
   await confirmFaults(cluster);
   return result;
+}
+
+function startTally({ paths }: Cluster, rule: LossRule): void {
+  const path = join(paths.root, tallyFileOf(rule));
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  writeFileWhole(path, '');
+}
+
+/** How many operations the rule has hit so far. */
+export function lostBy({ paths }: Pick<Cluster, 'paths'>, rule: LossRule): number {
+  const lines = readTextIfAny(join(paths.root, tallyFileOf(rule)))?.match(/.+/g);
+  return Math.min(rule.times, new Set(lines).size);
+}
+
+/** A warning for each rule that has lost nothing, also if its time is over. `id`: null for all. */
+export function unmatchedRules(
+  { paths }: Pick<Cluster, 'paths'>,
+  id: string | null = null,
+): string[] {
+  if (!hasReadableFaults({ paths })) return [];
+  return parseFaultFile(readTextIfAny(paths.faults), paths.faults)
+    .filter((fault) => fault.id === (id ?? fault.id))
+    .filter(({ effect }) => effect.kind === 'lose' && lostBy({ paths }, effect) === 0)
+    .map((fault) => `no operation has matched ${fault.id} ${describeEffect(fault.effect)}`);
 }
 
 /** Throws `unsupported` if the cluster cannot play this kind of fault. */
@@ -152,9 +180,9 @@ export async function endFaultsOf(cluster: Cluster, node: string): Promise<void>
 export function effectWithout(effect: LiveEffect, node: string): LiveEffect | null {
   if ('node' in effect) return effect.node === node ? null : effect;
   const others = (nodes: readonly NodeId[]) => nodes.filter((each) => each !== node);
-  const named: readonly string[] =
-    effect.kind === 'partition' ? effect.groups.flat() : [...effect.from, ...effect.to];
-  if (!named.includes(node)) return effect;
+  if (!targetsOf(effect).includes(node)) return effect;
+  if (effect.kind === 'lose')
+    return effect.nodes.length === 1 ? null : { ...effect, nodes: others(effect.nodes) };
   if (effect.kind === 'partition') {
     const groups = effect.groups.map(others);
     const isOver = groups.flat().length === 0 || (effect.oneWay && groups[0]?.length === 0);
@@ -215,7 +243,7 @@ function faultsIfReadable(cluster: Cluster): readonly ActiveFault[] {
 export async function confirmFaults(cluster: Cluster, members = cluster.nodes): Promise<void> {
   if (!can(kindOf(cluster), 'network faults')) return;
   await restartLostProxy(cluster);
-  const nodes = hasProxy(cluster) ? [proxyName] : members;
+  const nodes = [...(hasProxy(cluster) ? [proxyName] : members), ...gatewayToTell(cluster)];
   for (const node of nodes) {
     const record = liveProcess(cluster.paths, node);
     if (record !== null && readSeenFaults(nodePaths(cluster.paths, node), record) !== null)
@@ -225,6 +253,18 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
   const ask = (): true | null => waiting().length === 0 || null;
   if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs: confirmMsMax })) === null)
     throw unconfirmed(waiting());
+}
+
+/** The gateway of an earlier version never confirms, which matters only if a fault is meant for it. */
+function gatewayToTell(cluster: Cluster): readonly string[] {
+  const record = liveProcess(cluster.paths, gatewayName);
+  if (record === null) return [];
+  const isMeant = faultsIfReadable(cluster).some(
+    ({ effect }) => effect.kind === 'lose' || targetsOf(effect).includes(gatewayName),
+  );
+  return isMeant || readSeenFaults(nodePaths(cluster.paths, gatewayName), record) !== null
+    ? [gatewayName]
+    : [];
 }
 
 /** Nodes that are stopped or paused read the file before they do anything else. */
@@ -240,6 +280,8 @@ function hasConfirmed(cluster: Cluster, node: string): boolean {
 /** Two faults with the same place contradict each other. There is only one partition. */
 function placeOf(effect: LiveEffect): string {
   if (effect.kind === 'partition') return effect.kind;
+  if (effect.kind === 'lose')
+    return JSON.stringify([effect.nodes, effect.key, effect.operation, effect.before]);
   if ('node' in effect) return `${effect.kind} ${effect.node}`;
   const { kind, from, to, oneWay } = effect;
   const message = kind === 'drop' ? effect.message : '';
@@ -290,6 +332,19 @@ export interface FaultReport {
   /** ISO 8601. */
   readonly since: string;
   readonly expires: string | null;
+  /** Of a rule of `dsys clients lose`: how many operations it has hit. */
+  readonly lost?: number;
+}
+
+export function countedFaultReport(
+  cluster: Pick<Cluster, 'paths'>,
+  fault: ActiveFault,
+): FaultReport {
+  const { effect } = fault;
+  return {
+    ...faultReport(fault),
+    ...(effect.kind === 'lose' && { lost: lostBy(cluster, effect) }),
+  };
 }
 
 export function faultReport({ id, since, expires, effect }: ActiveFault): FaultReport {
@@ -305,6 +360,7 @@ export function faultReport({ id, since, expires, effect }: ActiveFault): FaultR
 
 function targetsOf(effect: LiveEffect): readonly string[] {
   if ('node' in effect) return [effect.node];
+  if (effect.kind === 'lose') return effect.nodes;
   const nodes = effect.kind === 'partition' ? effect.groups.flat() : [...effect.from, ...effect.to];
   return [...new Set<string>(nodes)];
 }

@@ -15,20 +15,21 @@ import { liveProcess, stopNode } from './node-process.ts';
 import { assertPortsFree } from './port-blocks.ts';
 import {
   isFromBeforeBoot,
+  type PidRecord,
   processCommand,
   readLastAction,
   readPidRecord,
+  readSeenFaults,
   recordedProcess,
 } from './processes.ts';
 import { type GatewayReport, nodeState } from './report.ts';
-import { startSidecar } from './sidecar.ts';
+import { gatewayName, startSidecar } from './sidecar.ts';
 
 interface RedisGateway {
   readonly port: number;
   readonly pid: number;
 }
 
-export const gatewayName = 'redis.gateway';
 const program = 'dist/src/gateways/redis/main.js';
 const stopMsMax = 5000;
 
@@ -100,15 +101,11 @@ export async function startGateway(cluster: Cluster, port: number): Promise<Redi
     await assertGatewayFits(paths, port);
     const running = runningGateway(paths);
     if (running !== null) return running;
-    const { log } = nodePaths(paths, gatewayName);
-    const before = lastLines(log, 1)[0];
-    const isReady = (): boolean => {
-      const [line = ''] = lastLines(log, 1);
-      return line !== before && line.endsWith(`:${port}`);
-    };
+    const files = nodePaths(paths, gatewayName);
+    const isReady = (started: PidRecord): boolean => readSeenFaults(files, started) !== null;
     const args = ['--port', String(port)];
     const record = await startSidecar(paths, { name: gatewayName, program, args, isReady });
-    if (record === null) throw notStarted(log);
+    if (record === null) throw notStarted(files.log);
     writeFileWhole(portFile(paths), `${port}\n`);
     return { port, pid: record.pid };
   });

@@ -15,6 +15,8 @@ interface Sidecar {
   readonly isReady: (record: PidRecord) => boolean;
 }
 
+export const gatewayName = 'redis.gateway';
+
 const startMsMax = 60_000;
 const pollMs = 10;
 

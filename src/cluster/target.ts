@@ -179,11 +179,12 @@ export async function drawNodes(
   cluster: Cluster,
   words: readonly string[],
   seed = String(freshSeed()),
+  others: readonly string[] = [],
 ): Promise<DrawnNodes> {
   const { nodes } = cluster;
   const leader = needsLeader(words) ? await findLeader(cluster) : null;
   const quorum = quorumOf(consensusOf(cluster), nodes.length);
-  const facts = { nodes, candidates: nodes, leader, quorum };
+  const facts = { nodes, others, candidates: nodes, leader, quorum };
   const drawn = words.map((word) => drawTargets([word], facts, seed));
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),

@@ -28,8 +28,8 @@ import { connectIfStore } from './connection.ts';
 import { type ClusterEvent, parseEvent } from './events.ts';
 import { Tail } from './logs.ts';
 import { probeCluster, reportOfAnswers } from './probe.ts';
-import { gatewayName } from './redis-gateway.ts';
 import type { ClusterReport } from './report.ts';
+import { gatewayName } from './sidecar.ts';
 import { pause } from './wait-until.ts';
 
 const roundMs = 250;

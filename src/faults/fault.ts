@@ -116,19 +116,41 @@ interface Drop extends Lasting, OnLinks {
   readonly message: MessageKind;
 }
 
+export const clientWays = ['refuse', 'reset', 'ignore', 'slow', 'lose', 'readonly'] as const;
+
 /** What clients of the node experience. */
 export interface ClientFault extends Lasting, AtNode {
   readonly kind: 'clients';
   /**
    * `refuse`: they cannot connect. `reset`: their connections break when they send something.
    * `ignore`: the node never sees their requests. `slow`: it sees them late. `lose`: it executes them,
-   * but its answers get lost.
+   * but its answers get lost. `readonly`: the open connections of the Redis gateway refuse writes.
    */
-  readonly how: 'refuse' | 'reset' | 'ignore' | 'slow' | 'lose';
+  readonly how: (typeof clientWays)[number];
   /** Only for `slow`, otherwise 0. */
   readonly delayMs: number;
   /** Affects only the first frames that the node receives; null: all. */
   readonly first: number | null;
+  /** Only for `reset` at the Redis gateway: it executes the command first. */
+  readonly after?: true;
+}
+
+export const lossesMax = 100_000;
+
+/** Loses the answers to some operations (losses.ts). Only running clusters play it. */
+export interface LossRule {
+  readonly kind: 'lose';
+  /** Empty: all nodes and the gateway. */
+  readonly nodes: readonly NodeId[];
+  /** A pattern. */
+  readonly key: string;
+  /** null: any write. */
+  readonly operation: string | null;
+  readonly times: number;
+  /** Loses the requests instead. */
+  readonly before: boolean;
+  /** Names the file in which its operations are counted. */
+  readonly tally: string;
 }
 
 /**
@@ -326,7 +348,7 @@ export function isMembershipFault(fault: Fault): fault is MembershipFault {
 
 /** A fault without its times. */
 type EffectOf<Some extends Fault> = Some extends Fault ? Omit<Some, 'at' | 'for'> : never;
-export type Effect = EffectOf<Fault>;
+export type Effect = EffectOf<Fault> | LossRule;
 
 export function effectOf(fault: Fault): Effect {
   const { at, for: duration, ...effect } = { for: 0, ...fault };
@@ -346,7 +368,8 @@ export const liveKinds = [
   'skew',
   'disk-slow',
   'disk-full',
-] as const satisfies readonly FaultKind[];
+  'lose',
+] as const satisfies readonly Effect['kind'][];
 
 /** The effects that a running cluster can play. */
 export type LiveEffect = Extract<Effect, { kind: (typeof liveKinds)[number] }>;
@@ -355,8 +378,8 @@ export type LiveEffect = Extract<Effect, { kind: (typeof liveKinds)[number] }>;
 export type NetworkEffect = Exclude<LiveEffect, { kind: 'skew' | 'disk-slow' | 'disk-full' }>;
 
 export function isNetworkEffect<Some extends Effect>(effect: Some): effect is Some & NetworkEffect {
-  const others: readonly FaultKind[] = ['skew', 'disk-slow', 'disk-full'];
-  return (liveKinds as readonly FaultKind[]).includes(effect.kind) && !others.includes(effect.kind);
+  const others: readonly string[] = ['skew', 'disk-slow', 'disk-full'];
+  return (liveKinds as readonly string[]).includes(effect.kind) && !others.includes(effect.kind);
 }
 
 /** In ticks; 0 for faults without a duration. */
@@ -402,6 +425,8 @@ export function describeEffect(effect: Effect): string {
       return `drop ${effect.message} ${linksOf(effect)}`;
     case 'clients':
       return `clients ${clientsOf(effect)}`;
+    case 'lose':
+      return `clients lose ${lossOf(effect)}`;
     case 'clock-jump':
       return `skew ${effect.node} ${offsetOf(effect.ms)} for good`;
     case 'disk-slow':
@@ -477,9 +502,15 @@ function linksOf({ from, to, oneWay }: Extract<Effect, { oneWay: boolean; to: un
   return others === '' ? from.join(',') : `${from.join(',')}${oneWay ? '→' : '–'}${others}`;
 }
 
-function clientsOf({ how, node, delayMs, first }: Extract<Effect, { kind: 'clients' }>): string {
+function lossOf({ nodes, key, operation, times, before }: LossRule): string {
+  const what = `${times} ${before ? 'request' : 'answer'}${times === 1 ? '' : 's'}`;
+  return `${what} (${operation ?? 'write'} ${key})${nodes.length === 0 ? '' : ` at ${nodes}`}`;
+}
+
+function clientsOf(effect: Extract<Effect, { kind: 'clients' }>): string {
+  const { how, node, delayMs, first, after } = effect;
   const delay = how === 'slow' ? ` ${timeOf(delayMs)}` : '';
-  return `${how} ${node}${delay}${first === null ? '' : ` (first ${first})`}`;
+  return `${how} ${node}${after ? ' after the command' : delay}${first === null ? '' : ` (first ${first})`}`;
 }
 
 /** For example `100 ms to 120 ms`. */

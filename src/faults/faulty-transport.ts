@@ -15,6 +15,7 @@ import { decodePeerFrame, encodePeerFrame, senderOfFrame } from '../wire/frame.t
 import type { Effect, MessageKind, NetworkEffect } from './fault.ts';
 import { type Forge, raftForge, type SentFrame, Traitor } from './lies.ts';
 import { type LinkState, linkState, undisturbed } from './links.ts';
+import type { LossyFrames } from './losses.ts';
 
 interface FaultyTransportOptions {
   readonly inner: Transport;
@@ -26,6 +27,8 @@ interface FaultyTransportOptions {
   readonly members: readonly Pick<Member, 'node'>[];
   /** How this node lies when it is corrupt. Default: as a node of Raft. */
   readonly forge?: Forge;
+  /** Plays the rules that lose single operations. */
+  readonly lossy?: LossyFrames;
 }
 
 export class FaultyTransport implements Transport, TransportEvents {
@@ -69,6 +72,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     for (const line of this.#lines.values()) line.flush();
     this.#clients.change(effects);
     this.#traitor.change(effects);
+    this.#options.lossy?.change(effects);
   }
 
   setMembers(members: readonly Member[]): void {
@@ -88,7 +92,7 @@ export class FaultyTransport implements Transport, TransportEvents {
 
   sendToClient(sent: ClientFrame): void {
     if (this.#effects.length === 0) this.#options.inner.sendToClient(sent);
-    else this.#answer(sent);
+    else this.#answer(this.#options.lossy?.sent(sent) ?? sent);
   }
 
   close(): Promise<void> {
@@ -102,10 +106,14 @@ export class FaultyTransport implements Transport, TransportEvents {
       this.#events?.onPeerFrame(frame, connection);
   }
 
-  onClientFrame(...received: Parameters<TransportEvents['onClientFrame']>): void {
-    const deliver = (): void => this.#events?.onClientFrame(...received);
+  onClientFrame(...[frame, connection]: Parameters<TransportEvents['onClientFrame']>): void {
+    const deliver = (): void =>
+      this.#events?.onClientFrame(
+        this.#options.lossy?.received(frame, connection) ?? frame,
+        connection,
+      );
     if (this.#clients.isQuiet) deliver();
-    else this.#clients.receive(received[0].length, deliver);
+    else this.#clients.receive(frame.length, deliver);
   }
 
   onPeerConnected(peer: NodeId): void {

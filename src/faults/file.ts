@@ -6,13 +6,16 @@ import { advice, dsys } from '../errors.ts';
 import { checksum } from '../wire/frame.ts';
 import { formatJsonFile, type JsonField, parseJsonFile } from '../wire/json-file.ts';
 import {
+  clientWays,
   corruptions,
   type Effect,
   type Fault,
   type FaultKind,
   faultKinds,
   type LiveEffect,
+  type LossRule,
   liveKinds,
+  lossesMax,
   messageKinds,
 } from './fault.ts';
 
@@ -56,6 +59,11 @@ export function formatFaultFile(faults: readonly ActiveFault[]): string {
 export function digestOf(text: string | null): string {
   if (text === null) return 'none';
   return `${text.length}-${checksum(new TextEncoder().encode(text)).toString(16)}`;
+}
+
+/** In the directory of the cluster. It has a line for each operation that the rule has matched. */
+export function tallyFileOf({ tally }: LossRule): string {
+  return `lost.operations/${tally}`;
 }
 
 export function isActive({ expires }: ActiveFault, nowMs: number): boolean {
@@ -205,27 +213,56 @@ const fieldsOf: Readonly<Record<FaultKind, Fields>> = {
   revive: { ...instant, ...atNode },
 };
 
+const textLike =
+  (form: RegExp, expected: string): Check =>
+  (value) =>
+    typeof value === 'string' && form.test(value) ? null : expected;
+
+/** What only a running cluster can play. */
+const liveFieldsOf: Readonly<Record<Effect['kind'], Fields>> = {
+  ...fieldsOf,
+  clients: {
+    ...fieldsOf.clients,
+    how: oneOf(...clientWays),
+    after: (value) => (value === undefined || value === true ? null : 'true, or nothing'),
+  },
+  lose: {
+    nodes: nodes(0),
+    key: textLike(/^.{1,4096}$/s, 'a pattern of up to 4096 characters'),
+    operation: orNull(textLike(/^\w+$/, 'the name of an operation')),
+    times: whole(1, lossesMax),
+    before: flag,
+    tally: textLike(/^[\w-]+$/, 'the name of a file'),
+  },
+};
+
 /** Throws MalformedFault, also for unknown fields, so that misspelled names are not ignored. */
 export function readFault(value: unknown, place: Place): Fault {
-  return readWith(value, place, (fields) => fields) as unknown as Fault;
+  return readWith(value, place, fieldsOf, (fields) => fields) as unknown as Fault;
 }
 
 /** Reads a fault without its times. */
 function readEffect(value: unknown, place: Place): Effect {
-  return readWith(value, place, ({ at, for: duration, ...fields }) => fields) as unknown as Effect;
+  return readWith(
+    value,
+    place,
+    liveFieldsOf,
+    ({ at, for: duration, ...fields }) => fields,
+  ) as unknown as Effect;
 }
 
 function readWith(
   value: unknown,
   place: Place,
+  kinds: Readonly<Record<string, Fields>>,
   expectedOf: (fields: Fields) => Fields,
 ): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null)
     throw new MalformedFault('fault', 'an object', value);
   const found = value as Readonly<Record<string, unknown>>;
-  const kind = faultKinds.find((name) => name === found.kind);
-  if (kind === undefined) throw new MalformedFault('kind', faultKinds.join(', '), found.kind);
-  const fields = expectedOf(fieldsOf[kind]);
+  const [kind, all] = Object.entries(kinds).find(([name]) => name === found.kind) ?? [];
+  if (all === undefined) throw new MalformedFault('kind', faultKinds.join(', '), found.kind);
+  const fields = expectedOf(all);
   for (const [name, check] of Object.entries(fields)) {
     const expected = check(found[name], place);
     if (expected !== null) throw new MalformedFault(`${kind}.${name}`, expected, found[name]);

@@ -48,6 +48,7 @@ export function linkState(effects: readonly NetworkEffect[], link: Direction): L
 function withEffect(state: LinkState, effect: NetworkEffect, link: Direction): LinkState {
   switch (effect.kind) {
     case 'clients':
+    case 'lose':
       return state;
     case 'corrupt':
       if (effect.node !== link.from || effect.how === 'wrong-value') return state;

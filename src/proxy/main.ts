@@ -10,6 +10,7 @@ import { seededRandom } from '../core/model/random.ts';
 import { clusterPaths } from '../home/home.ts';
 import { systemClock as clock } from '../runtime/clock.ts';
 import { FaultPlayer } from '../runtime/fault-player.ts';
+import { lossesIn } from '../runtime/tally.ts';
 import { Callers } from './callers.ts';
 import { FaultyProxy } from './proxy.ts';
 
@@ -20,7 +21,13 @@ const { home = '', node: self = '' } = parseArgs({ options }).values;
 const cluster = readCluster(clusterPaths(basename(home), dirname(home)));
 const random = seededRandom(`${cluster.file.seed}/proxy`);
 const callers = new Callers(cluster);
-const proxy = new FaultyProxy(routesOf(cluster), { clock, random, callers, onError });
+const proxy = new FaultyProxy(routesOf(cluster), {
+  clock,
+  random,
+  callers,
+  losses: lossesIn(home),
+  onError,
+});
 const faults = new FaultPlayer({
   home,
   self: nodeId(self),

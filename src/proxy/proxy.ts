@@ -10,11 +10,14 @@ import type { Route } from '../cluster/proxy-process.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { NetworkEffect } from '../faults/fault.ts';
 import { type LinkState, linkState, undisturbed } from '../faults/links.ts';
+import type { Losses } from '../faults/losses.ts';
 import type { Callers } from './callers.ts';
+import { serveEtcdCalls } from './etcd-calls.ts';
 import { loopback, Relay, type Surroundings, socketOptions, type Treatments } from './relay.ts';
 
 interface ProxyOptions extends Surroundings {
   readonly callers: Callers;
+  readonly losses: Losses;
   readonly onError: (error: Error) => void;
 }
 
@@ -22,6 +25,8 @@ interface Connection {
   readonly route: Route;
   readonly socket: Socket;
   readonly relay: Relay;
+  /** It leads to the server, and not to etcd-calls.ts. */
+  readonly isDirect: boolean;
   /** Looked up when the first fault begins, because that takes milliseconds. */
   caller?: NodeId | null;
 }
@@ -34,6 +39,7 @@ export class FaultyProxy {
   readonly #nodes: readonly NodeId[];
   readonly #listeners = new Map<Route, Server>();
   readonly #connections = new Set<Connection>();
+  readonly #inspectors = new Map<Route, Server>();
   #effects: readonly NetworkEffect[] = [];
 
   /** Begins to listen at the first call of `change`. */
@@ -49,6 +55,14 @@ export class FaultyProxy {
   /** In effect when the current turn of the event loop has ended. */
   change(effects: readonly NetworkEffect[]): void {
     this.#effects = effects;
+    const { losses, onError } = this.#options;
+    losses.change(effects);
+    for (const route of this.#listeners.keys())
+      if (this.#hasRule(route) && !this.#inspectors.has(route))
+        this.#inspectors.set(
+          route,
+          serveEtcdCalls(route.to, route.target, losses).on('error', onError),
+        );
     this.listen();
     for (const connection of this.#connections) this.#treat(connection);
   }
@@ -64,15 +78,28 @@ export class FaultyProxy {
 
   #accept(route: Route, socket: Socket): void {
     const forget = (): void => void this.#connections.delete(connection);
-    const relay = new Relay(socket, route.target, this.#options, forget);
-    const connection: Connection = { route, socket, relay };
+    const inspector = this.#hasRule(route) ? this.#inspectors.get(route)?.address() : null;
+    const port = inspector instanceof Object ? inspector.port : route.target;
+    const relay = new Relay(socket, port, this.#options, forget);
+    const connection: Connection = { route, socket, relay, isDirect: port === route.target };
     this.#connections.add(connection);
     if (this.#connections.size > connectionsMax) relay.reset();
     else this.#treat(connection);
   }
 
+  #hasRule({ from, to }: Route): boolean {
+    const isHere = (effect: NetworkEffect) =>
+      effect.kind === 'lose' && (effect.nodes.length === 0 || effect.nodes.includes(to));
+    return from === 'clients' && this.#effects.some(isHere);
+  }
+
   #treat(connection: Connection): void {
-    connection.relay.treat(this.#effects.length === 0 ? untreated : this.#treatmentsOf(connection));
+    // HTTP/2 can only be understood from its first byte on, so the client must connect again.
+    if (connection.isDirect && this.#hasRule(connection.route)) connection.relay.reset();
+    else
+      connection.relay.treat(
+        this.#effects.length === 0 ? untreated : this.#treatmentsOf(connection),
+      );
   }
 
   #treatmentsOf(connection: Connection): Treatments {
@@ -103,6 +130,7 @@ export class FaultyProxy {
       ignore: { discards: true },
       slow: { delayMs },
       lose: {},
+      readonly: {},
     }[how];
     return {
       forth: { ...undisturbed, ...requests },

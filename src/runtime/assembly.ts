@@ -14,6 +14,7 @@ import { advice, DsysError, dsys } from '../errors.ts';
 import { FaultyStorage } from '../faults/faulty-storage.ts';
 import { FaultyTransport } from '../faults/faulty-transport.ts';
 import type { Forge } from '../faults/lies.ts';
+import { LossyFrames } from '../faults/losses.ts';
 import { memberRemoved } from '../host/host.ts';
 import { Peers } from '../host/peers.ts';
 import { rounded } from '../timeline/event.ts';
@@ -34,6 +35,7 @@ import { Loop } from './loop.ts';
 import type { MonitoringOptions } from './monitoring/http-listener.ts';
 import { eraseUnsynced, failIfRequested } from './storage/files.ts';
 import { openFileStorage } from './storage/storage.ts';
+import { lossesIn } from './tally.ts';
 import { openZeroMqTransport } from './transport/transport.ts';
 
 interface AssemblyOptions {
@@ -61,7 +63,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembled> {
     write: (line) => process.stdout.write(line),
   });
   const line = (text: string): void => log.line(text);
-  const { clusterId, members } = cluster;
+  const { clusterId, members, clientPublicKey } = cluster;
   const { storageId } = member;
   const { incarnation } = await openIdentity(directory, { clusterId, node: self, storageId });
   eraseUnsynced(directory);
@@ -83,7 +85,6 @@ export async function assemble(options: AssemblyOptions): Promise<Assembled> {
     counters: () => counters.all(),
     records,
   });
-  const { clientPublicKey } = cluster;
   const transport = new FaultyTransport({
     inner: openZeroMqTransport({ self, members, ...keys, clientPublicKey }),
     self,
@@ -91,6 +92,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembled> {
     clusterId,
     timer: systemClock,
     random: seededRandom(`${seed}/faults`),
+    lossy: new LossyFrames(lossesIn(options.home), self, clusterId),
     ...(forge && { forge }),
   });
   const faults = new FaultPlayer({

@@ -409,12 +409,12 @@ function ranges(numbers: readonly number[]): string {
 }
 
 /** For example `f3 slow node1 100 ms  ends in 12s`. */
-export function faultLine({ id, summary, expires }: FaultReport): string {
+export function faultLine({ id, summary, expires, lost }: FaultReport): string {
   const end =
     expires === null
       ? ''
       : `  ends in ${uptimeText(Math.max(0, Date.parse(expires) - Date.now()))}`;
-  return `${id} ${summary}${end}`;
+  return `${id} ${summary}${lost === undefined ? '' : `  lost ${lost}`}${end}`;
 }
 
 /** Text output of `dsys locks`. */

@@ -28,7 +28,14 @@ export interface TestCluster extends AsyncDisposable {
   partition(...groups: readonly (string | readonly string[])[]): Promise<void>;
   /** Delays all messages between these nodes and others, or between two sets of nodes. */
   slow(target: string | readonly [string, string], delayMs: number): Promise<void>;
-  /** Ends all partitions and delays. */
+  /** Disturbs the connections of clients, like `dsys clients`. The target can also be `redis`. */
+  clients(how: ClientFault, target: string, options?: ClientFaultOptions): Promise<void>;
+  /**
+   * The next matching operation takes effect, but its client gets no answer. If none ever matches, `stop`
+   * rejects with `not-as-expected`.
+   */
+  loseAnswer(options?: LoseAnswerOptions): Promise<LostAnswers>;
+  /** Ends all partitions, delays and faults of clients. */
   heal(): Promise<void>;
 
   /** `leader`: every partition has one. `all-up`: every node answers. `converged`: all replicas are equal. */
@@ -46,6 +53,35 @@ export interface TestCluster extends AsyncDisposable {
   check(): Promise<CheckedCalls>;
   /** Ends all nodes and deletes their files. */
   stop(): Promise<void>;
+}
+
+export type ClientFault = 'refuse' | 'reset' | 'ignore' | 'slow' | 'lose' | 'readonly';
+
+export interface ClientFaultOptions {
+  /** For `slow`. Default: 100. */
+  readonly delayMs?: number;
+  /** For `reset`, `ignore` and `slow`: only so many requests. */
+  readonly first?: number;
+  /** For `reset` at `redis`: the command takes effect first. */
+  readonly after?: boolean;
+}
+
+export interface LoseAnswerOptions {
+  /** A pattern such as `order:*`. Default: any key. */
+  readonly key?: string;
+  /** `put`, `get`, `del`, `incr`, `transaction`, or a command of Redis. Default: any write. */
+  readonly operation?: string;
+  /** Default: 1. */
+  readonly times?: number;
+  /** The request is lost instead, so it has no effect. */
+  readonly before?: boolean;
+  /** Only at these nodes, or at `redis`. */
+  readonly target?: string;
+}
+
+export interface LostAnswers {
+  /** How many operations the rule has hit so far. */
+  readonly count: number;
 }
 
 export interface CheckedCalls {

@@ -7,13 +7,14 @@ import type { ConnectOptions, Db } from '../client/api.ts';
 import { connect } from '../client/connect.ts';
 import { nowMicros, type RecordedCall, recordedDb } from '../client/recording-client.ts';
 import type { Guard } from '../cluster/child-process.ts';
+import { clientFaults, lossRule } from '../cluster/client-faults.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/emptying.ts';
 import { readEvents } from '../cluster/events.ts';
-import { endFaults, startFaults } from '../cluster/faults.ts';
+import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults.ts';
 import { actOnNodes, type NodeAction } from '../cluster/node-actions.ts';
 import { type WaitGoal, waitForGoal } from '../cluster/probe.ts';
-import { runningGateway } from '../cluster/redis-gateway.ts';
+import { gatewayOf, runningGateway } from '../cluster/redis-gateway.ts';
 import { historyOf, type RecordingStart, readRecording, startRecording } from '../cluster/runs.ts';
 import { clientAddress } from '../cluster/server-program.ts';
 import { drawNodes, linksOf, partitionOf } from '../cluster/target.ts';
@@ -21,7 +22,14 @@ import { DsysError } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import { clusterPaths } from '../home/home.ts';
 import { monotonicMs, wallMs } from '../real-time.ts';
-import type { CheckedCalls, TestCluster } from './api.ts';
+import type {
+  CheckedCalls,
+  ClientFault,
+  ClientFaultOptions,
+  LoseAnswerOptions,
+  LostAnswers,
+  TestCluster,
+} from './api.ts';
 
 const actionMsMax = 60_000;
 const waitMsDefault = 30_000;
@@ -40,6 +48,7 @@ export class LiveTestCluster implements TestCluster {
   readonly #guard: Guard;
   readonly #connections = new Set<Db>();
   readonly #servesRedis: boolean;
+  readonly #rules: (LostAnswers & { readonly summary: string })[] = [];
   #calls: RecordedCall[] = [];
   #start: RecordingStart = { at: wallMs(), micros: nowMicros() };
 
@@ -97,6 +106,39 @@ export class LiveTestCluster implements TestCluster {
     await this.#disturb({ kind: 'slow', ...linksOf(sets, false), delayMs, jitterMs: 0 });
   }
 
+  async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
+    const effects = clientFaults(await this.#serversOf([target]), {
+      delayMs: 100,
+      ...options,
+      how,
+    });
+    await startFaults(this.#cluster, effects, null);
+  }
+
+  async loseAnswer({ target, ...options }: LoseAnswerOptions = {}): Promise<LostAnswers> {
+    const cluster = this.#cluster;
+    const rule = lossRule(
+      cluster,
+      await this.#serversOf(target === undefined ? [] : [target]),
+      options,
+    );
+    const { started } = await startFaults(cluster, [rule], null);
+    const lost = {
+      summary: started.map((fault) => faultReport(fault).summary).join(),
+      get count() {
+        return lostBy(cluster, rule);
+      },
+    };
+    this.#rules.push(lost);
+    return lost;
+  }
+
+  /** Nodes, or the Redis gateway. */
+  async #serversOf(targets: readonly string[]) {
+    const cluster = this.#cluster;
+    return (await drawNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
+  }
+
   async heal(): Promise<void> {
     await endFaults(this.#cluster, null);
   }
@@ -152,7 +194,14 @@ export class LiveTestCluster implements TestCluster {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#connections].map((db) => db.close()));
+    const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
     await this.#guard.end();
+    if (unmatched.length === 0) return;
+    throw new DsysError({
+      code: 'not-as-expected',
+      message: `no operation has matched ${unmatched.map(({ summary }) => summary).join('; ')}`,
+      hint: 'check the key and the operation of loseAnswer, and await it before the operation',
+    });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -12,7 +12,14 @@ import type { EngineName } from '../home/settings.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
-export type { CheckedCalls, TestCluster } from './api.ts';
+export type {
+  CheckedCalls,
+  ClientFault,
+  ClientFaultOptions,
+  LoseAnswerOptions,
+  LostAnswers,
+  TestCluster,
+} from './api.ts';
 
 export interface StartOptions {
   /** Default 3; for `pbft` 4. */

@@ -329,6 +329,7 @@ export function faultEvent(options: {
 
 function nodesOf(effect: Effect): readonly string[] {
   if ('node' in effect) return [effect.node];
+  if (effect.kind === 'lose') return effect.nodes;
   if ('groups' in effect) return effect.groups.flat();
   return 'from' in effect ? [effect.from, effect.to].flat() : [];
 }

@@ -73,8 +73,18 @@ describe('a fault', () => {
   });
 
   test('of a running cluster can be stored in its file', () => {
+    const lose = {
+      kind: 'lose',
+      nodes: [],
+      key: 'a*',
+      operation: null,
+      times: 1,
+      before: false,
+      tally: 't',
+    };
+    const all = { ...examples, lose: { at: 0, ...lose } };
     const active = liveKinds.map((kind, at) => {
-      const { at: _, for: duration, ...effect } = { for: 0, ...examples[kind] };
+      const { at: _, for: duration, ...effect } = { for: 0, ...all[kind] };
       return { id: `f${at + 1}`, since: 5, expires: null, effect: effect as LiveEffect };
     });
     expect(parseFaultFile(formatFaultFile(active), 'faults.json')).toEqual(active);

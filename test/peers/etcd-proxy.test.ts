@@ -8,7 +8,9 @@ import { createCluster } from '../../src/cluster/create.ts';
 import { etcdCommand } from '../../src/cluster/etcd-program.ts';
 import { spawnNode } from '../../src/cluster/node-process.ts';
 import { clusterPaths } from '../../src/home/home.ts';
+import { startCluster } from '../../src/testing/testing.ts';
 import { eventually, Lab } from '../commands/lab.ts';
+import { RawClient } from '../gateways/redis/raw-client.ts';
 
 const etcd = `etcd --name {node} --data-dir {dir} --initial-cluster {member-urls}
   --listen-client-urls http://127.0.0.1:{port} --advertise-client-urls http://{address}
@@ -149,4 +151,27 @@ test('a cluster that was started without a proxy gets one at its next start', as
   expect(await patiently(() => dsys('get a --via node2'))).toBe('old');
   await dsys('kill all');
   expect(lab.commands()).toEqual([]);
+});
+
+test('a rule loses one call of an etcd client, while its watch and other calls go on', async () => {
+  await using cluster = await startCluster({ engine: 'etcd', nodes: 1, redis: true });
+  const db = await cluster.connect();
+  await db.put('order:0', 'old');
+  const answers = await cluster.loseAnswer({ target: 'all', operation: 'put', key: 'order:*' });
+  await cluster.loseAnswer({ target: 'all', operation: 'del', before: true });
+  await patiently(() => db.put('other', '1'));
+  await expect(db.put('order:0', 'new', { ifVersion: 0 })).rejects.toMatchObject({
+    outcome: 'failed',
+  });
+  expect(answers.count).toBe(0);
+  await expect(db.put('order:1', 'book')).rejects.toMatchObject({ outcome: 'unknown' });
+  await expect(db.del('order:1')).rejects.toMatchObject({ outcome: 'unknown' });
+  expect((await db.get('order:1')).text).toBe('book');
+  const changes = db.watch({ prefix: 'order:' });
+  await changes.ready;
+  await db.put('order:2', 'pen');
+  for await (const { key } of changes) if (key === 'order:2') break;
+  expect((await fetch(`http://${cluster.addresses[0]}/health`)).ok).toBe(true);
+  using redis = new RawClient(Number(new URL(cluster.redisUrl ?? '').port));
+  expect(await redis.call('rpush list a b')).toBe(':2\r\n');
 });

@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 const [, , tarball = ''] = process.argv;
 const page = readFileSync(new URL('../../docs/testing.md', import.meta.url), 'utf8');
 const examples = [...page.matchAll(/```(?:ts|js)\n(\/\/ (\S+\.test\.m?[jt]s).*?)```/gs)];
-if (examples.length !== 3) throw new Error(`found ${examples.length} examples instead of 3`);
+if (examples.length !== 4) throw new Error(`found ${examples.length} examples instead of 4`);
 const [, pnpmSettings = ''] = /```yaml\n(.*?)```/s.exec(page) ?? [];
 
 const project = mkdtempSync(join(tmpdir(), 'dsys-examples-'));
@@ -122,6 +122,7 @@ try {
   run(process.execPath, ['node_modules/typescript-latest/bin/tsc']);
   for (const pool of ['forks', 'threads'])
     run('npx', ['vitest', 'run', `--pool=${pool}`, 'src/orders.test.ts']);
+  run('npx', ['vitest', 'run', 'src/retry.test.ts']);
   run(process.execPath, ['--test', 'out/split.test.js']);
   run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
   simulateEverywhere();

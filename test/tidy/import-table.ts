@@ -272,10 +272,11 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       home: 'values',
       ports: 'types',
       runtime: 'values',
+      engines: 'values',
       'real-time': 'values',
     },
     [],
-    ['node:net', 'node:path', 'node:util'],
+    ['node:events', 'node:http2', 'node:net', 'node:path', 'node:stream', 'node:util'],
   ),
   // What a test suite imports: clusters that end with the test.
   testing: allow(
@@ -372,7 +373,18 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     ['node:child_process', 'node:fs', 'node:path', 'node:process'],
   ),
   // Other protocols over the client library.
-  gateways: allow({ 'core/model': 'values', client: 'values', errors: 'values' }, [], 'all'),
+  gateways: allow(
+    {
+      'core/model': 'values',
+      client: 'values',
+      faults: 'values',
+      runtime: 'values',
+      wire: 'values',
+      errors: 'values',
+    },
+    [],
+    'all',
+  ),
   // Benchmarks use dsys from outside, through the client library and the command line.
   bench: allow(
     {

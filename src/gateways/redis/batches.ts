@@ -8,7 +8,7 @@
 import { limits } from '../../core/model/limits.ts';
 import { DsysError } from '../../errors.ts';
 import type { Waiters } from './blocking.ts';
-import { evaluate, type Keyspace, type Store, storeKeyOf, TooMuch } from './keyspace.ts';
+import { evaluate, type Keyspace, Spoiled, type Store, storeKeyOf, TooMuch } from './keyspace.ts';
 import { Patience } from './order.ts';
 import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
 
@@ -149,16 +149,6 @@ function isStorable(key: string): boolean {
   return typeof replyOf(() => storeKeyOf(key)) === 'string';
 }
 
-/** One job has spoiled the keyspace. */
-class Spoiled extends Error {
-  readonly entry: Entry;
-
-  constructor(entry: Entry, cause: unknown) {
-    super('a command was aborted', { cause });
-    this.entry = entry;
-  }
-}
-
 function runAll(entries: readonly Entry[], space: Keyspace): Answer[] {
   const endsAt = performance.now() + computeMsMax;
   return entries.map((entry, at) => {
@@ -166,21 +156,28 @@ function runAll(entries: readonly Entry[], space: Keyspace): Answer[] {
     try {
       return entry.run(space);
     } catch (cause) {
-      throw cause instanceof TooMuch ? cause : new Spoiled(entry, cause);
+      throw cause instanceof TooMuch ? cause : new Spoiled(entry, space, cause);
     }
   });
 }
 
 /** Rejects the jobs that have failed for good, and returns those that get other transactions. */
 function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[])[] {
-  if (cause instanceof Spoiled) {
-    cause.entry.reject(cause.cause);
-    return entries.length > 1 ? [entries.filter((entry) => entry !== cause.entry)] : [];
-  }
+  if (cause instanceof Spoiled)
+    return [entries.flatMap((entry) => (entry === cause.job ? secondChance(entry, cause) : entry))];
   const isTooLarge =
     cause instanceof Aborted || (cause instanceof DsysError && cause.code === 'invalid-argument');
   const half = entries.length >> 1;
   if (isTooLarge && half > 0) return [entries.slice(0, half), entries.slice(half)];
   for (const { reject } of entries) reject(cause);
+  return [];
+}
+
+/** A script may have run endlessly only because a key looked absent. */
+function secondChance(entry: Entry, { missedKeys, cause }: Spoiled): Entry[] {
+  const unknown = missedKeys.filter((key) => !entry.keys.includes(key));
+  const keys = [...entry.keys, ...unknown];
+  if (unknown.length > 0 && keys.length <= limits.transactionKeysMax) return [{ ...entry, keys }];
+  entry.reject(cause);
   return [];
 }

@@ -1,6 +1,6 @@
 // Publish and subscribe. All clients are connected to this process, so messages never enter the cluster.
 
-import { type Pattern, patternOf } from './pattern.ts';
+import { type Pattern, patternOf } from '../../wire/key-pattern.ts';
 import type { Reply } from './resp.ts';
 
 export interface Subscriber {

@@ -66,8 +66,8 @@ export interface Client extends Subscriber {
   protocol: Protocol;
   /** Its line in CLIENT LIST. */
   facts(): Readonly<Record<string, string | number>>;
-  /** Ends its blocking command, with this error or as if the time were over. */
-  unblock(error?: RedisError): void;
+  /** Ends its blocking command, with this error or as if the time were over. False: it has none. */
+  unblock(error?: RedisError): boolean;
   /** Closes the connection after the answers so far. */
   end(): void;
 }

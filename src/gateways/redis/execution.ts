@@ -3,12 +3,13 @@
 // a transaction (batches.ts), after all earlier commands of the client.
 
 import { limits } from '../../core/model/limits.ts';
+import { bytesOf } from '../../wire/key-pattern.ts';
 import { Batches, type Job } from './batches.ts';
 import { Waiter, Waiters, withoutWaiting } from './blocking.ts';
 import { type Call, type Client, keysOf, type Shortcut } from './command.ts';
 import { evaluate, Inputs, isExpired, Keyspace, type Store, storeKeyOf } from './keyspace.ts';
 import { KeyOrder, Patience } from './order.ts';
-import { bytesOf, errorReply, RedisError, type Reply, type Words } from './resp.ts';
+import { errorReply, RedisError, type Reply, type Words } from './resp.ts';
 
 /** The keys, as all clients share them. */
 export class Database {

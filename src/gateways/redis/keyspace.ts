@@ -6,8 +6,8 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Db, Transaction, TransactionValue } from '../../client/api.ts';
 import { limits } from '../../core/model/limits.ts';
-import type { Pattern } from './pattern.ts';
-import { Aborted, bytesOf, RedisError } from './resp.ts';
+import { bytesOf, type Pattern } from '../../wire/key-pattern.ts';
+import { Aborted, RedisError } from './resp.ts';
 import {
   type Contents,
   decodeValue,
@@ -229,6 +229,18 @@ export class Keyspace {
 /** The commands may succeed if they do not share a transaction. */
 export class TooMuch extends Aborted {}
 
+/** A job was aborted halfway, perhaps after a long time, so its transaction must begin again. */
+export class Spoiled extends Error {
+  readonly job: object;
+  readonly missedKeys: readonly string[];
+
+  constructor(job: object, { missedKeys }: Keyspace, cause: unknown) {
+    super('a command was aborted', { cause });
+    this.job = job;
+    this.missedKeys = [...missedKeys];
+  }
+}
+
 function deleted(): Slot {
   return { value: null, expiresAt: null, state: 'written' };
 }
@@ -253,20 +265,26 @@ export async function evaluate<Result>(
   await Promise.all([...keys].map(load));
   // The reads may have waited for an election.
   inputs.now = timeOfDay();
-  for (;;) {
+  for (let run = 0; run < runsMax; run++) {
     const space = new Keyspace(inputs);
     try {
       const result = work(space);
       if (space.isComplete) return { space, result };
     } catch (cause) {
       // With the true values, it may not fail.
-      if (space.isComplete) throw cause;
+      if (space.isComplete || (cause instanceof Spoiled && space.missedPages.size === 0))
+        throw cause;
     }
     for (const [name, range] of space.missedPages)
       inputs.pages.set(name, await readPage(source, range));
     await Promise.all([...space.missedKeys].map(load));
   }
+  throw new TooMuch(
+    `ERR a transaction can read ${runsMax} pages of keys in dsys: nothing was changed`,
+  );
 }
+
+const runsMax = 256;
 
 /** Other clients are served at least this often. */
 const sliceMs = 5;

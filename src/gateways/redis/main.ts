@@ -1,19 +1,43 @@
-// The process of a Redis gateway: `--port PORT --home CLUSTER_DIRECTORY --node redis.gateway`.
+// The process of a Redis gateway: `--port PORT --home CLUSTER_DIRECTORY --node redis.gateway`. It reads and
+// confirms faults.json exactly as a node does.
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect } from '../../client/connect.ts';
-import { serveRedis } from './server.ts';
+import { nodeId } from '../../core/model/ids.ts';
+import { gatewayClient } from '../../faults/losses.ts';
+import { systemClock as clock } from '../../runtime/clock.ts';
+import { FaultPlayer } from '../../runtime/fault-player.ts';
+import { lossesIn } from '../../runtime/tally.ts';
+import { GatewayFaults } from './faults.ts';
+import { RedisServer } from './server.ts';
 import { Gateway } from './session.ts';
+
+const tickMs = 500;
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { port: text, home: text, node: text } });
-const { port = '', home = '' } = values;
+const { port = '', home = '', node = '' } = values;
 
-const db = await connect({ cluster: basename(home), home: dirname(home), name: 'redis' });
-const server = await serveRedis(new Gateway(db), Number(port));
-console.log(`${new Date().toISOString()} listening at 127.0.0.1:${port}`);
-process.once('SIGTERM', () => {
-  server.close();
-  process.exit();
+const db = await connect({ cluster: basename(home), home: dirname(home), name: gatewayClient });
+const server = new RedisServer(new Gateway(db), new GatewayFaults(node, lossesIn(home)));
+const faults = new FaultPlayer({
+  home,
+  self: nodeId(node),
+  clock,
+  transport: server,
+  log,
+  whenInEffect: setImmediate,
 });
+await server.start(Number(port));
+server.listener.on('error', ({ message }) => log(message));
+process.on('SIGUSR2', () => faults.onSignal());
+process.once('SIGTERM', () => process.exit());
+faults.read();
+log(`listening at 127.0.0.1:${port}`);
+setInterval(() => faults.onTick(), tickMs);
+setInterval(() => server.listen(), tickMs);
+
+function log(line: string): void {
+  console.log(`${new Date().toISOString()} ${line}`);
+}

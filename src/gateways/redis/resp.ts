@@ -4,6 +4,7 @@
 // bytes, sort as in Redis, and can be keys of a Map.
 
 import { DsysError, type ErrorCode } from '../../errors.ts';
+import { bytesOf } from '../../wire/key-pattern.ts';
 
 /** The version of Redis whose answers these are. */
 export const redisVersion = '7.0.15';
@@ -102,11 +103,6 @@ function encodeAll(replies: readonly Reply[], protocol: Protocol): string {
 
 function oneLine(text: string): string {
   return text.replace(/[\r\n]/g, ' ');
-}
-
-/** The UTF-8 bytes of a text. */
-export function bytesOf(text: string): string {
-  return Buffer.from(text).toString('latin1');
 }
 
 /** The words of a command; the first one is its name. */

@@ -1,11 +1,21 @@
 // Accepts Redis clients on the loopback interface, reads their requests and sends the answers.
 
 import { once } from 'node:events';
-import { createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
-import { encode, errorReply, type Protocol, type Reply, RequestReader } from './resp.ts';
+import type { NetworkEffect } from '../../faults/fault.ts';
+import type { Fate, GatewayFaults, Loss } from './faults.ts';
+import {
+  encode,
+  errorReply,
+  type Protocol,
+  type Reply,
+  RequestReader,
+  type Words,
+} from './resp.ts';
 import { type Gateway, type Link, Session } from './session.ts';
 
+const loopback = '127.0.0.1';
 /** As in Redis. */
 const clientsMax = 10_000;
 /** How long a client may still send after its last answer. */
@@ -13,15 +23,43 @@ const lingerMs = 1000;
 /** Requests are read ahead, because only the end of them shows that a blocked client has gone. */
 const readAheadBytes = 1 << 20;
 
-/** Rejects if the port cannot be used. */
-export async function serveRedis(gateway: Gateway, port: number): Promise<Server> {
-  const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-    void new Connection(socket, gateway).serve();
-  });
-  server.maxConnections = clientsMax;
-  server.listen(port, '127.0.0.1');
-  await once(server, 'listening');
-  return server;
+export class RedisServer {
+  readonly listener: Server;
+  readonly #faults: GatewayFaults;
+  readonly #connections = new Set<Connection>();
+  #port = 0;
+
+  constructor(gateway: Gateway, faults: GatewayFaults) {
+    this.#faults = faults;
+    this.listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+      const connection = new Connection(socket, gateway, faults);
+      this.#connections.add(connection);
+      socket.on('close', () => this.#connections.delete(connection));
+      void connection.serve();
+    });
+    this.listener.maxConnections = clientsMax;
+  }
+
+  /** Returns the port. Rejects if it cannot be used. */
+  async start(port: number): Promise<number> {
+    await once(this.listener.listen(port, loopback), 'listening');
+    this.#port = (this.listener.address() as AddressInfo).port;
+    return this.#port;
+  }
+
+  /** In effect when the current turn of the event loop has ended. */
+  change(effects: readonly NetworkEffect[]): void {
+    if (!this.#faults.change(effects)) return;
+    this.listen();
+    for (const connection of this.#connections) connection.onFaultChanged();
+  }
+
+  /** Opens the port unless clients are refused, also if it could not be opened before. */
+  listen(): void {
+    const refuses = this.#faults.fault?.how === 'refuse';
+    if (refuses && this.listener.listening) this.listener.close();
+    if (!refuses && !this.listener.listening) this.listener.listen(this.#port, loopback);
+  }
 }
 
 class Connection implements Link {
@@ -31,8 +69,12 @@ class Connection implements Link {
   readonly #input = new PassThrough({ writableHighWaterMark: readAheadBytes });
   readonly #session: Session;
   readonly #answers: Answers;
+  readonly #faults: GatewayFaults;
+  /** A request was lost, so no later one is executed. */
+  #isDeaf = false;
 
-  constructor(socket: Socket, gateway: Gateway) {
+  constructor(socket: Socket, gateway: Gateway, faults: GatewayFaults) {
+    this.#faults = faults;
     this.address = `${socket.remoteAddress}:${socket.remotePort}`;
     this.localAddress = `${socket.localAddress}:${socket.localPort}`;
     this.#socket = socket;
@@ -67,15 +109,29 @@ class Connection implements Link {
     this.#input.destroy();
   }
 
+  onFaultChanged(): void {
+    const how = this.#faults.fault?.how;
+    this.#session.setReadOnly(how === 'readonly');
+    if (how === 'refuse' || this.#isDeaf || this.#answers.isMute) this.#socket.destroy();
+  }
+
+  #execute(words: Words): void {
+    const session = this.#session;
+    const fate: Fate = this.#faults.isQuiet ? {} : this.#faults.fateOf(session.preview(words));
+    this.#isDeaf = fate.request !== undefined;
+    const reply = this.#isDeaf ? null : session.execute(words);
+    const bytes = words.reduce((sum, { length }) => sum + length, 0);
+    // The answer to HELLO uses the version that it has chosen.
+    this.#answers.add(reply, session.protocol, bytes, fate);
+  }
+
   /** Until the client stops sending. */
   async #readRequests(): Promise<void> {
     const [reader, session, answers] = [new RequestReader(), this.#session, this.#answers];
     for await (const chunk of this.#input.iterator({ destroyOnReturn: false })) {
       for (const words of reader.requests(chunk)) {
         if (this.#input.destroyed) return;
-        const bytes = words.reduce((sum, { length }) => sum + length, 0);
-        // The answer to HELLO uses the version that it has chosen.
-        answers.add(session.execute(words), session.protocol, bytes);
+        if (!this.#isDeaf) this.#execute(words);
         if (this.#socket.readableEnded) session.unblock();
         if (session.barrier !== null) await session.barrier;
         if (answers.isFull) await answers.sent;
@@ -115,6 +171,8 @@ class Answers {
   #messages: string[] | null = null;
   #messageBytes = 0;
   #isGathering = false;
+  /** An answer was lost, so no later one is sent. */
+  isMute = false;
   /** Resolves when all answers so far have been sent, or cannot be sent any more. */
   sent: Promise<void> = Promise.resolve();
 
@@ -126,13 +184,15 @@ class Answers {
     return this.#open >= openMax || this.#openBytes >= openBytesMax;
   }
 
-  add(reply: Reply | Promise<Reply>, protocol: Protocol, requestBytes = 0): void {
+  add(reply: Reply | Promise<Reply>, protocol: Protocol, requestBytes = 0, fate: Fate = {}): void {
     const bytes = requestBytes + this.#answerBytes;
     this.#open += 1;
     this.#openBytes += bytes;
     this.#messages = null;
     this.sent = this.sent.then(async () => {
-      const answer = encodeOrRefuse(await reply, protocol);
+      const given = await reply;
+      if (!this.isMute) this.#lose(fate.answer ? await fate.answer(given) : fate.request);
+      const answer = encodeOrRefuse(given, protocol);
       this.#answerBytes = answer.length;
       await this.#send(answer);
       this.#open -= 1;
@@ -146,6 +206,12 @@ class Answers {
     if (this.#messageBytes > unreadBytesMax) this.#socket.destroy();
     else if (this.#messages !== null) this.#messages.push(bytes);
     else this.#sendMessages([bytes]);
+  }
+
+  #lose(loss: Loss | undefined): void {
+    this.isMute = loss !== undefined;
+    // The answers before this one still arrive.
+    if (loss === 'break') this.#socket.destroySoon();
   }
 
   #sendMessages(messages: string[]): void {
@@ -162,7 +228,12 @@ class Answers {
   #send(bytes: string): Promise<void> {
     this.#gather();
     return new Promise((resolve) => {
-      if (!this.#socket.writable || this.#socket.write(bytes, 'latin1', () => resolve())) resolve();
+      if (
+        this.isMute ||
+        !this.#socket.writable ||
+        this.#socket.write(bytes, 'latin1', () => resolve())
+      )
+        resolve();
     });
   }
 

@@ -94,12 +94,29 @@ export class Session implements Client {
     }
   }
 
+  /** What `execute` would carry out for these words now. */
+  preview(words: Words): readonly Call[] {
+    const call = replyOf(() => callOf(words));
+    if ('error' in call) return [];
+    if (this.#queue === null) return [call];
+    return call.name === 'exec' ? [call, ...this.#queue.calls] : [];
+  }
+
+  /** As when the server of this connection becomes a replica, or a master again. */
+  setReadOnly(isReadOnly: boolean): void {
+    this.isReadOnly = isReadOnly;
+    const reason =
+      'force unblock from blocking operation, instance state changed (master -> replica?)';
+    if (isReadOnly) this.unblock(new RedisError(`UNBLOCKED ${reason}`));
+  }
+
   push(message: Reply): void {
     this.#link.push(message);
   }
 
-  unblock(error?: RedisError): void {
+  unblock(error?: RedisError): boolean {
     this.#execution.waiter?.stop(error);
+    return this.#execution.waiter !== null;
   }
 
   end(): void {

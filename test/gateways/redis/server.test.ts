@@ -1,25 +1,34 @@
 // The connection to one client: what arrives at its socket, and when.
 
 import { once } from 'node:events';
-import { type AddressInfo, connect, type Server } from 'node:net';
+import { connect, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { serveRedis } from '../../../src/gateways/redis/server.ts';
+import { Losses } from '../../../src/faults/losses.ts';
+import { GatewayFaults } from '../../../src/gateways/redis/faults.ts';
+import { RedisServer } from '../../../src/gateways/redis/server.ts';
 import { Gateway } from '../../../src/gateways/redis/session.ts';
 import { MemoryStore } from './memory-store.ts';
+import { RawClient } from './raw-client.ts';
 
 let store: MemoryStore;
 let server: Server;
+let port: number;
 
 beforeEach(async () => {
   store = new MemoryStore();
-  server = await serveRedis(new Gateway(store), 0);
+  const redis = new RedisServer(
+    new Gateway(store),
+    new GatewayFaults('', new Losses(() => () => false)),
+  );
+  port = await redis.start(0);
+  server = redis.listener;
 });
 afterEach(() => {
   server.close();
 });
 
 const socketTo = (options: { readonly allowHalfOpen?: boolean } = {}) =>
-  connect({ port: (server.address() as AddressInfo).port, host: '127.0.0.1', ...options });
+  connect({ port, host: '127.0.0.1', ...options });
 
 /** Everything until the gateway closes the connection. */
 async function answersTo(request: string | Buffer, { ends = false } = {}): Promise<string> {
@@ -86,4 +95,48 @@ it('a client that reads slowly gets everything, and leaves no listeners behind',
     if (bytes === 20 * '$1000000\r\n\r\n'.length + 20_000_000) break;
   }
   expect(bytes).toBe(20_000_240);
+});
+
+const patiently = { timeout: 60_000, interval: 1 };
+
+it.each(['end', 'resetAndDestroy'] as const)(
+  'a blocked client that has gone (%s) takes no element',
+  async (leave) => {
+    using gone = new RawClient(port);
+    using other = new RawClient(port);
+    const shows = (text: string) =>
+      vi.waitFor(async () => expect(await other.call('info')).toContain(text), patiently);
+    gone.send('blpop jobs 0');
+    await shows('blocked_clients:1');
+    gone.send('ping');
+    gone.socket[leave]();
+    await shows('connected_clients:1');
+    await other.call('rpush jobs a');
+    expect(await other.call('llen jobs')).toBe(':1\r\n');
+  },
+);
+
+it('a subscriber that never reads is disconnected, and the publisher does not wait', async () => {
+  using lazy = new RawClient(port);
+  using publisher = new RawClient(port);
+  await lazy.call('subscribe news');
+  const publish = ['publish', 'news', 'x'.repeat(4 << 20)];
+  let count = 0;
+  while (count < 30 && (await publisher.call(publish)) === ':1\r\n') count += 1;
+  expect(count).toBeGreaterThanOrEqual(8);
+  expect(await publisher.call('publish news x')).toBe(':0\r\n');
+});
+
+it('CLIENT KILL closes a connection, and CLIENT UNBLOCK ends its wait', async () => {
+  using victim = new RawClient(port);
+  using other = new RawClient(port);
+  const id = (await victim.call('client id')).slice(1, -2);
+  victim.send('blpop jobs 0');
+  await vi.waitFor(
+    async () => expect(await other.call(`client unblock ${id}`)).toBe(':1\r\n'),
+    patiently,
+  );
+  expect(await victim.read()).toBe('*-1\r\n');
+  expect(await other.call(`client kill id ${id}`)).toBe(':1\r\n');
+  await expect(victim.read()).rejects.toThrow('closed');
 });

@@ -215,3 +215,67 @@ it('one client with KEYS does not hold up the others', async () => {
   expect(isDone).toBe(false);
   expect(await keys).toEqual([]);
 });
+
+it('commands that wait for one key share a transaction, and one that refuses spoils nothing', async () => {
+  const { store, gateway } = open();
+  const answers = ['rpush q a', 'hset q a b', 'rpush q b', 'lpop q'].map((line) =>
+    clientOf(gateway)(line),
+  );
+  expect(await Promise.all(answers)).toEqual([1, expect.stringMatching(/^WRONGTYPE/), 2, 'a']);
+  expect(store.transactionKeys).toEqual([1]);
+});
+
+it('a message follows the earlier writes of its publisher', async () => {
+  const { store, gateway, send } = open();
+  const messages: unknown[] = [];
+  await clientOf(gateway, messages)('subscribe changed');
+  store.gate = settled().then(() => expect(messages).toEqual([]));
+  expect(await Promise.all(['set a 1', 'publish changed a'].map(send))).toEqual(['OK', 1]);
+  expect(messages).toEqual([['message', 'changed', 'a']]);
+});
+
+it('a value whose time has passed is deleted by the first command that reads it', async () => {
+  const { store, send } = open();
+  await send('set a 5');
+  const { get } = store;
+  store.get = async (key) => ({ ...(await get.call(store, key)), expiresAt: new Date(1) });
+  expect(await sendAll(send, 'get a | incr a')).toEqual([null, 1]);
+});
+
+describe('scripts', () => {
+  it('may compute their keys, also by chance, and still take effect once', async () => {
+    const { store, gateway, send } = open();
+    const messages: unknown[] = [];
+    await clientOf(gateway, messages)('subscribe done');
+    await send('mset first second second 41');
+    const source = `redis.call('publish', 'done', 'x') redis.call('incr', 'r' .. math.random())
+      return redis.call('incr', redis.call('get', 'first'))`;
+    expect(await send(['eval', source, '0'])).toBe(42);
+    expect([store.values.size, messages.length]).toEqual([3, 1]);
+  });
+
+  it('with too many keys fail alone, and change nothing', async () => {
+    const { store, send } = open();
+    const fill = (name: string, count: number) =>
+      send([
+        'eval',
+        `for i = 1, ${count} do redis.pcall('incr', '${name}' .. i) end return 1`,
+        '0',
+      ]);
+    expect(await Promise.all([fill('a', 100), fill('b', 129), fill('c', 100)])).toEqual([
+      1,
+      expect.stringContaining('128 keys'),
+      1,
+    ]);
+    expect(store.values.size).toBe(200);
+  });
+
+  it.each(['os', 'io', 'debug', 'package', 'require', 'dofile', 'loadfile', 'getfenv', 'print'])(
+    'do not have %s',
+    async (name) => {
+      expect(await open().send(['eval', `return loadstring('return ${name}')()`, '0'])).toContain(
+        'nonexistent global variable',
+      );
+    },
+  );
+});

@@ -33,7 +33,7 @@ export const grammars = {
     setex STR 9000/0 TEXT | psetex STR 9000000/-1 TEXT | getex STR persist/ex,9000? | append STR TEXT
     strlen STR | getrange/substr STR INT INT | setrange STR INT TEXT | incr/decr STR | mget KEY STR
     incrby/decrby STR LONG | incrbyfloat STR FLOAT | mset/msetnx STR TEXT STR,TEXT? | getbit STR INT
-    setbit STR INT 0/1 | bitcount STR INT,INT? bit/byte?`,
+    setbit STR INT 0/1 | bitcount STR INT,INT? bit/byte? | lcs STR STR len/idx? minmatchlen,N? withmatchlen?`,
   keys: `
     set STR TEXT | rpush LIST N | hset HASH TEXT TEXT | sadd SET N | zadd ZSET N N | del/unlink KEY KEY?
     exists/touch KEY KEY? | type KEY | rename/renamenx KEY KEY | copy KEY KEY replace? db,0? | persist KEY

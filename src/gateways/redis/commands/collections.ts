@@ -1,11 +1,11 @@
 // What hashes, lists, sets and sorted sets have in common: scans, random members, and popping from the first
 // of several keys.
 
+import { patternOf } from '../../../wire/key-pattern.ts';
 import { Blocked } from '../blocking.ts';
 import { type Command, countedKeys, Options, oneOf, reads, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, doubleOf, integerOf, longMax, signedCountOf } from '../numbers.ts';
-import { patternOf } from '../pattern.ts';
 import {
   nullArray,
   type Pair,

@@ -1,5 +1,6 @@
 // Commands about the connection and the server, which need no cluster.
 
+import { patternOf } from '../../../wire/key-pattern.ts';
 import {
   allWith,
   type Client,
@@ -11,7 +12,6 @@ import {
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, integerOf } from '../numbers.ts';
-import { patternOf } from '../pattern.ts';
 import {
   mapOf,
   ok,
@@ -109,14 +109,13 @@ function killClients(space: Keyspace, options: Options, caller: Client): number 
   return clients.length;
 }
 
-const unblock = keyless(-3, (space, [, word, reason = 'timeout'], { shared }) => {
+const unblock = keyless(-3, (_, [, word, reason = 'timeout'], { shared }) => {
   if (!/^(timeout|error)$/i.test(reason))
     throw new RedisError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   const id = integerOf(word);
-  const client = [...shared.clients].find((each) => each.id === id && each.isBlocked);
+  const client = [...shared.clients].find((each) => each.id === id);
   const error = new RedisError('UNBLOCKED client unblocked via CLIENT UNBLOCK');
-  space.afterCommit.push(() => client?.unblock(/error/i.test(reason) ? error : undefined));
-  return client === undefined ? 0 : 1;
+  return client?.unblock(/error/i.test(reason) ? error : undefined) ? 1 : 0;
 });
 
 /** What is true here, too. Some programs refuse to work without certain parameters. */

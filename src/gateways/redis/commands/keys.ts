@@ -1,6 +1,7 @@
 // Commands about keys of any type: which exist, their names and their time limits.
 
 import { limits } from '../../../core/model/limits.ts';
+import { patternOf } from '../../../wire/key-pattern.ts';
 import {
   allKeys,
   type Command,
@@ -13,9 +14,8 @@ import {
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { integerOf, isLong, longOf } from '../numbers.ts';
-import { patternOf } from '../pattern.ts';
 import { noSuchKey, ok, RedisError, type Reply, syntaxError, type Words } from '../resp.ts';
-import { copyOf } from '../values.ts';
+import { copyOf, encodeValue } from '../values.ts';
 import { scanOptionsOf } from './collections.ts';
 
 const counting = {
@@ -188,6 +188,14 @@ export const keyCommands: Commands = {
     listing,
   ),
   scan,
+  'memory|usage': reads(
+    -3,
+    (space, [, key]) => {
+      const value = space.get(key);
+      return value && key.length + encodeValue(value).length;
+    },
+    { keys: [2, 2, 1] },
+  ),
   flushall: flush,
   flushdb: flush,
   expire: expire('expire', 'EX'),

@@ -1,8 +1,8 @@
 // Commands that publish and subscribe.
 
+import { patternOf } from '../../../wire/key-pattern.ts';
 import type { ChannelKind } from '../channels.ts';
 import { allWith, type Command, type Commands, keyless } from '../command.ts';
-import { patternOf } from '../pattern.ts';
 import type { Reply } from '../resp.ts';
 
 function subscriber(title: string, kind: ChannelKind, change: 'add' | 'remove'): Command {

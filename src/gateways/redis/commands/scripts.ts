@@ -1,6 +1,7 @@
 // Commands that load and run Lua: scripts (EVAL) and functions (FCALL). A script works on the keyspace of its
 // command, so it is one transaction.
 
+import { patternOf } from '../../../wire/key-pattern.ts';
 import { withoutWaiting } from '../blocking.ts';
 import {
   allWith,
@@ -15,7 +16,6 @@ import {
 } from '../command.ts';
 import type { Program, Scripts } from '../lua/scripts.ts';
 import { integerOf } from '../numbers.ts';
-import { patternOf } from '../pattern.ts';
 import { mapOf, ok, RedisError, type Reply, type Words, WrongArity } from '../resp.ts';
 import { isFlushOption } from './keys.ts';
 import { readingOf } from './stream-readers.ts';

@@ -26,6 +26,7 @@ import {
 import { ok, RedisError, type Reply, syntaxError, type Words, wrongArity } from '../resp.ts';
 import { encodeValue, pairsOf, type Value } from '../values.ts';
 import { assertTtl, invalidExpireTime, type TimeUnit, timeOf } from './keys.ts';
+import { lcs } from './subsequence.ts';
 
 function assertLength(bytes: number): void {
   if (bytes > limits.valueBytesMax)
@@ -286,6 +287,7 @@ export const stringCommands: Commands = {
     overwrite(space, key, space.read(key, 'string').length, part),
   ),
   getrange,
+  lcs,
   substr: getrange,
   setrange: writes(4, (space, [key, word, part]) => {
     const offset = integerOf(word);

@@ -1,30 +1,32 @@
 // The libraries `bit` and `struct`, and numbers as bytes.
 
-import { type Arguments, libraryOf, longFrom } from './conversions.ts';
+import { type Arguments, libraryOf } from './conversions.ts';
 import type { LuaValue } from './machine.ts';
 
 export type NumberKind = 'unsigned' | 'signed' | 'float';
 
+const float = Buffer.alloc(8);
+
 /** With the highest byte first. */
 export function numberToBytes(number: number, kind: NumberKind, size: number): string {
-  const bytes = Buffer.alloc(size);
-  if (kind !== 'float')
-    bytes.write(
-      BigInt.asUintN(8 * size, longFrom(number))
-        .toString(16)
-        .padStart(2 * size, '0'),
-      'hex',
+  if (kind === 'float')
+    return float.toString(
+      'latin1',
+      0,
+      size === 4 ? float.writeFloatBE(number) : float.writeDoubleBE(number),
     );
-  else if (size === 4) bytes.writeFloatBE(number);
-  else bytes.writeDoubleBE(number);
-  return bytes.toString('latin1');
+  let bytes = '';
+  for (let rest = Math.trunc(number); bytes.length < size; rest = Math.floor(rest / 256))
+    bytes = String.fromCharCode(rest & 255) + bytes;
+  return bytes;
 }
 
-export function numberFromBytes(text: string, kind: NumberKind): number {
-  const bytes = Buffer.from(text, 'latin1');
-  if (kind === 'float') return bytes.length === 4 ? bytes.readFloatBE() : bytes.readDoubleBE();
-  const number = BigInt(`0x0${bytes.toString('hex')}`);
-  return Number(kind === 'signed' ? BigInt.asIntN(8 * bytes.length, number) : number);
+export function numberFromBytes(bytes: string, kind: NumberKind): number {
+  if (kind === 'float')
+    return float.write(bytes, 'latin1') === 4 ? float.readFloatBE() : float.readDoubleBE();
+  let number = kind === 'signed' && bytes.charCodeAt(0) >= 128 ? -1 : 0;
+  for (let at = 0; at < bytes.length; at++) number = number * 256 + bytes.charCodeAt(at);
+  return number;
 }
 
 function reversed(bytes: string): string {

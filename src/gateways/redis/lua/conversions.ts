@@ -36,7 +36,7 @@ export function fromLua(value: LuaValue, protocol: Protocol, depth = 0): Reply {
 }
 
 /** As a cast in C on x86. */
-export function longFrom(number: number): bigint {
+function longFrom(number: number): bigint {
   return Math.abs(number) <= longMax ? BigInt(Math.trunc(number)) : -longMax - 1n;
 }
 

@@ -1,7 +1,7 @@
 // The library `cjson`. JSON.parse cannot serve: strings are bytes here, and keys keep their order.
 
+import { bytesOf } from '../../../wire/key-pattern.ts';
 import { formatDouble, parseDouble } from '../numbers.ts';
-import { bytesOf } from '../resp.ts';
 import { type Arguments, libraryOf, luaDigits, textOf, typeNameOf } from './conversions.ts';
 import { jsonNull, LuaError, type LuaTable, type LuaValue } from './machine.ts';
 

@@ -1,8 +1,7 @@
 // The patterns of KEYS and SCAN. test/peers/redis compares them with Redis.
 
 import { describe, expect, it } from 'vitest';
-import { patternOf } from '../../../src/gateways/redis/pattern.ts';
-import { bytesOf } from '../../../src/gateways/redis/resp.ts';
+import { bytesOf, patternOf } from '../../src/wire/key-pattern.ts';
 
 describe('patterns of keys', () => {
   it.each([

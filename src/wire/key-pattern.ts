@@ -1,5 +1,10 @@
-// The patterns of KEYS, SCAN and PSUBSCRIBE: `*`, `?`, `[a-c]`, `[^a]` and `\`, byte by byte as in Redis.
+// Patterns of keys and channels: `*`, `?`, `[a-c]`, `[^a]` and `\`, byte by byte as in Redis.
 // The time is at most proportional to the product of both lengths, whatever the pattern is.
+
+/** The UTF-8 bytes of a text, one character per byte. Patterns and what they match have this form. */
+export function bytesOf(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}
 
 export interface Pattern {
   readonly source: string;

@@ -1,0 +1,45 @@
+// Counts the operations that a rule of `dsys clients lose` hits, across all processes of a cluster. Each
+// appends a line to one file and reads on. The order of the lines decides who was first, without a lock.
+
+import { randomUUID } from 'node:crypto';
+import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs';
+import { join } from 'node:path';
+import type { LossRule } from '../faults/fault.ts';
+import { tallyFileOf } from '../faults/file.ts';
+import { Losses, type Tally } from '../faults/losses.ts';
+
+/** `home`: the directory of the cluster. */
+export function lossesIn(home: string): Losses {
+  return new Losses((rule) => tallyIn(join(home, tallyFileOf(rule)), rule));
+}
+
+function tallyIn(path: string, { times }: LossRule): Tally {
+  const hit = new Set<string>();
+  let readBytes = 0;
+  return (identity = randomUUID()) => {
+    const line = encodeURIComponent(identity);
+    if (hit.has(line) || hit.size >= times) return hit.has(line);
+    for (const each of appendAndRead(path, line, readBytes)) {
+      readBytes += each.length + 1;
+      if (hit.size < times) hit.add(each);
+    }
+    return hit.has(line);
+  };
+}
+
+/** The complete lines from this position on. */
+function appendAndRead(path: string, line: string, position: number): string[] {
+  let file: number | undefined;
+  try {
+    file = openSync(path, constants.O_RDWR | constants.O_APPEND);
+    writeSync(file, `${line}\n`);
+    const bytes = Buffer.alloc(fstatSync(file).size - position);
+    readSync(file, bytes, { position });
+    return bytes.toString().split('\n').slice(0, -1);
+  } catch {
+    // What cannot be counted is not lost, and the rule is reported as one that has never matched.
+    return [];
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+}
