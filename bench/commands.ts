@@ -2,7 +2,7 @@
 // nothing.
 
 import { BenchCluster } from './cluster.ts';
-import { dsysProgram, runNode } from './processes.ts';
+import { dsysProgram, timed } from './processes.ts';
 import { median, runProgram } from './program.ts';
 
 const getRatioMax = 1.6;
@@ -24,7 +24,10 @@ await runProgram({
     const runs: { readonly name: string; readonly ms: number }[] = [];
     for (let round = 0; round < rounds; round++)
       for (const [name, args] of Object.entries(commands))
-        runs.push({ name, ms: (await runNode(args, { DSYS_HOME: cluster.home })).ms });
+        runs.push({
+          name,
+          ms: (await timed(process.execPath, args, { DSYS_HOME: cluster.home })).ms,
+        });
     const msOf = (name: string) =>
       median(runs.filter((run) => run.name === name).map(({ ms }) => ms));
     const rows = Object.keys(commands).map((name) => ({

@@ -8,14 +8,15 @@ import { packageRoot } from '../src/home/package.ts';
 
 export const dsysProgram = join(packageRoot(), 'bin', 'dsys.js');
 
-/** Runs Node.js to its end, and measures the elapsed time. Rejects if the exit code is not 0. */
-export async function runNode(
+/** Runs a program to its end, and measures the elapsed time. Rejects if the exit code is not 0. */
+export async function timed(
+  program: string,
   args: readonly string[],
   variables: NodeJS.ProcessEnv = {},
 ): Promise<{ readonly ms: number; readonly stdout: string; readonly stderr: string }> {
   const options = { env: { ...process.env, ...variables }, maxBuffer: 64 << 20 };
   const begin = performance.now();
-  const output = await promisify(execFile)(process.execPath, args, options);
+  const output = await promisify(execFile)(program, args, options);
   return { ms: performance.now() - begin, ...output };
 }
 

@@ -11,6 +11,8 @@ export interface Flags {
   readonly nodes: number;
   /** How many keys are written first, in programs that do this. */
   readonly keys: number;
+  /** The path of a program to compare with, in programs that do this. */
+  readonly peer: string | undefined;
 }
 
 export interface Outcome {
@@ -33,7 +35,7 @@ export interface Outcome {
 export type Cleanup = (undo: () => Promise<void>) => void;
 
 export interface Program {
-  readonly defaults: Omit<Flags, 'keys'>;
+  readonly defaults: Omit<Flags, 'keys' | 'peer'>;
   run(flags: Flags, tools: { cleanup: Cleanup; say: (line: string) => void }): Promise<Outcome>;
 }
 
@@ -104,6 +106,7 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
       seed: { type: 'string', default: defaults.seed },
       nodes: { type: 'string', default: String(defaults.nodes) },
       keys: { type: 'string', default: '100000' },
+      peer: { type: 'string' },
       json: { type: 'boolean', default: false },
     },
   });
@@ -111,7 +114,8 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
   const [nodes, keys] = [Number(values.nodes), Number(values.keys)];
   if (!(seconds > 0) || !(rounds > 0) || !(nodes > 0) || !(keys > 0))
     throw new Error('--seconds, --rounds, --nodes and --keys must be greater than 0');
-  return { flags: { seconds, rounds, seed: values.seed, nodes, keys }, json: values.json };
+  const { seed, peer, json } = values;
+  return { flags: { seconds, rounds, seed, nodes, keys, peer }, json };
 }
 
 /**

@@ -1,14 +1,18 @@
 // `npm run bench:put`: where a put spends its time, and what it costs the nodes: frames, writes of the log,
 // processor time and memory. The times depend on the machine; the counts hardly do, so they have limits.
 
-import { readFileSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Db } from '../src/client/api.ts';
 import { monotonicMs } from '../src/cluster/timelines.ts';
+import { waitUntil } from '../src/cluster/wait-until.ts';
+import { nodeProgram } from '../src/home/package.ts';
 import { parseEvents, type TimelineEvent } from '../src/timeline/event.ts';
 import { BenchCluster } from './cluster.ts';
 import { runFor } from './load.ts';
-import { median, runProgram } from './program.ts';
+import { type Cleanup, median, runProgram } from './program.ts';
 import { smallValue } from './store.ts';
 
 /** Each caller waits for its put before it sends the next one. */
@@ -38,10 +42,37 @@ const limits: Readonly<Record<number, Pick<Usage, (typeof counted)[number]>>> = 
 
 const names = ['frames', 'bytes', 'writes', 'cpuMs', 'allocated'] as const;
 
-async function usageOf(cluster: BenchCluster): Promise<Usage> {
+interface TracedNode {
+  readonly metrics: string;
+  readonly logPath: string;
+}
+
+/** Runs the nodes with a flag that makes V8 log every garbage collection. `dsys up` passes on no flags. */
+async function startTraced(
+  cluster: BenchCluster,
+  cleanup: Cleanup,
+): Promise<readonly TracedNode[]> {
+  await cluster.up();
   const { nodes } = await cluster.status();
+  await cluster.dsys('down');
+  return nodes.map(({ name, metrics }) => {
+    const logPath = join(cluster.home, `${name}.log`);
+    const args = ['--trace-gc', nodeProgram(), '--home', join(cluster.home, 'lab'), '--node', name];
+    const node = spawn(process.execPath, args, {
+      stdio: ['ignore', openSync(logPath, 'a'), 'inherit'],
+    });
+    const ended = once(node, 'exit');
+    cleanup(async () => {
+      node.kill('SIGKILL');
+      await ended;
+    });
+    return { metrics, logPath };
+  });
+}
+
+async function usageOf(nodes: readonly TracedNode[]): Promise<Usage> {
   const each = await Promise.all(
-    nodes.map(async ({ name, metrics }): Promise<Usage> => {
+    nodes.map(async ({ metrics, logPath }): Promise<Usage> => {
       const text = await (await fetch(`${metrics}/metrics`)).text();
       const sum = (metric: string): number =>
         [...text.matchAll(new RegExp(`^${metric}(?:{.*})? (.+)$`, 'gm'))]
@@ -52,7 +83,7 @@ async function usageOf(cluster: BenchCluster): Promise<Usage> {
         bytes: sum('dsys_sent_bytes_total'),
         writes: sum('dsys_log_writes_total'),
         cpuMs: 1000 * sum('process_cpu_seconds_total'),
-        allocated: allocatedBy(join(cluster.home, 'lab', name, 'node.log')),
+        allocated: allocatedBy(logPath),
       };
     }),
   );
@@ -139,14 +170,14 @@ async function timelineOf(db: Db, seconds: number): Promise<(readonly [string, n
 }
 
 async function costOf(
-  { cluster, db }: { readonly cluster: BenchCluster; readonly db: Db },
+  { traced, db }: { readonly traced: readonly TracedNode[]; readonly db: Db },
   callers: number,
   seconds: number,
 ) {
   const operation = (number: number) => db.put(`key:${number % 10_000}`, smallValue);
-  const before = await usageOf(cluster);
+  const before = await usageOf(traced);
   const puts = await runFor({ inFlight: callers, seconds, operation });
-  const after = await usageOf(cluster);
+  const after = await usageOf(traced);
   const perPut = combine([before, after], ([a = 0, b = 0]) => (b - a) / puts);
   return { callers, perSecond: puts / seconds, ...perPut };
 }
@@ -154,17 +185,23 @@ async function costOf(
 await runProgram({
   defaults: { seconds: 5, rounds: 1, seed: '1', nodes: 3 },
   async run({ seconds, nodes }, { cleanup }) {
-    process.env.NODE_OPTIONS = `--import=${new URL('trace-allocations.js', import.meta.url)}`;
     const cluster = await BenchCluster.prepare(nodes);
     cleanup(() => cluster.close());
-    await cluster.up();
+    const traced = await startTraced(cluster, cleanup);
+    const isReady = ({ metrics }: TracedNode) =>
+      fetch(`${metrics}/readyz`).then(
+        ({ ok }) => ok || null,
+        () => null,
+      );
+    for (const node of traced)
+      await waitUntil({ ask: () => isReady(node), everyMs: 100, timeoutMs: 30_000 });
     const db = await cluster.connect();
     cleanup(() => db.close());
     const operation = (number: number) => db.put(`key:${number % 10_000}`, smallValue);
     await runFor({ inFlight: 64, seconds: warmUpSeconds, operation });
     const steps = await timelineOf(db, seconds);
     const costs = [];
-    for (const callers of callersOf) costs.push(await costOf({ cluster, db }, callers, seconds));
+    for (const callers of callersOf) costs.push(await costOf({ traced, db }, callers, seconds));
     const text = [
       'One caller, median:',
       ...steps.map(([what, ms]) => `${ms.toFixed(2).padStart(6)} ms  ${what}`),
@@ -190,6 +227,9 @@ await runProgram({
         return isTooMuch ? [`${found} per put, limit ${limit}`] : [];
       }),
     );
+    for (const what of counted)
+      if (nodes === 3 && !costs.some((cost) => cost[what] > 0))
+        broken.push(`${what}: nothing was counted`);
     return { json: { steps, costs }, text: text.join('\n'), broken, missed: [] };
   },
 });
