@@ -28,13 +28,20 @@ exports.requireCached = function requireCached(bundle, use) {
   const script = new Script(wrap(source.toString()), { filename: bundle, cachedData: cache?.code });
   const uses = cache === null || script.cachedDataRejected ? [] : cache.uses;
   if (canSave && !uses.includes(use))
-    process.once('exit', (exitCode) => {
-      if (exitCode === 0) writeCache(file, source, [...uses, use], script.createCachedData());
-    });
+    afterSuccess(() => writeCache(file, source, [...uses, use], script.createCachedData()));
   const loaded = { exports: {} };
   script.runInThisContext()(loaded.exports, createRequire(bundle), loaded, bundle, dirname(bundle));
   return loaded.exports;
 };
+
+/** Not if the program has changed flags of V8, because other runs could not use its code. */
+function afterSuccess(save) {
+  const { cachedDataVersionTag } = require('node:v8');
+  const tag = cachedDataVersionTag();
+  process.once('exit', (exitCode) => {
+    if (exitCode === 0 && cachedDataVersionTag() === tag) save();
+  });
+}
 
 /** V8 itself compares only the length of the source, and would execute damaged code. */
 function readCache(file, source) {

@@ -2,7 +2,7 @@
 
 import { LineFile } from '../../src/cluster/logs.ts';
 import { breathe } from '../../src/cluster/wait-until.ts';
-import { runWorkers, workerInput } from '../../src/cluster/workers.ts';
+import { compileSparingly, runWorkers, workerInput } from '../../src/cluster/workers.ts';
 import { DsysError } from '../../src/errors.ts';
 import { type DrawOptions, drawAnyPlan } from '../../src/simulation/draw.ts';
 import type { Observer } from '../../src/simulation/observers.ts';
@@ -38,6 +38,7 @@ class Cancelled extends Error {
 
 /** Reports are in the order of the seeds. */
 export async function runSeeds(request: SimRequest, output: Output): Promise<readonly RunReport[]> {
+  compileSparingly();
   const { seeds, isFresh } = request;
   if (seeds.length === 1) return [await runAlone(request, output)];
   if (isFresh) output.note(`first seed ${seeds[0]}`);
@@ -52,6 +53,7 @@ export async function runSeeds(request: SimRequest, output: Output): Promise<rea
 
 /** Runs in a worker process: reads one seed per line and writes one report per line. */
 export async function serveWorker(draw: DrawOptions, output: Output): Promise<void> {
+  compileSparingly();
   const input = workerInput();
   const whileWanted = async (): Promise<void> => {
     await breathe();

@@ -5,6 +5,7 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setFlagsFromString } from 'node:v8';
 import { DsysError, exitCodes } from '../errors.ts';
 import { packageRoot } from '../home/package.ts';
 import { type LineProcess, startLineProcess } from './child-process.ts';
@@ -20,6 +21,14 @@ interface WorkersOptions {
 
 export function machineWorkers(): number {
   return availableParallelism();
+}
+
+/**
+ * For work that is spread over thousands of functions. V8 would spend a third of the processor time on
+ * compiling them into each other, and with a worker on every core, no core is free for that.
+ */
+export function compileSparingly(): void {
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');
 }
 
 /** The worker's side. */

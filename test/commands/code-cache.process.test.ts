@@ -78,3 +78,11 @@ it('is not written by a command that fails, which has compiled little', () => {
   expect(run()).toBe('2');
   expect(existsSync(cache)).toBe(false);
 });
+
+it('is not written with other flags of V8 than it will be read with', () => {
+  const { run, cache } = installed(
+    "exports.main = () => require('v8').setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');",
+  );
+  expect(run()).toBe('0');
+  expect(existsSync(cache)).toBe(false);
+});
