@@ -14,7 +14,7 @@ import type { Database } from './database.ts';
 import { openDatabase } from './open-database.ts';
 import { type ClientPlatform, detour } from './platform.ts';
 import { loadPlatform } from './real-platform.ts';
-import { recordedDb, recordTo } from './recording-client.ts';
+import { oncePerBurst, recordedDb, recordTo } from './recording-client.ts';
 import { checkName, invalid } from './requests.ts';
 
 export type { ControlRow, Member } from '../core/model/control-row.ts';
@@ -109,6 +109,6 @@ export async function connect(options: ConnectOptions = {}): Promise<Db> {
   return recordedDb(db, {
     client: `${process.pid}/${++opened}`,
     write: recordTo(recording),
-    isOn: () => existsSync(recording),
+    isOn: oncePerBurst(() => existsSync(recording)),
   });
 }

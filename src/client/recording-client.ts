@@ -4,6 +4,7 @@
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DsysError } from '../errors.ts';
+import { monotonicMs } from '../real-time.ts';
 import type { Db, ReadOptions, Transaction } from './api.ts';
 
 /** A line of the file. */
@@ -66,6 +67,25 @@ export function recordedDb(db: Db, { client, write, isOn = () => true }: Recorde
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
+}
+
+const burstMsMax = 1;
+
+/**
+ * Calls that begin together share one answer, because asking the file system takes a tenth of the time of a
+ * call. The answer is forgotten as soon as the program has waited for anything, also synchronously.
+ */
+export function oncePerBurst(ask: () => boolean, nowMs = monotonicMs): () => boolean {
+  let last: { readonly answer: boolean; readonly atMs: number } | null = null;
+  const forget = (): void => {
+    last = null;
+  };
+  return () => {
+    const atMs = nowMs();
+    if (last === null) void Promise.resolve().then(forget);
+    if (last === null || atMs - last.atMs > burstMsMax) last = { answer: ask(), atMs };
+    return last.answer;
+  };
 }
 
 function recordedMethods(db: Db, recorder: { write: Write; client: string }): Partial<Db> {

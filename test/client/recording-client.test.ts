@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { checkText } from '../../src/checkers/check.ts';
 import type { Db, Transaction } from '../../src/client/api.ts';
 import {
+  oncePerBurst,
   recordedDb,
   recordingFiles,
   recordTo,
@@ -148,4 +149,20 @@ it('says that a recording has gaps if a client could not write to it', async () 
   await recorded.put('a', '1');
   expect(() => endRecording(cluster)).toThrow('the recording has gaps');
   expect(existsSync(recording)).toBe(false);
+});
+
+it('asks again whether it is on after the program has waited, in any way', async () => {
+  let [isOn, nowMs] = [false, 0];
+  const ask = oncePerBurst(
+    () => isOn,
+    () => nowMs,
+  );
+  ask();
+  isOn = true;
+  expect(ask()).toBe(false);
+  await null;
+  expect(ask()).toBe(true);
+  isOn = false;
+  nowMs += 2;
+  expect(ask()).toBe(false);
 });
