@@ -1,7 +1,7 @@
 // Plays the faults of the cluster on this node. It reads faults.json at the start, when a command sends
 // SIGUSR2, and about once a second. After each change it confirms in faults-seen.json what it has read.
 
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../core/model/ids.ts';
 import { isNetworkEffect, type LiveEffect } from '../faults/fault.ts';
@@ -138,6 +138,8 @@ function isDiskEffect(effect: LiveEffect): effect is DiskEffect {
 }
 
 function readTextIfAny(path: string): string | null {
+  // Usually there is no file, and an error is expensive.
+  if (!existsSync(path)) return null;
   try {
     return readFileSync(path, 'utf8');
   } catch {

@@ -6,7 +6,7 @@
 
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { encodeLogRecord } from '../wire/entry.ts';
 import { assemble } from './assembly.ts';
 import { cleanExit, type ExitReport, isRemoval, reportOf, writeReport } from './exit-report.ts';
@@ -69,9 +69,8 @@ async function run(): Promise<void> {
     }
   };
   const { loop, log, monitoring } = await assemble({ home, name, onFatal });
-  // Collect garbage when the heap has doubled, not quadrupled, because several nodes share a machine.
-  // Set after the recovery, because nothing that it loads is garbage.
-  setFlagsFromString('--heap-growing-percent=100');
+  // After the recovery, because nothing that it loads is garbage.
+  limitGarbage();
   const onSignal = async (signal: string): Promise<void> => {
     if (stopping) return;
     stopping = true;
@@ -90,6 +89,22 @@ async function run(): Promise<void> {
   // Not needed for the start, so it is not even loaded before.
   const { startMonitoring } = await import('./monitoring/http-listener.ts');
   await startMonitoring(monitoring);
+}
+
+const largeHeapBytes = 150 << 20;
+const heapCheckMs = 5000;
+
+/**
+ * V8 lets the heap grow fourfold between collections, but several nodes share a machine. A small heap may
+ * double, because frequent collections would slow down writes (decision 006).
+ */
+function limitGarbage(): void {
+  setFlagsFromString('--heap-growing-percent=100');
+  const timer = setInterval(() => {
+    if (getHeapStatistics().used_heap_size < largeHeapBytes) return;
+    setFlagsFromString('--heap-growing-percent=30');
+    clearInterval(timer);
+  }, heapCheckMs).unref();
 }
 
 /** Prints one log record in each line, in base64. */

@@ -371,6 +371,7 @@ export class Expirations {
     // The values are looked at again when the last proposal is applied.
     if (machine.kind !== 'data' || replica.isProposed('expire')) return;
     const { partition } = machine;
+    if (!partition.hasExpiries) return;
     for (const { key, version } of partition.expired(this.#time.reachedMs, proposalsMax)) {
       const command = { kind: 'expire', key, version, hlc: this.#clock.now() } as const;
       if (replica.propose(command, 'expire').kind !== 'proposed') return;

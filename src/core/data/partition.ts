@@ -258,6 +258,10 @@ export class Partition {
     return this.#keys.expiries.due(wallMs, { countMax, isLocked });
   }
 
+  get hasExpiries(): boolean {
+    return this.#keys.expiries.table.count > 0;
+  }
+
   /** The row of the key, which may be a tombstone; null when there is none. */
   read(key: string): KeyRow | null {
     this.#touch();

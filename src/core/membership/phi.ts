@@ -24,7 +24,8 @@ function tail(z: number): number {
   if (z > nearMax) return density(z) / millsFraction(z);
   let term = z;
   let sum = z;
-  for (let i = 3; i < termsMax; i += 2) {
+  // Stops when the terms have become too small to change the sum.
+  for (let i = 3; i < termsMax && sum + term !== sum; i += 2) {
     term *= (z * z) / i;
     sum += term;
   }

@@ -110,6 +110,7 @@ class ItemPack {
   readonly #memory: Buffer[] = [];
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
+  #lastKey: Span | null = null;
 
   get length(): number {
     return this.#starts.length;
@@ -118,9 +119,10 @@ class ItemPack {
   /** Throws unless `value` is an item row with a higher key than the previous one. */
   add({ memory, start, end }: Span): void {
     const key = itemKeySpan(memory, start + valueHeadBytes);
-    if (this.length > 0 && compare(this.#key(this.length - 1), key) >= 0) {
+    if (this.#lastKey !== null && compare(this.#lastKey, key) >= 0) {
       throw new Error('the rows are not sorted');
     }
+    this.#lastKey = key;
     this.#memory.push(memory);
     this.#starts.push(start);
     this.#ends.push(end);

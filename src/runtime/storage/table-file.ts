@@ -7,7 +7,7 @@
 //   content: entries (shared, own and value bytes; rest of the key; value), then restart offsets
 //   key: the key of the row, then its sequence number and whether it was deleted (8 bytes)
 
-import { readdir, readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Span } from '../../wire/msgpack.ts';
 import { crc32c } from './block.ts';
@@ -81,7 +81,8 @@ class Key {
   extend(kept: number, { memory, start, end }: Span): void {
     this.length = kept + end - start;
     if (this.length > this.bytes.length) this.bytes = Buffer.concat([this.bytes], 2 * this.length);
-    for (let at = start; at < end; at++) this.bytes[kept + at - start] = memory[at] as number;
+    const { bytes } = this;
+    for (let at = start; at < end; at++) bytes[kept + at - start] = memory[at] as number;
   }
 }
 
@@ -229,6 +230,8 @@ const suffix = '.damaged';
 export class Tables {
   readonly #location: string;
   readonly #damaged: { readonly path: string; readonly offset: number }[] = [];
+  /** What the check has read, by `#versionOf`, until `inUse` has taken it. */
+  readonly #intact = new Map<string, TableFile>();
 
   private constructor(location: string) {
     this.#location = location;
@@ -248,8 +251,7 @@ export class Tables {
   }
 
   /**
-   * The tables that the open engine uses. They are read again, because it may have used the name of an old
-   * table for a new one. If it replaces tables during this call, the new ones are read, too.
+   * The tables that the open engine uses. If it replaces tables during this call, the new ones are read, too.
    *
    * The engine removes replaced tables one by one. In between, a deletion can be missing while the old value
    * is still there, so the caller must check the result.
@@ -260,10 +262,14 @@ export class Tables {
     for (let now = await this.#names(); now.join() !== names.join(); now = await this.#names()) {
       names = now;
       for (const name of names) {
-        const table = tables.get(name) ?? (await this.#read(name));
+        const table =
+          tables.get(name) ??
+          this.#intact.get(await this.#versionOf(name)) ??
+          (await this.#read(name));
         if (table !== null) tables.set(name, table);
       }
     }
+    this.#intact.clear();
     return names.flatMap((name) => tables.get(name) ?? []);
   }
 
@@ -292,12 +298,22 @@ export class Tables {
     return file === null ? null : TableFile.of(file);
   }
 
+  /** The engine may use the name of an old table for a new one. */
+  async #versionOf(name: string): Promise<string> {
+    const file = await stat(join(this.#location, name)).catch(nullIfMissing);
+    return `${name} ${file?.ino} ${file?.size} ${file?.ctimeMs}`;
+  }
+
   async #check(name: string): Promise<void> {
     const path = join(this.#location, name);
+    const version = await this.#versionOf(name);
     const table = await this.#read(name);
     if (table === null) return;
     const offset = table.damage();
-    if (offset === null) return;
+    if (offset === null) {
+      this.#intact.set(version, table);
+      return;
+    }
     const moved = await rename(path, `${path}${suffix}`).then(() => true, nullIfMissing);
     if (moved !== null) this.#damaged.push({ path, offset });
   }
