@@ -60,6 +60,7 @@ export const commands: Readonly<Record<string, CommandLoader>> = {
   'rolling-restart': () => import('../rolling-restart.ts'),
   run: () => import('../run.ts'),
   scan: () => import('../scan.ts'),
+  serve: () => import('../serve.ts'),
   sim: () => import('../sim.ts'),
   skew: () => import('../skew.ts'),
   slow: () => import('../slow.ts'),

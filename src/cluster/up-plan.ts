@@ -8,7 +8,7 @@ import { isPbftSize, liarsMax } from '../core/model/configuration.ts';
 import type { ConflictRules } from '../core/model/control-row.ts';
 import { type Advice, advice, DsysError, dsys } from '../errors.ts';
 import { writeFileWhole } from '../home/atomic-files.ts';
-import { clusterNames, clusterPaths, nameToStart } from '../home/home.ts';
+import { clusterNames, clusterPaths, defaultName, nameToStart } from '../home/home.ts';
 import { type ClusterConfig, ranges, readConfigFile } from '../home/settings.ts';
 import type { ServerFacts } from '../wire/cluster-file.ts';
 import { bugOf, expectBug } from './broken-program.ts';
@@ -78,7 +78,7 @@ export async function nameAndConfig(
 ): Promise<{ readonly name: string; readonly config: ClusterConfig }> {
   const config = (await readConfigFile(options.config)) ?? {};
   const named = options.config === undefined ? undefined : config.name;
-  const name = (await nameToStart(options.name ?? named)) ?? 'lab';
+  const name = (await nameToStart(options.name ?? named)) ?? defaultName;
   const isOther = options.config === undefined && (config.name ?? name) !== name;
   return { name, config: isOther ? {} : config };
 }

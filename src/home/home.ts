@@ -115,6 +115,8 @@ export async function resolveCluster(
   throw clusterNotFound(choice, { home: directory, names });
 }
 
+export const defaultName = 'lab';
+
 /**
  * The cluster that `dsys up` creates or resumes: always the one that other commands would use. null if
  * none is selected and none exists.

@@ -5,13 +5,12 @@
 //   source.run ◄── POST /run
 //   source.reply ◄── POST /reply
 
-import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { DsysError } from '../errors.ts';
 import type { TimelineEvent } from '../timeline/event.ts';
 import { type Chunk, History } from './history.ts';
+import { isLocal, isToken, listenLocally, newToken, readJson } from './local-server.ts';
 import { pageWith } from './offline-page.ts';
 
 export interface ViewerSource {
@@ -40,7 +39,7 @@ export interface Viewer {
 interface Context {
   readonly source: ViewerSource;
   readonly history: History;
-  readonly access: Access;
+  readonly token: string;
   /** Aborts when the viewer is closed. */
   readonly signal: AbortSignal;
 }
@@ -54,27 +53,18 @@ export async function openViewer(options: {
 }): Promise<Viewer> {
   const { source, port } = options;
   const ending = new AbortController();
-  const access = new Access();
-  const context = { source, history: new History(), access, signal: ending.signal };
-  const server = createServer((request, response) => {
+  const token = newToken();
+  const context = { source, history: new History(), token, signal: ending.signal };
+  const server = await listenLocally(port, (request, response) => {
     answer(request, response, context).catch((cause) => fail(response, cause));
   });
-  server.listen({ port: port ?? 0, host: '127.0.0.1' });
-  await once(server, 'listening').catch((cause) => {
-    throw portBusy(port, cause);
-  });
-  const { port: own } = server.address() as AddressInfo;
-  access.listensAt(own);
   void readSource(context);
   return {
     // Browsers do not send what follows the #, so the token appears in no log.
-    address: `http://127.0.0.1:${own}/#${access.token}`,
+    address: `${server.url}/#${token}`,
     close: async () => {
       ending.abort();
-      const isClosed = once(server, 'close');
-      server.close();
-      server.closeAllConnections();
-      await isClosed;
+      await server.close();
     },
   };
 }
@@ -99,12 +89,9 @@ async function answer(
   response: ServerResponse,
   context: Context,
 ): Promise<void> {
-  const { access, source, history, signal } = context;
+  const { token, source, history, signal } = context;
   const url = new URL(request.url ?? '/', 'http://localhost');
-  response.setHeader('cache-control', 'no-store');
-  response.setHeader('x-content-type-options', 'nosniff');
-  if (!access.isLocal(request))
-    return refuse(response, 403, 'open the address that dsys has printed');
+  if (!isLocal(request)) return refuse(response, 403, 'open the address that dsys has printed');
   if (request.method === 'GET' && url.pathname === '/') {
     // The rest of the policy is in the page itself.
     response.setHeader('content-security-policy', "frame-ancestors 'none'");
@@ -114,14 +101,14 @@ async function answer(
     response.end(pageWith({ title: 'dsys', canRun, canReply, packed: null }));
     return;
   }
-  if (!access.hasToken(url.searchParams.get('token')))
+  if (!isToken(token, url.searchParams.get('token')))
     return refuse(response, 403, 'the token is missing or wrong');
   if (request.method === 'GET' && url.pathname === '/events')
     return streamHistory({ request, response, history, signal });
   if (request.method === 'POST' && url.pathname === '/run')
     return runAction(request, response, source);
   if (request.method === 'POST' && url.pathname === '/reply' && source.reply !== undefined) {
-    await source.reply(await readJson(request));
+    await source.reply(await readJson(request, bodyBytesMax));
     return sendResult(response, { exitCode: 0, json: {} });
   }
   refuse(response, 404, 'not found');
@@ -133,25 +120,12 @@ async function runAction(
   { run }: ViewerSource,
 ): Promise<void> {
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
-  sendResult(response, await run(expectAction(await readJson(request))));
+  sendResult(response, await run(expectAction(await readJson(request, bodyBytesMax))));
 }
 
 function sendResult(response: ServerResponse, result: object): void {
   response.setHeader('content-type', 'application/json');
   response.end(JSON.stringify(result));
-}
-
-async function readJson(request: IncomingMessage): Promise<unknown> {
-  let text = '';
-  for await (const part of request.setEncoding('utf8')) {
-    text += part;
-    if (text.length > bodyBytesMax) break;
-  }
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });
-  }
 }
 
 function refuse(response: ServerResponse, status: number, message: string): void {
@@ -167,16 +141,6 @@ function fail(response: ServerResponse, cause: unknown): void {
   const hint = isUsage ? cause.hint : '';
   response.writeHead(isUsage ? 400 : 500, { 'content-type': 'application/json' });
   response.end(JSON.stringify({ exitCode: 1, json: { error: { message, hint } } }));
-}
-
-function portBusy(port: number | null, cause: unknown): DsysError {
-  const isBusy = cause instanceof Error && 'code' in cause && cause.code === 'EADDRINUSE';
-  return new DsysError({
-    code: isBusy ? 'port-busy' : 'invalid-argument',
-    message: isBusy ? `port ${port} is in use` : `cannot listen at port ${port}: ${cause}`,
-    hint: 'use another port, or omit --port for a free one',
-    cause,
-  });
 }
 
 /** How long the browser waits before it connects again. */
@@ -224,32 +188,6 @@ export async function streamHistory(options: {
     }
   }
   response.end();
-}
-
-/**
- * Only the page that this server has sent may use it. Other web pages in the same browser can send
- * requests to local ports, too: they do not know the token, and the browser adds their name as Origin or
- * Host.
- */
-class Access {
-  readonly token = randomBytes(16).toString('hex');
-  #port = 0;
-
-  listensAt(port: number): void {
-    this.#port = port;
-  }
-
-  /** Another Host means that a foreign name was made to lead to this machine (DNS rebinding). */
-  isLocal({ headers: { host, origin } }: IncomingMessage): boolean {
-    const hosts = ['127.0.0.1', 'localhost'].map((name) => `${name}:${this.#port}`);
-    if (host === undefined || !hosts.includes(host)) return false;
-    return origin === undefined || origin === `http://${host}`;
-  }
-
-  hasToken(given: string | null): boolean {
-    const [expected, found] = [Buffer.from(this.token), Buffer.from(given ?? '')];
-    return expected.length === found.length && timingSafeEqual(expected, found);
-  }
 }
 
 /** Minimum and maximum number of arguments. Without them, `put` and `get` would ask for more. */

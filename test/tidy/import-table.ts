@@ -94,6 +94,12 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     [],
     ['node:crypto', 'node:events', 'node:fs', 'node:http', 'node:net', 'node:path', 'node:zlib'],
   ),
+  // The commands over HTTP.
+  remote: allow(
+    { cluster: 'values', home: 'values', terminal: 'values', viewer: 'values', errors: 'values' },
+    [],
+    'all',
+  ),
   // The page itself runs in browsers.
   'viewer/page': allow({ timeline: 'values', viewer: 'values', errors: 'values' }, [
     'preact',
@@ -315,6 +321,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     home: 'values',
     lessons: 'values',
     programs: 'values',
+    remote: 'values',
     search: 'values',
     sim: 'values',
     simulation: 'values',

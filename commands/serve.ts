@@ -1,0 +1,48 @@
+// `dsys serve`: offers the commands for one cluster over HTTP, until Ctrl-C.
+
+import { DsysError } from '../src/errors.ts';
+import { assertClusterName, defaultName, nameToStart } from '../src/home/home.ts';
+import { serveCommands } from '../src/remote/remote.ts';
+import { newToken } from '../src/viewer/local-server.ts';
+import { DsysCommand, type Input } from './cli/command.ts';
+import { clusterFlag, numberFlag } from './cli/flags.ts';
+import { interruptible, untilAborted } from './cli/interrupt.ts';
+import { nothing, type Shown } from './cli/output.ts';
+
+export default class Serve extends DsysCommand<typeof Serve> {
+  static override summary = 'control the cluster over HTTP, from any language';
+  static override description =
+    'Listens on 127.0.0.1 until Ctrl-C. Requests need the token that is printed; DSYS_TOKEN sets it.';
+  static override group = 'prove';
+  static override flags = {
+    ...clusterFlag,
+    port: numberFlag({ description: 'port (default: a free one)', min: 0, max: 65_535 })(),
+  };
+  static override examples = [
+    '<%= config.bin %> serve',
+    '<%= config.bin %> serve --port 7399 --json',
+  ];
+
+  async execute({ flags, output }: Input<typeof Serve>): Promise<Shown> {
+    const cluster = assertClusterName((await nameToStart(flags.name)) ?? defaultName);
+    const token = tokenOf(process.env.DSYS_TOKEN);
+    const { url, close } = await serveCommands(cluster, token, flags.port ?? null);
+    const openapi = `${url}/openapi.json`;
+    const lines = [
+      `Cluster ${cluster} is served at ${url} until Ctrl-C`,
+      `  token    ${token}`,
+      `  OpenAPI  ${openapi}`,
+      `  try it   curl -H 'Authorization: Bearer ${token}' \\\n             ${url}/v1/status`,
+    ];
+    output.item({ url, token, openapi, cluster }, (output.quiet ? [url, token] : lines).join('\n'));
+    await interruptible((signal) => untilAborted(signal).then(close));
+    return nothing;
+  }
+}
+
+/** The characters of RFC 6750. */
+function tokenOf(given = ''): string {
+  if (/^[\w.~+/=-]*$/.test(given)) return given || newToken();
+  const message = 'DSYS_TOKEN has a character that a header cannot carry';
+  throw new DsysError({ code: 'usage', message, hint: 'use letters and digits' });
+}
