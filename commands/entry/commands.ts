@@ -10,6 +10,7 @@ export interface CommandClass {
 export type CommandLoader = () => Promise<{ readonly default: CommandClass }>;
 
 export const commands: Readonly<Record<string, CommandLoader>> = {
+  advance: () => import('../advance.ts'),
   attach: () => import('../attach.ts'),
   bench: () => import('../bench.ts'),
   check: () => import('../check.ts'),

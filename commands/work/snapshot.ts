@@ -13,7 +13,7 @@ import {
   readCluster,
 } from '../../src/cluster/cluster.ts';
 import { withConnection } from '../../src/cluster/connection.ts';
-import { copyEntries } from '../../src/cluster/copy.ts';
+import { copyEntries, onMachineTime } from '../../src/cluster/copy.ts';
 import { makeHome } from '../../src/cluster/create.ts';
 import { assertStopped, deleteCluster, stopNodes } from '../../src/cluster/down.ts';
 import { withUpLock } from '../../src/cluster/locks.ts';
@@ -62,7 +62,7 @@ export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snap
     throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
   const draft = `${path}.${process.pid}.tmp`;
   try {
-    const lines = await withConnection(cluster, linesOf);
+    const lines = await withConnection(cluster, (db) => linesOf(cluster, db));
     const header: Header = {
       cluster: cluster.paths.name,
       keys: lines.length,
@@ -81,9 +81,9 @@ export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snap
   return describe(name);
 }
 
-async function linesOf(db: Db): Promise<string[]> {
+async function linesOf(cluster: Cluster, db: Db): Promise<string[]> {
   const lines: string[] = [];
-  for await (const entry of db.scan()) lines.push(formatEntry(entry));
+  for await (const entry of onMachineTime(cluster, db.scan())) lines.push(formatEntry(entry));
   return lines;
 }
 

@@ -61,6 +61,10 @@ const missing = {
   locks: { pbft: locks },
   fences: { pbft: [locks, 'leave out --fence'] },
   expiry: { pbft: ['values that expire', 'leave out --ttl'] },
+  'time jumps': {
+    pbft: 'jumps of time, because nothing in it expires',
+    etcd: 'jumps of time, because its servers use the clock of the machine',
+  },
   'reads at one': { pbft: ['consistency one', quorum] },
   'writes at one': {
     pbft: ['consistency one', quorum],

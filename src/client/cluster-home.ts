@@ -6,7 +6,9 @@ import { join, resolve } from 'node:path';
 import { isPbftSize } from '../core/model/configuration.ts';
 import { type ClusterId, clusterId } from '../core/model/ids.ts';
 import { DsysError } from '../errors.ts';
+import { followJumps } from '../home/clock-file.ts';
 import { type ClusterPaths, readClusterFile, resolveCluster } from '../home/home.ts';
+import { wallMs } from '../real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../wire/cluster-file.ts';
 import { parseKeyFile } from '../wire/json-file.ts';
 import { expectAbility } from './abilities.ts';
@@ -27,6 +29,8 @@ export interface ClusterAccess {
   readonly etcd?: EtcdFacts;
   /** The directory for the calls of this client. It exists while they are to be recorded. */
   readonly recording?: string;
+  /** How far the time of the cluster has jumped. */
+  readonly aheadMs?: () => number;
 }
 
 export async function clusterAccess(options: ConnectOptions): Promise<ClusterAccess> {
@@ -66,6 +70,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
     pbft: cluster.birth.pbft !== undefined,
     ...(cluster.etcd === undefined ? {} : { etcd: cluster.etcd }),
     recording: paths.recording,
+    aheadMs: followJumps(paths.root, wallMs),
   };
 }
 

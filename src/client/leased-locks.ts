@@ -17,6 +17,8 @@ const renewalsPerTtl = 3;
 /** For a single request; waiting is repeated. */
 const requestMs = 5000;
 const retryMs = 50;
+/** How often a holder looks whether the time has jumped. */
+export const lookMs = 50;
 /** How long an election is observed without any answer. */
 const silenceMsMax = 15_000;
 
@@ -85,7 +87,7 @@ export class LeasedLocks {
     ttlMs: number,
     { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
   ): Promise<Lease> {
-    const sentAt = this.#requests.platform.nowMs();
+    const sentAt = leaseTime(this.#requests);
     const client = this.#client;
     const timeoutMs = Math.min(requestMs, Math.max(waitMs, 1000));
     const result = await this.#ask({ kind: 'lease-begin', ttlMs, client }, timeoutMs, signal);
@@ -132,6 +134,11 @@ export class LeasedLocks {
     const options = { group: controlGroup, timeoutMs, ...(signal && { signal }) };
     return this.#requests.run(operation, options, requestMs);
   }
+}
+
+/** Unlike timeouts, leases follow the jumps of the cluster's time. */
+function leaseTime({ platform }: Requests): number {
+  return platform.nowMs() + (platform.aheadMs?.() ?? 0);
 }
 
 interface LeaseOptions {
@@ -182,16 +189,22 @@ class Lease {
 
   #schedule(): void {
     const { requests, ttlMs } = this.#options;
-    const leftMs = Math.max(0, this.#trustedUntil - requests.platform.nowMs());
-    const delayMs = Math.min(ttlMs / renewalsPerTtl, leftMs);
-    this.#stopTimer = requests.platform.startTimer(delayMs, () => {
-      this.#renew().catch(ignoreExpected);
+    this.#renewAt(Math.min(leaseTime(requests) + ttlMs / renewalsPerTtl, this.#trustedUntil));
+  }
+
+  #renewAt(dueMs: number): void {
+    const { requests } = this.#options;
+    const leftMs = Math.max(0, dueMs - leaseTime(requests));
+    const looksFirst = requests.platform.aheadMs !== undefined && leftMs > lookMs;
+    this.#stopTimer = requests.platform.startTimer(looksFirst ? lookMs : leftMs, () => {
+      if (looksFirst && leaseTime(requests) < dueMs) this.#renewAt(dueMs);
+      else this.#renew().catch(ignoreExpected);
     });
   }
 
   async #renew(): Promise<void> {
     const { requests, ttlMs, ask, id } = this.#options;
-    const sentAt = requests.platform.nowMs();
+    const sentAt = leaseTime(requests);
     if (this.#hasEnded) return;
     if (sentAt >= this.#trustedUntil) {
       this.#lose();

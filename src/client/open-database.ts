@@ -6,7 +6,7 @@ import type { ClusterAccess } from './cluster-home.ts';
 import { Database } from './database.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Session } from './node-connection.ts';
-import type { ClientPlatform } from './platform.ts';
+import { type ClientPlatform, withJumps } from './platform.ts';
 import { RoutingTable } from './routing.ts';
 import { VotingEngine } from './voting.ts';
 
@@ -21,10 +21,11 @@ export interface ClusterDatabaseOptions {
 
 export function openDatabase({
   access,
-  platform,
+  platform: machine,
   name,
   bounds = limits,
 }: ClusterDatabaseOptions): Database {
+  const platform = access.aheadMs === undefined ? machine : withJumps(machine, access.aheadMs);
   if (access.pbft) return openVoting({ access, platform, bounds });
   const { nodes, partitions } = access;
   const unique = platform.uniqueId();

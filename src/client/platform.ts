@@ -46,6 +46,8 @@ export interface ClientPlatform {
   nowMs(): number;
   /** Time of day, as the clock of this machine shows it. */
   wallMs(): number;
+  /** How far the time of the cluster has jumped, if the client can know that. `wallMs` includes it. */
+  aheadMs?(): number;
   /** At least 0 and below 1. */
   random(): number;
   /** Text that no other client has. */
@@ -55,4 +57,8 @@ export interface ClientPlatform {
   /** Calls back after everything else in the current turn of the event loop. */
   nextTurn(callback: () => void): void;
   openSocket(options: SocketOptions): ClientSocket;
+}
+
+export function withJumps(platform: ClientPlatform, aheadMs: () => number): ClientPlatform {
+  return { ...platform, aheadMs, wallMs: () => platform.wallMs() + aheadMs() };
 }

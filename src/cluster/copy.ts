@@ -4,6 +4,7 @@
 import { can } from '../client/abilities.ts';
 import type { BatchOperation, Db, Entry } from '../client/api.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
+import { readJump } from '../home/clock-file.ts';
 import { wallMs } from '../real-time.ts';
 import type { ClusterFile } from '../wire/cluster-file.ts';
 import { groupOfKey } from '../wire/key-hash.ts';
@@ -120,10 +121,24 @@ export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Prom
   const { file } = to;
   const hasSiblings = can(kindOf(to), 'siblings');
   const copy = (source: Db) => (db: Db) => {
-    const entries = source.scan({ prefix });
+    const entries = onMachineTime(from, source.scan({ prefix }));
     return copyEntries(hasSiblings ? entries : withoutSiblings(entries), { db, file });
   };
   return withConnection(from, (source) => withConnection(to, copy(source)));
+}
+
+/** The time of the cluster may have jumped. In a copy, each value keeps the time that it has left. */
+export async function* onMachineTime(
+  { paths }: Cluster,
+  entries: AsyncIterable<Entry>,
+): AsyncGenerator<Entry> {
+  const { aheadMs } = readJump(paths.root);
+  for await (const entry of entries) {
+    const { expiresAt } = entry;
+    yield expiresAt === undefined
+      ? entry
+      : { ...entry, expiresAt: new Date(expiresAt.getTime() - aheadMs) };
+  }
 }
 
 async function* withoutSiblings(entries: AsyncIterable<Entry>): AsyncGenerator<Entry> {

@@ -8,6 +8,7 @@ import type { EtcdStatus } from '../engines/etcd/statuses.ts';
 import { advice, adviceText, DsysError, dsys } from '../errors.ts';
 import type { ActiveFault } from '../faults/file.ts';
 import { readTextIfAny } from '../home/atomic-files.ts';
+import { followJumps } from '../home/clock-file.ts';
 import { nodePaths } from '../home/home.ts';
 import { monotonicMs, wallMs } from '../real-time.ts';
 import { bugOf } from './broken-program.ts';
@@ -163,6 +164,7 @@ function reportFrom(
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
+    aheadMs: followJumps(cluster.paths.root, wallMs)(),
     // Etcd reads the locks only with a quorum.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),

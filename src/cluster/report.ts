@@ -146,6 +146,8 @@ export interface ClusterReport {
   readonly faults: readonly FaultReport[];
   /** The process that serves Redis clients; null: there is none. */
   readonly redis: GatewayReport | null;
+  /** How far its time has jumped. */
+  readonly aheadMs: number;
   /** Why the faults cannot be read; null: they can. */
   readonly faultsProblem: string | null;
 }
@@ -170,6 +172,7 @@ interface ReportInput {
   readonly control?: ControlRow | null;
   readonly locks?: readonly LockInfo[];
   readonly faults?: readonly FaultReport[];
+  readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
   /** A quorum has just answered, although this machine may not reach all its members. */
   readonly hasQuorum?: boolean;
@@ -215,6 +218,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
     locks: input.locks ?? [],
     transactions: answers.flatMap(({ transactions }) => transactions),
     faults: input.faults ?? [],
+    aheadMs: input.aheadMs ?? 0,
     faultsProblem: input.faultsProblem ?? null,
     redis: input.redis ?? null,
   };

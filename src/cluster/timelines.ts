@@ -10,6 +10,7 @@ import { advice, DsysError, dsys } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import { isMissing } from '../home/atomic-files.ts';
 import type { ClusterPaths } from '../home/home.ts';
+import { exactDuration } from '../home/settings.ts';
 import { wallMs } from '../real-time.ts';
 import {
   faultEvent,
@@ -322,6 +323,10 @@ export class ClusterEvents {
     const { kind, node, detail } = event;
     if (kind === 'fault') return [this.#start(t, detail)];
     if (kind === 'heal') return listIn(detail.faults).flatMap((id) => this.#end(t, id));
+    if (kind === 'advance')
+      return [
+        { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
+      ];
     const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
     if (node === null)
       return [

@@ -22,6 +22,8 @@ export type Input =
   | { readonly kind: 'tick'; readonly ticks: number; readonly wallMs: number }
   /** The physical clock again, before requests are processed: an idle node rarely gets a tick. */
   | { readonly kind: 'clock'; readonly wallMs: number }
+  /** The time of the whole cluster is now so far ahead of its physical clocks. */
+  | { readonly kind: 'advance'; readonly aheadMs: number }
   | { readonly kind: 'message'; readonly from: NodeId; readonly message: PeerMessage }
   | { readonly kind: 'request'; readonly connection: ConnectionId; readonly request: Request }
   /** All persist batches up to `number` are durable. */

@@ -148,7 +148,10 @@ export class Node {
         this.#onTick(input.ticks, input.wallMs);
         return;
       case 'clock':
-        this.#parts.clock.wallMs = input.wallMs;
+        this.#parts.clock.wallMs = input.wallMs + this.#parts.time.aheadMs;
+        return;
+      case 'advance':
+        this.#onAdvance(input.aheadMs);
         return;
       case 'message':
         this.#onMessage(input.from, input.message);
@@ -289,8 +292,22 @@ export class Node {
     transactions.onFollowing(replica);
   }
 
+  /** Timeouts of elections and requests count ticks, so they do not notice it. */
+  #onAdvance(aheadMs: number): void {
+    const { clock, time, leases } = this.#parts;
+    const byMs = aheadMs - time.aheadMs;
+    clock.wallMs += byMs;
+    time.aheadMs = aheadMs;
+    time.landedMs = clock.wallMs;
+    leases.advance(Math.floor(byMs / limits.tickMs));
+  }
+
+  get #physicalMs(): number {
+    return this.#parts.clock.wallMs - this.#parts.time.aheadMs;
+  }
+
   #onTick(ticks: number, wallMs: number): void {
-    this.#parts.clock.wallMs = wallMs;
+    this.#parts.clock.wallMs = wallMs + this.#parts.time.aheadMs;
     this.#parts.time.tick(ticks);
     // Time beyond the longest planned sleep is a stall of this process, and does not count as silence.
     const sleepTicks = Math.max(this.#sleepTicks, this.#parts.liveness.heartbeats.aliveTicks);
@@ -322,7 +339,7 @@ export class Node {
     if (this.#ticksSinceHeartbeat < this.#parts.liveness.heartbeats.aliveTicks) return;
     this.#ticksSinceHeartbeat = 0;
     // Most heartbeats are equal, so that the host needs to encode them only once.
-    const { wallMs } = this.#parts.clock;
+    const wallMs = this.#physicalMs;
     const alive: PeerMessage =
       this.#heartbeats % heartbeatsPerClock === 0 ? { kind: 'alive', wallMs } : { kind: 'alive' };
     this.#heartbeats += 1;
@@ -385,7 +402,7 @@ export class Node {
 
   #onPeerUp(peer: NodeId, incarnation: Incarnation): void {
     if (this.#parts.liveness.up(peer, incarnation)) this.#onLeaderLost(peer);
-    const { wallMs } = this.#parts.clock;
+    const wallMs = this.#physicalMs;
     this.#parts.outbox.send(peer, { kind: 'alive', wallMs });
     this.#onPeerBack(peer);
     this.#rebalancer.onPeerUp(peer);

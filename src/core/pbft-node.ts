@@ -157,7 +157,8 @@ export class PbftNode {
       case 'drain':
         this.#isDraining = true;
         return;
-      // The members are fixed, and no log is written.
+      // The members are fixed, no log is written, and nothing expires.
+      case 'advance':
       case 'removed':
       case 'persisted':
         return;

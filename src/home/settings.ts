@@ -37,14 +37,25 @@ const unitMs: Readonly<Record<string, number>> = {
   '': 1000,
   m: 60_000,
   h: 3_600_000,
+  d: 86_400_000,
 };
 /** Within the range of Node's timers. */
 const durationMsMax = 24 * 3_600_000;
 
-/** `250ms`, `2s`, `1.5m` or `1h` in milliseconds; a number without a unit means seconds. */
+/** `250ms`, `2s`, `1.5m`, `1h` or `1d`; a number without a unit means seconds. 0: it is no duration. */
+export function millisecondsIn(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d|)$/.exec(text.trim());
+  return match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
+}
+
+/** In the largest unit of which it is a whole number, such as `90m`. */
+export function exactDuration(ms: number): string {
+  const unit = ['d', 'h', 'm', 's'].find((each) => ms % (unitMs[each] ?? 1) === 0) ?? 'ms';
+  return `${ms / (unitMs[unit] ?? 1)}${unit}`;
+}
+
 export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|)$/.exec(text.trim());
-  const ms = match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
+  const ms = millisecondsIn(text);
   if (ms > 0 && ms <= durationMsMax) return ms;
   throw invalid(`${JSON.stringify(text)} is not a valid duration`, {
     hint: 'use a number with a unit, such as 250ms, 2s or 1m; at most 24h',

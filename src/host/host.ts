@@ -47,6 +47,8 @@ export interface HostOptions {
   readonly trace: Trace;
   /** The physical clock of the node. */
   readonly wallMs: () => number;
+  /** How far the time of the whole cluster has jumped. Default: not at all. */
+  readonly aheadMs?: () => number;
   readonly counters: { drop(reason: string, detail: string): void };
   readonly peers: Peers;
   readonly identity: {
@@ -74,6 +76,7 @@ export class Host implements TransportEvents {
   readonly #credits = new ClientCredits();
   readonly sent: Sent = { nodes: { frames: 0, bytes: 0 }, clients: { frames: 0, bytes: 0 } };
   #stopped = false;
+  #aheadMs = 0;
 
   constructor(options: HostOptions) {
     this.#options = options;
@@ -94,7 +97,10 @@ export class Host implements TransportEvents {
   /** For ticks and completed writes, which always need a flush. */
   step(input: Input): void {
     if (input.kind === 'tick') this.#options.peers.onTicks(input.ticks);
-    this.#guard(() => this.#options.node.step(input));
+    this.#guard(() => {
+      this.#options.node.step(input);
+      if (input.kind === 'tick') this.#followJumps();
+    });
     this.#options.onWork();
   }
 
@@ -138,6 +144,7 @@ export class Host implements TransportEvents {
       const { sender, incarnation } = header;
       if (state.kind === 'up') node.step({ kind: 'peer-up', peer: sender, incarnation });
       if (messages.some(({ kind }) => kind === 'forward')) this.#readClock();
+      else this.#followJumps();
       for (const message of messages) node.step({ kind: 'message', from: sender, message });
     });
     if (!this.#stopped && node.hasOutput) this.#options.onWork();
@@ -164,6 +171,13 @@ export class Host implements TransportEvents {
   #readClock(): void {
     const { node, wallMs } = this.#options;
     node.step({ kind: 'clock', wallMs: wallMs() });
+    this.#followJumps();
+  }
+
+  #followJumps(): void {
+    const aheadMs = this.#options.aheadMs?.() ?? 0;
+    if (aheadMs > this.#aheadMs) this.#options.node.step({ kind: 'advance', aheadMs });
+    this.#aheadMs = aheadMs;
   }
 
   /** A removal is final, so the notice must name this node's storage and come from a member. */

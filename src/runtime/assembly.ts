@@ -15,6 +15,7 @@ import { FaultyStorage } from '../faults/faulty-storage.ts';
 import { FaultyTransport } from '../faults/faulty-transport.ts';
 import type { Forge } from '../faults/lies.ts';
 import { LossyFrames } from '../faults/losses.ts';
+import { followJumps } from '../home/clock-file.ts';
 import { memberRemoved } from '../host/host.ts';
 import { Peers } from '../host/peers.ts';
 import { rounded } from '../timeline/event.ts';
@@ -110,6 +111,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembled> {
     storage,
     transport,
     clock: faults.clock,
+    aheadMs: followJumps(options.home, systemClock.wallMs),
     faults,
     trace: log,
     counters,

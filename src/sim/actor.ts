@@ -1,6 +1,7 @@
 // One program of a simulation through all its starts, with the faults that hit its calls.
 
 import type { Db } from '../client/api.ts';
+import { type ClientPlatform, withJumps } from '../client/platform.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { DsysError } from '../errors.ts';
 import { offsetOf, timeOf } from '../faults/fault.ts';
@@ -23,7 +24,9 @@ export interface Scene {
   readonly clients: SimulatedClients;
   readonly saboteur: Saboteur;
   readonly isHealed: boolean;
+  readonly aheadMs: number;
   wallMs(): number;
+  advance(time: string | number): Promise<void>;
   tell(step: Omit<Step, 't'>): void;
   /** Counts a call, and returns the faults that hit it. */
   mishapsAt(cue: string): readonly Mishap[];
@@ -144,6 +147,7 @@ export class Actor {
       },
       crash: (target = this.name === 'test' ? 'leader' : this.name) =>
         ask(() => scene.crash(target)),
+      advance: (time) => ask(() => scene.advance(time)),
       heal: () => ask(() => scene.heal()),
       finished: (...names) => ask(() => scene.finished(names, this)),
     };
@@ -154,7 +158,9 @@ export class Actor {
     // The name of a client is short and plain.
     const id = life.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
-    const db = this.#scene.clients.open({ name, adapt: life.link.adapt });
+    const adapt = (platform: ClientPlatform) =>
+      withJumps(life.link.adapt(platform), () => this.#scene.aheadMs);
+    const db = this.#scene.clients.open({ name, adapt });
     return narratedDb(db, (act, lockMs) => this.#perform(act, life, lockMs));
   }
 

@@ -34,6 +34,8 @@ export interface World {
    * program; for the test, the leader.
    */
   crash(target?: string): Promise<void>;
+  /** Lets the time of day jump for the cluster and all programs, by `'1h'` or by milliseconds. */
+  advance(time: string | number): Promise<void>;
   /** Ends all faults, and no more come. Resolves when the cluster works again. */
   heal(): Promise<void>;
   /** Resolves when these programs have returned. Default: all other programs. */

@@ -3,11 +3,13 @@
 // programs.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
+import { lookMs } from '../client/leased-locks.ts';
 import { nodeId } from '../core/model/ids.ts';
 import { limits } from '../core/model/limits.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
 import { timeOf } from '../faults/fault.ts';
+import { exactDuration } from '../home/settings.ts';
 import { Agenda } from '../sandbox/agenda.ts';
 import { placeIn } from '../sandbox/places.ts';
 import type { Replayed } from '../search/case-file.ts';
@@ -22,6 +24,7 @@ import { playTick } from '../simulation/tick.ts';
 import { TimelineObserver } from '../simulation/timeline.ts';
 import { World } from '../simulation/world.ts';
 import { leaderOf, repeatUntil } from '../world/stage.ts';
+import { jumpOf, unsettledGroups } from '../world/time-jump.ts';
 import { Actor, type Scene } from './actor.ts';
 import { delayOf, type Mishap, type MishapPlan } from './mishaps.ts';
 import { expectAmong, type Settings } from './settings.ts';
@@ -34,6 +37,7 @@ export interface Performed extends Replayed {
 type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
 
 const readyMsMax = 30_000;
+const partitions = 4;
 const restartMs = 300;
 const stepsMax = 200_000;
 
@@ -43,6 +47,7 @@ export class Performance implements Scene {
   readonly clients: SimulatedClients;
   readonly saboteur: Saboteur;
   isHealed = false;
+  aheadMs = 0;
   readonly #mishaps: readonly Mishap[];
   readonly #settings: Settings;
   readonly #world: World;
@@ -99,7 +104,18 @@ export class Performance implements Scene {
   }
 
   wallMs(): number {
-    return trueMs(this.agenda.nowMs, 1);
+    return trueMs(this.agenda.nowMs, 1) + this.aheadMs;
+  }
+
+  async advance(time: string | number): Promise<void> {
+    const byMs = jumpOf(time, this.aheadMs);
+    this.aheadMs += byMs;
+    this.tell({ who: '', role: 'write', text: `the time jumps by ${exactDuration(byMs)}` });
+    for (const { clock } of this.#world.machines.all) clock.aheadMs = this.aheadMs;
+    await this.agenda.sleep(lookMs);
+    const look = async () =>
+      unsettledGroups(await this.#stage.db.status(), this.aheadMs, partitions);
+    await repeatUntil(this.#stage, readyMsMax, look, (groups) => groups === 0);
   }
 
   tell(step: Omit<Step, 't'>): void {
@@ -214,7 +230,7 @@ export class Performance implements Scene {
 function clusterOf(seed: string, nodes: number): Plan {
   const plan = planOf({ nodes, consensus: 'raft' }, seed);
   const quick = { delayMin: 0, delayMax: 0 };
-  return { ...plan, network: { ...plan.network, ...quick }, disk: quick };
+  return { ...plan, partitions, network: { ...plan.network, ...quick }, disk: quick };
 }
 
 /** Besides those that can be retried, or whose outcome is unknown. */

@@ -211,6 +211,7 @@ export class Machine implements MachineView {
       endpoint,
       timer: network.timer,
       wallMs: () => this.clock.wallMs,
+      aheadMs: () => this.clock.aheadMs,
       onWork: () => {
         this.#dirty = true;
       },
@@ -379,6 +380,8 @@ interface ClockOptions {
 class MachineClock {
   /** Error of the wall clock while a fault lasts. */
   skewMs = 0;
+  /** How far the time of the whole cluster has jumped. */
+  aheadMs = 0;
   readonly #options: ClockOptions;
   #jumpedMs = 0;
   #now = 0;

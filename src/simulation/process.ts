@@ -161,6 +161,7 @@ interface StartOptions {
   readonly endpoint: Endpoint;
   readonly timer: Timer;
   readonly wallMs: () => number;
+  readonly aheadMs: () => number;
   readonly onWork: () => void;
   readonly onFatal: (error: unknown) => void;
 }
@@ -214,6 +215,7 @@ export function createProcess(options: ProcessOptions, start: StartOptions): Pro
     transport,
     trace: { event: () => undefined },
     wallMs: start.wallMs,
+    aheadMs: start.aheadMs,
     counters: { drop: (reason) => observer.onDrop(machine, reason) },
     peers: new Peers(members),
     identity: { clusterId: bootstrap.clusterId, self, storageId, incarnation },

@@ -5,6 +5,7 @@ import type { LockInfo } from '../client/api.ts';
 import type { FaultReport } from '../cluster/faults.ts';
 import type { ClusterReport, ControlNodeReport, Matrix, NodeReport } from '../cluster/report.ts';
 import { advice, dsys } from '../errors.ts';
+import { exactDuration } from '../home/settings.ts';
 import { vocabularyOf } from '../timeline/picture.ts';
 import { type Column, columns, folded, terminalWidth } from './columns.ts';
 import { runnable } from './invocation.ts';
@@ -33,6 +34,9 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
     ...coordinationLines(report),
     ...gatewayLines(report, palette),
+    ...(report.aheadMs === 0
+      ? []
+      : [`TIME   ${exactDuration(report.aheadMs)} ahead of this machine`]),
     ...membershipLines(report),
     ...faultLines(report, palette),
     ...report.nodes.flatMap((node) => crashLines(node, palette)),

@@ -43,6 +43,14 @@ export interface TestCluster extends AsyncDisposable {
     goal: 'leader' | 'all-up' | 'converged',
     options?: { readonly timeoutMs?: number },
   ): Promise<void>;
+  /**
+   * Lets the time of the cluster jump forward, by `'1h'` or by milliseconds, and waits until the values and
+   * locks that are due have expired. `settled` is false if some partitions cannot do that yet.
+   */
+  advance(
+    time: string | number,
+    options?: { readonly timeoutMs?: number },
+  ): Promise<{ readonly now: Date; readonly aheadMs: number; readonly settled: boolean }>;
   /** Deletes all keys. */
   reset(): Promise<void>;
   /**

@@ -6,6 +6,7 @@ import { expectAbility } from '../client/abilities.ts';
 import type { ConnectOptions, Db } from '../client/api.ts';
 import { connect } from '../client/connect.ts';
 import { nowMicros, type RecordedCall, recordedDb } from '../client/recording-client.ts';
+import { advanceTime } from '../cluster/advance.ts';
 import type { Guard } from '../cluster/child-process.ts';
 import { clientFaults, lossRule } from '../cluster/client-faults.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
@@ -145,6 +146,13 @@ export class LiveTestCluster implements TestCluster {
 
   async waitFor(goal: WaitGoal, { timeoutMs = waitMsDefault } = {}): Promise<void> {
     await waitForGoal(this.#cluster, goal, timeoutMs);
+  }
+
+  async advance(
+    time: string | number,
+    { timeoutMs = waitMsDefault } = {},
+  ): ReturnType<TestCluster['advance']> {
+    return advanceTime(this.#cluster, time, timeoutMs);
   }
 
   async reset(): Promise<void> {

@@ -239,6 +239,7 @@ const nodeStatus = struct<NodeStatus>({
       checkpoint: index,
     }),
   ),
+  advance: optional(struct({ aheadMs: real, settled: list(group, groupsMax) })),
 });
 
 const topology = struct<Topology>({

@@ -136,6 +136,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   }),
   runtime: allow(
     {
+      home: 'values',
       core: 'values',
       'core/*': 'values',
       'core/model': 'values',
@@ -382,6 +383,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   // Other protocols over the client library.
   gateways: allow(
     {
+      home: 'values',
       'core/model': 'values',
       client: 'values',
       faults: 'values',

@@ -2,6 +2,7 @@
 
 import type { HybridClock } from '../clocks/hlc.ts';
 import type { ControlResult } from '../control/command-outcome.ts';
+import type { LockRow } from '../model/applied-state.ts';
 import { assertNever } from '../model/assert.ts';
 import type { ControlCommand, MembershipCommand } from '../model/command.ts';
 import type { ControlRow } from '../model/control-row.ts';
@@ -86,6 +87,9 @@ function commandOf(operation: AdminOperation): MembershipCommand {
   }
 }
 
+/** After a jump of time, a holder needs a moment to notice that it has lost its lock. */
+const noticeTicks = 20;
+
 type Of<Kind extends LockOperation['kind']> = Extract<LockOperation, { kind: Kind }>;
 
 /**
@@ -154,6 +158,26 @@ export class Leases {
     if (!raft.isLeader) this.#onFollowing(control);
     // Before that, the leader may not know all leases.
     else if (point.term === raft.term) this.#endDue(control);
+  }
+
+  /** The time of the whole cluster has jumped, also for the clients, so nobody has renewed anything. */
+  advance(ticks: number): void {
+    // Leases that have begun since the last tick get their time first.
+    this.tick(0);
+    this.#now += ticks;
+    for (const { holder } of this.#locks?.locks.rows() ?? []) {
+      const due = holder === null ? undefined : this.#due.get(holder.lease);
+      if (holder === null || due === undefined || due > this.#now) continue;
+      this.#openAt.set(holder.token, Math.max(due + limits.coolingTicks, this.#now + noticeTicks));
+    }
+    this.tick(0);
+  }
+
+  /** False while a lease is about to end, or a lock to open. */
+  get isSettled(): boolean {
+    const opensSoon = ({ cooling }: LockRow): boolean =>
+      cooling !== null && (this.#openAt.get(cooling) ?? 0) <= this.#now + noticeTicks;
+    return this.#ending.size === 0 && ![...(this.#locks?.locks.rows() ?? [])].some(opensSoon);
   }
 
   /** The time counts from now, before leadership is confirmed: a later leader counts from later. */

@@ -1,15 +1,23 @@
 // Queries that a node answers from its own state: status, topology, hashes, control, records.
 
+import type { ClusterTime } from '../clocks/hlc.ts';
 import { assertNever } from '../model/assert.ts';
 import type { Member } from '../model/control-row.ts';
 import type { Incarnation, NodeId, Tick } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { NodeQuery, Records, Result, Topology } from '../model/operation.ts';
 import { nowhere, refuse } from '../model/refusal.ts';
-import type { GroupStatus, NodeStatus, PeerStatus, ReplicaHash } from '../model/status.ts';
+import type {
+  AdvanceStatus,
+  GroupStatus,
+  NodeStatus,
+  PeerStatus,
+  ReplicaHash,
+} from '../model/status.ts';
 import { withKnownAddresses } from '../replicas/announcements.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
+import type { Leases } from './administration.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
 
@@ -23,6 +31,8 @@ export interface StatusQueriesOptions {
   readonly detector: Detector;
   readonly tentativeWrites: TentativeWrites;
   readonly transactions: Pick<TransactionCalls, 'open'>;
+  readonly leases: Pick<Leases, 'isSettled'>;
+  readonly time: ClusterTime;
   readonly now: () => Tick;
   readonly counters: () => Readonly<Record<string, number>>;
   readonly records: (since: number) => Records;
@@ -68,7 +78,20 @@ export class StatusQueries {
       localHealth: detector.localHealth,
       transactions: this.#options.transactions.open,
       counters: this.#options.counters(),
+      ...(this.#options.time.aheadMs > 0 && { advance: this.#advance() }),
     };
+  }
+
+  #advance(): AdvanceStatus {
+    const { replicas, leases, time } = this.#options;
+    const dueMs = Math.min(time.reachedMs, time.landedMs);
+    const settled = replicas.all.filter(({ raft, point, machine }) => {
+      if (!raft.isLeader || point.term !== raft.term || dueMs === 0) return false;
+      return machine.kind === 'data'
+        ? machine.partition.expired(dueMs, 1).length === 0
+        : leases.isSettled;
+    });
+    return { aheadMs: time.aheadMs, settled: settled.map(({ group }) => group) };
   }
 
   #peers(): PeerStatus[] {

@@ -80,6 +80,10 @@ export class ClusterTime {
   readonly #readings = new Map<NodeId, Reading>();
   /** Since the start. Unlike the clocks, ticks never jump. */
   #ticks = 0;
+  /** The sum of all jumps. Peers tell their clocks without it, so a jump needs no messages. */
+  aheadMs = 0;
+  /** What the clock of this node showed right after the last jump. */
+  landedMs = 0;
 
   constructor(own: { readonly wallMs: number }, peers: () => readonly NodeId[]) {
     this.#own = own;
@@ -115,7 +119,7 @@ export class ClusterTime {
     for (const peer of this.#peers()) {
       const reading = this.#readings.get(peer);
       if (reading === undefined) continue;
-      const now = reading.wallMs + (this.#ticks - reading.atTicks) * limits.tickMs;
+      const now = reading.wallMs + this.aheadMs + (this.#ticks - reading.atTicks) * limits.tickMs;
       clocks.push(Math.abs(now - wallMs) < toleranceMs ? wallMs : now);
     }
     return clocks;

@@ -63,6 +63,14 @@ export interface NodeStatus {
   readonly counters: Readonly<Record<string, number>>;
   /** Only in a PBFT cluster. */
   readonly pbft?: PbftStatus;
+  /** Only after the time of the cluster has jumped. */
+  readonly advance?: AdvanceStatus;
+}
+
+export interface AdvanceStatus {
+  readonly aheadMs: number;
+  /** The groups that this node leads, and in which everything has expired that the jump has made due. */
+  readonly settled: readonly GroupId[];
 }
 
 /** Positions count batches of requests. */

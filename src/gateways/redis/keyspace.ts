@@ -22,9 +22,12 @@ import {
 /** What the gateway needs of the client library. */
 export type Store = Pick<Db, 'get' | 'put' | 'incr' | 'scan' | 'transaction'>;
 
+/** How far the time of the cluster has jumped. A process serves only one. */
+export const jumps = { aheadMs: (): number => 0 };
+
 /** Milliseconds since 1970. Nothing else in the gateway reads the time of day. */
 export function timeOfDay(): number {
-  return Date.now();
+  return Date.now() + jumps.aheadMs();
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

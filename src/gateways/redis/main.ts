@@ -6,10 +6,12 @@ import { parseArgs } from 'node:util';
 import { connect } from '../../client/connect.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { gatewayClient } from '../../faults/losses.ts';
+import { followJumps } from '../../home/clock-file.ts';
 import { systemClock as clock } from '../../runtime/clock.ts';
 import { FaultPlayer } from '../../runtime/fault-player.ts';
 import { lossesIn } from '../../runtime/tally.ts';
 import { GatewayFaults } from './faults.ts';
+import { jumps } from './keyspace.ts';
 import { RedisServer } from './server.ts';
 import { Gateway } from './session.ts';
 
@@ -19,6 +21,7 @@ const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { port: text, home: text, node: text } });
 const { port = '', home = '', node = '' } = values;
 
+jumps.aheadMs = followJumps(home, Date.now);
 const db = await connect({ cluster: basename(home), home: dirname(home), name: gatewayClient });
 const server = new RedisServer(new Gateway(db), new GatewayFaults(node, lossesIn(home)));
 const faults = new FaultPlayer({

@@ -1,0 +1,70 @@
+// `dsys advance`: lets the time of a cluster jump, and waits until what is due has expired.
+//
+//   clock.json ─► nodes: values, leases and sessions ─► status ─► done
+//              └► clients and the Redis gateway: the time of day, and whether a lock is lost
+
+import { expectAbility } from '../client/abilities.ts';
+import { lookMs } from '../client/leased-locks.ts';
+import { majority } from '../core/model/configuration.ts';
+import { advice, DsysError, dsys } from '../errors.ts';
+import { syncAll } from '../home/atomic-files.ts';
+import { clockFile, noticeMs, readJump, writeJump } from '../home/clock-file.ts';
+import { wallMs } from '../real-time.ts';
+import { jumpOf, unsettledGroups } from '../world/time-jump.ts';
+import { type Cluster, kindOf } from './cluster.ts';
+import { withRunningNodes } from './connection.ts';
+import { recordEvent } from './events.ts';
+import { withFaultsLock } from './locks.ts';
+import { isRunning } from './node-process.ts';
+import { pause, waitUntil } from './wait-until.ts';
+
+interface Advanced {
+  readonly byMs: number;
+  /** With all earlier jumps. */
+  readonly aheadMs: number;
+  readonly now: Date;
+  /** False: some groups have no leader, or too much to delete. They catch up later. */
+  readonly settled: boolean;
+}
+
+const settleMsDefault = 10_000;
+
+export async function advanceTime(
+  cluster: Cluster,
+  time: string | number,
+  timeoutMs = settleMsDefault,
+): Promise<Advanced> {
+  const { paths, nodes } = cluster;
+  expectAbility(kindOf(cluster), 'time jumps');
+  const { byMs, aheadMs } = await withFaultsLock(paths, async () => {
+    const { aheadMs: beforeMs } = readJump(paths.root);
+    const byMs = jumpOf(time, beforeMs);
+    writeJump(paths.root, { atMs: wallMs() + noticeMs, beforeMs, aheadMs: beforeMs + byMs });
+    await Promise.all([syncAll([clockFile(paths.root), paths.root]), pause(noticeMs + lookMs)]);
+    return { byMs, aheadMs: beforeMs + byMs };
+  });
+  recordEvent(paths, { kind: 'advance', detail: { byMs, aheadMs } });
+  const canWork = nodes.filter((node) => isRunning(paths, node)).length >= majority(nodes.length);
+  const settled = canWork && (await isSettled(cluster, aheadMs, timeoutMs));
+  return { byMs, aheadMs, now: new Date(wallMs() + aheadMs), settled };
+}
+
+function isSettled(cluster: Cluster, aheadMs: number, timeoutMs: number): Promise<boolean> {
+  return withRunningNodes(cluster, async (db) => {
+    const ask = async (): Promise<true | null> => {
+      const answers = await db.status({ timeoutMs: 1000 });
+      const old = answers.find((each) => each.ok && each.answer.advance === undefined);
+      if (old !== undefined) throw tooOld(old.node);
+      return unsettledGroups(answers, aheadMs, cluster.file.settings.partitions) === 0 || null;
+    };
+    return (await waitUntil({ ask, everyMs: 20, timeoutMs })) ?? false;
+  });
+}
+
+function tooOld(node: string): DsysError {
+  return new DsysError({
+    code: 'unsupported',
+    message: `the time has jumped, but not on ${node}, which an earlier version of dsys has started`,
+    hint: advice`do not jump again; restart the nodes: ${dsys`restart all`}`,
+  });
+}
