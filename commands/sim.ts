@@ -49,6 +49,12 @@ export default class Sim extends DsysCommand<typeof Sim> {
       description: 'play this scenario instead of random faults; see dsys play',
       helpValue: 'FILE',
     }),
+    bug: Flags.string({
+      description: 'play the scenario on nodes with this bug of dsys up, without invariants',
+      helpValue: 'NAME',
+      dependsOn: ['scenario'],
+      exclusive: ['ui', 'html'],
+    }),
     lesson: Flags.string({
       description: 'play this lesson without its task; see dsys learn',
       helpValue: 'FILE',

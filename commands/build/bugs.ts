@@ -1,11 +1,11 @@
-// Build step: writes dist/bugs.json, the differences between the program of a node and versions with a
-// deliberate bug, for `dsys up --bug`. The bugs come from test/zoo. The program itself has none of them.
+// Build step: writes dist/bugs.json, what each deliberate bug changes in the program of a node and in that of
+// the simulator, for `--bug`. The bugs come from test/zoo. The programs themselves have none of them.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { build, type Plugin, transform } from 'esbuild';
+import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
 import { packageRoot } from '../../src/home/package.ts';
-import { nodeBundle } from './bundle.ts';
+import { nodeBundle, simulatorBundle } from './bundle.ts';
 
 interface Listed {
   /** Of the description in test/zoo/bugs. */
@@ -50,7 +50,6 @@ interface Description {
 }
 
 const root = packageRoot();
-const program = readFileSync(join(root, 'dist/node.cjs'), 'utf8');
 
 /** An installed package has no sources, and needs none. */
 const folder = join(root, 'test/zoo/bugs');
@@ -58,16 +57,21 @@ if (existsSync(folder)) {
   const entries = await Promise.all(
     Object.entries(bugs).map(async ([name, { id, workload }]) => {
       const bug = JSON.parse(readFileSync(join(folder, `${id}.json`), 'utf8')) as Description;
-      return [
-        name,
-        { story: bug.story, workload, ...difference(program, await programWith(bug)) },
-      ] as const;
+      const [node, simulator] = await Promise.all(
+        [nodeBundle, simulatorBundle].map(async (bundle) =>
+          difference(readFileSync(bundle.outfile ?? '', 'utf8'), await programWith(bug, bundle)),
+        ),
+      );
+      return [name, { story: bug.story, workload, node, simulator }] as const;
     }),
   );
   writeFileSync(join(root, 'dist/bugs.json'), `${JSON.stringify(Object.fromEntries(entries))}\n`);
 }
 
-async function programWith({ file, replace, by }: Description): Promise<string> {
+async function programWith(
+  { file, replace, by }: Description,
+  bundle: BuildOptions,
+): Promise<string> {
   const source = readFileSync(join(root, file), 'utf8');
   const text = replace.join('\n');
   if (!source.includes(text))
@@ -85,7 +89,7 @@ async function programWith({ file, replace, by }: Description): Promise<string> 
       );
     },
   };
-  const { plugins = [], ...options } = nodeBundle;
+  const { plugins = [], ...options } = bundle;
   const result = await build({ ...options, plugins: [insert, ...plugins], write: false });
   return result.outputFiles?.[0]?.text ?? '';
 }

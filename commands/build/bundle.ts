@@ -4,6 +4,7 @@
 //   dist/dsys.cjs         the command line, in one file, whose compiled code bin/code-cache.js keeps
 //   dist/frequent.cjs     the same with only the commands of bin/frequent.json, which start sooner
 //   dist/node.cjs         the program of a node, in one file, which `dsys up --bug` can patch
+//   dist/simulator.cjs    the same for simulated nodes
 //   dist/monitoring.cjs   what a node needs only for HTTP requests
 //   dist/lib/             the library and the other programs, in chunks that they share
 //   dist/packages/        large packages that are rarely needed, for the command line and the library
@@ -145,6 +146,13 @@ export const nodeBundle: BuildOptions = {
   outfile: join(dist, 'node.cjs'),
 };
 
+export const simulatorBundle: BuildOptions = {
+  ...oneFile,
+  plugins: [rarePackages],
+  entryPoints: [join(dist, 'src/simulation/with-bug.js')],
+  outfile: join(dist, 'simulator.cjs'),
+};
+
 const pages: BuildOptions = {
   ...oneFile,
   entryPoints: [join(dist, 'src/runtime/monitoring/pages.js')],
@@ -194,8 +202,8 @@ const chunks: BuildOptions = {
 // The names of chunks change with their content.
 rmSync(join(dist, 'lib'), { recursive: true, force: true });
 const results = await Promise.all(
-  [nodeBundle, pages, commandLine, frequentCommands, packages, chunks].map((options) =>
-    build({ ...options, metafile: true }),
+  [nodeBundle, simulatorBundle, pages, commandLine, frequentCommands, packages, chunks].map(
+    (options) => build({ ...options, metafile: true }),
   ),
 );
 

@@ -1,11 +1,14 @@
 // `dsys sim --scenario` and `--lesson`: the steps of a file instead of random faults.
 
+import { simulatorWith } from '../../src/cluster/broken-program.ts';
 import { advice, DsysError, dsys } from '../../src/errors.ts';
 import { readLesson } from '../../src/lessons/lesson.ts';
 import { scriptedLearner, teach } from '../../src/lessons/teach.ts';
+import type { Outcome } from '../../src/simulation/outcome.ts';
 import { type Script, scriptOf, simulateScript } from '../../src/simulation/stage.ts';
 import { passagePrinter } from '../../src/terminal/passage-view.ts';
 import { paletteFor } from '../../src/terminal/text.ts';
+import type { Tell } from '../../src/timeline/passage.ts';
 import { readScenario } from '../../src/world/scenario.ts';
 import type { Output, Shown } from '../cli/output.ts';
 
@@ -13,16 +16,25 @@ export interface GivenScript extends Script {
   readonly kind: 'scenario' | 'lesson';
   /** The name or path. */
   readonly word: string;
+  /** A deliberate one, and the simulator that has it. */
+  readonly bug?: {
+    readonly name: string;
+    readonly simulate: (seed: string, tell: Tell) => Promise<Outcome>;
+  };
 }
 
 /** null: none is given. */
 export async function readScript(flags: {
   readonly scenario: string | undefined;
   readonly lesson: string | undefined;
+  readonly bug: string | undefined;
 }): Promise<GivenScript | null> {
-  const { scenario, lesson: word } = flags;
-  if (scenario !== undefined)
-    return { ...scriptOf(await readScenario(scenario)), kind: 'scenario', word: scenario };
+  const { scenario, lesson: word, bug: name } = flags;
+  if (scenario !== undefined) {
+    const steps = await readScenario(scenario);
+    const bug = name && { name, simulate: simulatorWith(name).bind(null, steps) };
+    return { ...scriptOf(steps), kind: 'scenario', word: scenario, ...(bug && { bug }) };
+  }
   if (word === undefined) return null;
   const lesson = await readLesson(word);
   const play: Script['play'] = (stage, tell) => teach(lesson, stage, scriptedLearner(tell));
@@ -35,16 +47,18 @@ export async function shownScript(
   seeds: readonly string[],
   output: Output,
 ): Promise<Shown> {
-  const { kind, name, word } = script;
+  const { kind, name, word, bug } = script;
+  const flags = [`--${kind}`, word, ...(bug === undefined ? [] : ['--bug', bug.name])];
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);
   const tell = passagePrinter(note, paletteFor(process.stderr));
   for (const seed of seeds) {
-    const { failure, traceHash } = await simulateScript(script, seed, tell);
+    const { failure, traceHash } = await (bug?.simulate(seed, tell) ??
+      simulateScript(script, seed, tell));
     if (failure !== null)
       throw new DsysError({
         code: 'not-as-expected',
         message: `${name}, seed ${seed}: ${failure.message}`,
-        hint: advice`repeat it: ${dsys`sim --seed ${seed} --${kind} ${word}`}`,
+        hint: advice`repeat it: ${dsys`sim --seed ${seed} ${flags}`}`,
         details: { seed },
       });
     note(`trace ${traceHash}`);

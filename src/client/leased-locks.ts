@@ -115,7 +115,10 @@ export class LeasedLocks {
       try {
         const result = expectKind(await this.#ask(ask, timeoutMs, signal), 'holder');
         const { holder } = result;
-        if (holder?.lease === lease.id && !lease.lost.aborted) return holder.token;
+        if (holder?.lease !== lease.id) return null;
+        if (!lease.lost.aborted) return holder.token;
+        // Otherwise this client would wait for itself.
+        await lease.end().catch(ignoreExpected);
         return null;
       } catch (error) {
         if (error instanceof DsysError && error.code === 'lock-lost') return null;
@@ -169,6 +172,8 @@ class Lease {
   }
 
   get lost(): AbortSignal {
+    // After a pause or a jump of time, the timer may not have run yet.
+    if (leaseTime(this.#options.requests) > this.#trustedUntil) this.#lose();
     return this.#lost.signal;
   }
 
@@ -220,7 +225,7 @@ class Lease {
   }
 
   #lose(): void {
-    if (this.#hasEnded || this.lost.aborted) return;
+    if (this.#hasEnded || this.#lost.signal.aborted) return;
     this.#stopTimer();
     this.#lost.abort(lost());
   }

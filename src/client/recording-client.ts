@@ -21,6 +21,9 @@ export type RecordedCall =
       readonly return: number;
       /** `unknown`: it may act at any later time. */
       readonly outcome: 'ok' | 'unknown';
+      /** As the caller has given them. */
+      readonly via?: string | undefined;
+      readonly consistency?: ReadOptions['consistency'];
     };
 
 /** Of the directory of a recording. */
@@ -184,10 +187,21 @@ async function observe<Result>(
   work: () => Promise<Result>,
   valueIn: (result: Result) => string | null,
 ): Promise<Result> {
-  const isWeak = options?.consistency === 'one';
+  const { via, consistency } = options ?? {};
+  const isWeak = consistency === 'one';
   const call = nowMicros();
   const record = (found: string | null, outcome: 'ok' | 'unknown'): void =>
-    write({ client, key, f, value: shortened(found), call, return: nowMicros(), outcome });
+    write({
+      client,
+      key,
+      f,
+      value: shortened(found),
+      call,
+      return: nowMicros(),
+      outcome,
+      via,
+      consistency,
+    });
   try {
     const result = await work();
     if (!isWeak) record(valueIn(result), 'ok');

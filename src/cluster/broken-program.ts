@@ -2,12 +2,15 @@
 // its directory, made from the usual one and dist/bugs.json.
 
 import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { compileFunction } from 'node:vm';
 import { DsysError } from '../errors.ts';
 import { writeFileWhole } from '../home/atomic-files.ts';
 import { didYouMean } from '../home/did-you-mean.ts';
 import type { ClusterPaths } from '../home/home.ts';
 import { nodeProgram, packageRoot } from '../home/package.ts';
+import type { simulateScenario } from '../simulation/with-bug.ts';
 
 interface Difference {
   readonly at: number;
@@ -29,7 +32,7 @@ export function knownBugs(): Readonly<Record<string, Bug>> {
   return readBugs();
 }
 
-function readBugs(): Readonly<Record<string, Bug & Difference>> {
+function readBugs(): Readonly<Record<string, Bug & Record<'node' | 'simulator', Difference>>> {
   return JSON.parse(readFileSync(join(packageRoot(), 'dist/bugs.json'), 'utf8'));
 }
 
@@ -49,13 +52,34 @@ export function writeBrokenProgram(paths: ClusterPaths, name: string): void {
   const bug = readBugs()[name];
   if (bug === undefined) return;
   const original = join(packageRoot(), 'dist/node.cjs');
-  const text = readFileSync(original, 'utf8');
-  const broken = text.slice(0, bug.at) + bug.text + text.slice(bug.at + bug.removed);
+  const broken = changed(original, bug.node);
   const file = JSON.stringify(original);
   // The program finds its packages as if it were in the place of the original.
   const place = `(require('node:module').createRequire(${file}), ${file})`;
   const whole = `((require, __filename) => {${broken}\n})${place};`;
   writeFileWhole(paths.program, `${marker}${name}\n${whole}\n`);
+}
+
+/** Plays scenarios on simulated nodes that have this bug; null: none. */
+export function simulatorWith(name: string | null): typeof simulateScenario {
+  if (name !== null) expectBug(name);
+  const filename = join(packageRoot(), 'dist/simulator.cjs');
+  const text = changed(
+    filename,
+    readBugs()[name ?? '']?.simulator ?? { at: 0, removed: 0, text: '' },
+  );
+  const module = { exports: {} as { simulateScenario: typeof simulateScenario } };
+  compileFunction(text, ['module', 'require', '__filename'], { filename })(
+    module,
+    createRequire(filename),
+    filename,
+  );
+  return module.exports.simulateScenario;
+}
+
+function changed(path: string, { at, removed, text }: Difference): string {
+  const original = readFileSync(path, 'utf8');
+  return original.slice(0, at) + text + original.slice(at + removed);
 }
 
 /** The program that the nodes of the cluster run. */

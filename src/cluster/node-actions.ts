@@ -6,6 +6,7 @@ import { can, expectAbility } from '../client/abilities.ts';
 import { quorumOf } from '../core/model/configuration.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { nodePaths } from '../home/home.ts';
+import { wallMs } from '../real-time.ts';
 import { type Cluster, consensusOf, kindOf } from './cluster.ts';
 import { withRunningNodes } from './connection.ts';
 import { recordEvent } from './events.ts';
@@ -97,6 +98,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   if (unwanted !== undefined) throw await refuseRemoved(cluster, unwanted);
   assertActable({ action, drawn, conditions });
   const fitting = drawn.nodes.filter(fits);
+  const since = wallMs();
   const pids = await perform(cluster, fitting, request);
   await stopIdleProxy(cluster);
   // If no node was running before, the removals are known only now.
@@ -105,7 +107,12 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const changed = fitting.filter((node) => !removed.includes(node));
   const kind = action === 'kill' ? effectOf(request.signal) : action;
   for (const node of kind === 'none' ? [] : changed) {
-    recordEvent(cluster.paths, { kind, node, detail: { pid: pids.get(node) ?? null } });
+    const detail = {
+      pid: pids.get(node) ?? null,
+      since,
+      losesUnsynced: request.losesUnsynced || undefined,
+    };
+    recordEvent(cluster.paths, { kind, node, detail });
   }
   const members = changed.filter((name) => cluster.nodes.includes(name));
   if (action === 'resume' && members.length > 0) {

@@ -8,7 +8,7 @@ import { advice, DsysError, dsys } from '../errors.ts';
 import { isMissing, readJsonObjectIfAny, writeFileWhole } from '../home/atomic-files.ts';
 import { type ClusterPaths, homeDirectory } from '../home/home.ts';
 import { wallMs } from '../real-time.ts';
-import type { Recorded } from '../world/recorder.ts';
+import { judgeable, operationsOf } from '../world/recorded-calls.ts';
 import type { Cluster } from './cluster.ts';
 import { type ClusterEvent, readEvents, worldEvents } from './events.ts';
 
@@ -183,48 +183,8 @@ export function historyOf(
   recorded: readonly RecordedCall[],
   { start, events }: { readonly start: RecordingStart; readonly events: readonly ClusterEvent[] },
 ): RecordedHistory {
-  const excluded = new Set(recorded.filter((call) => 'excluded' in call).map(({ key }) => key));
-  const calls = recorded.filter(
-    (call): call is Call => !('excluded' in call) && !excluded.has(call.key),
-  );
+  const { calls, excluded } = judgeable(recorded);
   const happened = worldEvents(events, start.at);
   const history = formatHistory('intervals', operationsOf(calls, start.micros), happened);
-  return { history, operations: calls.length, excluded: [...excluded].sort() };
-}
-
-type Call = Exclude<RecordedCall, { excluded: true }>;
-
-function operationsOf(calls: readonly Call[], startMicros: number): readonly Recorded[] {
-  const clients = [...new Set(calls.map(({ client }) => client))];
-  const operations = calls.map(({ client, key, f, value, outcome, ...times }) => ({
-    client: clients.indexOf(client) + 1,
-    f,
-    key,
-    input: value,
-    call: times.call - startMicros,
-    return: times.return - startMicros,
-    outcome,
-    output: f === 'read' ? value : null,
-  }));
-  return [...writtenElsewhere(calls), ...operations];
-}
-
-/** Values that were there before, or come from programs that are not recorded. */
-function writtenElsewhere(calls: readonly Call[]): readonly Recorded[] {
-  const written = new Set<string>();
-  const idOf = ({ key, value }: Call) => JSON.stringify([key, value]);
-  for (const call of calls) if (call.f !== 'read') written.add(idOf(call));
-  const unexplained = new Map<string, Call>();
-  for (const call of calls)
-    if (call.value !== null && !written.has(idOf(call))) unexplained.set(idOf(call), call);
-  return [...unexplained.values()].map(({ key, value }) => ({
-    client: 0,
-    f: 'write',
-    key,
-    input: value,
-    call: 0,
-    return: null,
-    outcome: 'unknown',
-    output: null,
-  }));
+  return { history, operations: calls.length, excluded };
 }

@@ -106,10 +106,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembled> {
     onSignal: () => failIfRequested(directory, () => files.logEnd),
   });
   const loop = new Loop({
-    node,
-    recorder,
-    storage,
-    transport,
+    ...{ node, recorder, storage, transport },
     clock: faults.clock,
     aheadMs: followJumps(options.home, systemClock.wallMs),
     faults,

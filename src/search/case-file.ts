@@ -34,19 +34,26 @@ export interface Replayed extends Played {
   readonly events: readonly TimelineEvent[];
 }
 
-/** Returns the path. The same failure gets the same one. */
+/** Returns the path. */
 export function saveCase(
   { plan, run }: Attempt<WorldPlan, Played>,
   caller: TestCall | null,
-  folder = join(homeDirectory(), 'test.replays'),
+  folder?: string,
 ): string {
   const { why, symptom, story } = run;
   const facts = { directory: process.cwd(), caller, traceHash: hashOf(run), plan };
   const text = formatCheckedFile({ schema: 1, why, symptom, story, ...facts } satisfies Case);
-  const path = resolve(
-    folder,
-    `${createHash('sha256').update(text).digest('hex').slice(0, 8)}.json`,
-  );
+  return saveReplay(text, 'json', folder);
+}
+
+/** Returns the path. The same text gets the same one. */
+export function saveReplay(
+  text: string,
+  extension: string,
+  folder = join(homeDirectory(), 'test.replays'),
+): string {
+  const name = createHash('sha256').update(text).digest('hex').slice(0, 8);
+  const path = resolve(folder, `${name}.${extension}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileWhole(path, text);
   return path;

@@ -20,6 +20,8 @@ interface SimulateOptions {
   readonly trace?: (line: string) => void;
   /** Additional observers, called before the checks. */
   readonly observers?: readonly Observer[];
+  /** Default: all that there are. */
+  readonly checks?: Checks | undefined;
   /** Awaited from time to time, so that a program can do other things. An error ends the run. */
   readonly breathe?: () => Promise<void>;
   /** Runs in the simulated world. The faults of the plan end when it has ended. */
@@ -30,7 +32,7 @@ interface SimulateOptions {
 export async function simulate(plan: Plan, options: SimulateOptions = {}): Promise<Outcome> {
   const random = seededRandom(`${plan.seed}/run`);
   const trace = new Trace({ now: () => world.now, write: options.trace });
-  const checks = plan.pbft === undefined ? createChecks(plan) : createPbftChecks();
+  const { checks = plan.pbft === undefined ? createChecks(plan) : createPbftChecks() } = options;
   const observers = [trace, ...(options.observers ?? []), ...checks.observers];
   const world: World = new World({ plan, random: random.stream('world'), observers });
   const workload = new Workload({

@@ -19,6 +19,7 @@ import {
   type Stage,
   type StageAction,
 } from '../world/stage.ts';
+import type { Checks } from './checks.ts';
 import { deadNodeTimeoutMs } from './draw.ts';
 import { memberNames } from './initial-cluster.ts';
 import type { Machine } from './machine.ts';
@@ -33,9 +34,17 @@ const ticksMax = 60_000;
 const readyMsMax = 30_000;
 const day = 24 * 3_600_000;
 
+const noChecks: Checks = {
+  observers: [],
+  openWork: () => null,
+  checkEnd: () => undefined,
+  coverage: () => ({}),
+};
+
 /** A scenario or a lesson. */
 export interface Script extends Heading, Pick<Plan, 'conflicts'> {
   readonly play: (stage: Stage, tell: Tell) => Promise<unknown>;
+  readonly skipsInvariants?: boolean;
 }
 
 export function scriptOf(scenario: Scenario): Script {
@@ -58,17 +67,23 @@ export function simulateScript(
       throw cause instanceof DsysError ? new Violation('expectation', cause.message) : cause;
     }
   };
-  return onSimulatedStage(planOf(script, seed), play, observer);
+  return onSimulatedStage(
+    planOf(script, seed),
+    play,
+    observer,
+    script.skipsInvariants ? noChecks : undefined,
+  );
 }
 
 export function onSimulatedStage(
   plan: Plan,
   work: (stage: Stage) => Promise<void>,
   observer: Observer = {},
+  checks?: Checks,
 ): Promise<Outcome> {
   const consensus = plan.pbft === undefined ? 'raft' : 'pbft';
   const script = (world: World) => work(new SimulatedStage(world, consensus, observer));
-  return simulate(plan, { script, observers: [observer] });
+  return simulate(plan, { script, observers: [observer], checks });
 }
 
 export function planOf(

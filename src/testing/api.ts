@@ -56,9 +56,11 @@ export interface TestCluster extends AsyncDisposable {
   /**
    * Judges everything that the connections of this cluster and its Redis clients have done since its start
    * or the last reset:
-   * rejects with `not-as-expected` and the operations that are not linearizable.
+   * rejects with `not-as-expected` and the operations that are not linearizable. Before that, it saves
+   * the run as a scenario, and looks for `simulateMs` (default 3000) for a seed that fails in the same
+   * way.
    */
-  check(): Promise<CheckedCalls>;
+  check(options?: { readonly simulateMs?: number }): Promise<CheckedCalls>;
   /** Ends all nodes and deletes their files. */
   stop(): Promise<void>;
 }

@@ -2,6 +2,7 @@
 
 import { rmSync } from 'node:fs';
 import { checkText } from '../checkers/check.ts';
+import type { Operation } from '../checkers/history.ts';
 import { expectAbility } from '../client/abilities.ts';
 import type { ConnectOptions, Db } from '../client/api.ts';
 import { connect } from '../client/connect.ts';
@@ -9,7 +10,7 @@ import { nowMicros, type RecordedCall, recordedDb } from '../client/recording-cl
 import { advanceTime } from '../cluster/advance.ts';
 import type { Guard } from '../cluster/child-process.ts';
 import { clientFaults, lossRule } from '../cluster/client-faults.ts';
-import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
+import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/emptying.ts';
 import { readEvents } from '../cluster/events.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults.ts';
@@ -23,6 +24,7 @@ import { DsysError } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import { clusterPaths } from '../home/home.ts';
 import { monotonicMs, wallMs } from '../real-time.ts';
+import { judgeable } from '../world/recorded-calls.ts';
 import type {
   CheckedCalls,
   ClientFault,
@@ -31,15 +33,18 @@ import type {
   LostAnswers,
   TestCluster,
 } from './api.ts';
+import type { Reproduction } from './reproduction.ts';
 
 const actionMsMax = 60_000;
 const waitMsDefault = 30_000;
+const simulateMsDefault = 3000;
 const checkMsMax = 30_000;
 const memoryBytesMax = 400_000_000;
 
-/** No node is paused. */
-function noneIfNotRunning(cause: unknown): readonly string[] {
-  if (cause instanceof DsysError && cause.code === 'not-running') return [];
+/** No node is down, or none is paused. */
+function noneIfUnfit(cause: unknown): readonly string[] {
+  if (cause instanceof DsysError && ['not-running', 'still-running'].includes(cause.code))
+    return [];
   throw cause;
 }
 
@@ -91,9 +96,12 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async start(target = 'all'): Promise<readonly string[]> {
-    const started = await this.#act('start', target);
-    const resumed = await this.#act('resume', target).catch(noneIfNotRunning);
-    return [...started, ...resumed].sort();
+    const changed: string[] = [];
+    // One by one, because a list is refused as a whole if one of its nodes does not fit.
+    for (const action of ['start', 'resume'] as const)
+      for (const word of target.split(','))
+        changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));
+    return changed.sort();
   }
 
   async partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
@@ -182,7 +190,7 @@ export class LiveTestCluster implements TestCluster {
     return calls.filter((call) => 'excluded' in call || !call.client.startsWith(own));
   }
 
-  async check(): Promise<CheckedCalls> {
+  async check({ simulateMs = simulateMsDefault } = {}): Promise<CheckedCalls> {
     expectAbility(kindOf(this.#cluster), 'store');
     const events = readEvents(this.#cluster.paths);
     const calls = [...this.#calls, ...this.#callsOfRedisClients()];
@@ -192,12 +200,40 @@ export class LiveTestCluster implements TestCluster {
     const result = checkText(history, { budget, model: 'register' });
     if ('verdict' in result && result.verdict === 'valid') return facts;
     const { why = 'the check ran out of time', ...details } = 'verdict' in result ? result : {};
+    const witness = 'verdict' in result ? (result.witness ?? []) : [];
+    const { text, ...found } = await this.#reproduce(calls, witness, simulateMs);
     throw new DsysError({
       code: 'not-as-expected',
-      message: `what the clients saw is not linearizable: ${why}`,
+      message: `what the clients saw is not linearizable: ${why}${text === undefined ? '' : `\n${text}`}`,
       hint: 'details has the operations',
-      details,
+      details: { ...details, ...found },
     });
+  }
+
+  /** Whatever goes wrong here must not hide the verdict. */
+  async #reproduce(
+    recorded: readonly RecordedCall[],
+    witness: readonly Operation[],
+    timeMs: number,
+  ): Promise<Partial<Reproduction>> {
+    if (witness.length === 0) return {};
+    const [cluster, start] = [this.#cluster, this.#start];
+    const end =
+      start.micros + witness.reduce((last, { times }) => Math.max(last, times[1] ?? times[0]), 0);
+    const keys = new Set(witness.map(({ key }) => key));
+    const calls = judgeable(recorded).calls.filter(({ key, call }) => keys.has(key) && call <= end);
+    const { nodes, paths } = cluster;
+    const happened = {
+      nodes,
+      consensus: consensusOf(cluster),
+      start,
+      events: readEvents(paths),
+      calls,
+    };
+    const { reproduce } = await import('./reproduction.ts');
+    return reproduce(cluster, happened, timeMs).catch((cause) => ({
+      text: `it cannot be simulated: ${cause}`,
+    }));
   }
 
   async stop(): Promise<void> {

@@ -1,15 +1,22 @@
 // The clients of a scenario: they read and write, hold locks, and have transactions that stay open while
 // other steps happen.
 
+import { checkText } from '../checkers/check.ts';
+import { formatHistory } from '../checkers/write-history.ts';
 import type { BatchOperation, Db, ReadOptions, ReadResult } from '../client/api.ts';
+import { type RecordedCall, recordedDb } from '../client/recording-client.ts';
+import { assert } from '../core/model/assert.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
 import type { Cast } from './cast.ts';
+import { judgeable, operationsOf } from './recorded-calls.ts';
 import type { Finding, Step, StepOf } from './scenario.ts';
 import type { Stage } from './stage.ts';
 
 /** Short, so that nobody waits long for a holder that is frozen. */
 const lockTtlMs = 2000;
 const lockWaitMs = 30_000;
+/** Without a limit of time, so that a seed has the same verdict on every machine. */
+const budget = { memoryBytesMax: 100_000_000, isOver: () => false };
 
 /** The words for errors; all others are `failed` or `unknown`. */
 const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
@@ -18,6 +25,8 @@ const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
   fenced: 'fenced',
   'condition-failed': 'conflict',
 };
+
+type Request = Exclude<StepOf<'call'>['verb'], 'check'>;
 
 export class Callers {
   readonly #stage: Stage;
@@ -28,6 +37,8 @@ export class Callers {
   /** What each open transaction has read and wants to write. */
   readonly #transactions = new Map<string, readonly BatchOperation[]>();
 
+  readonly #calls: RecordedCall[] = [];
+
   constructor(stage: Stage, cast: Cast, patienceMs: number) {
     this.#stage = stage;
     this.#cast = cast;
@@ -37,12 +48,17 @@ export class Callers {
   /** Finds the outcome of a write, or the value of a read. */
   async call(step: StepOf<'call'>): Promise<Finding> {
     const { verb, options } = step;
+    if (verb === 'check') return this.#check();
     const via = options.via === undefined ? null : await this.#cast.node(options.via);
-    const db = via === null ? this.#stage.db : await this.#clientOf(via);
+    const client = via === null ? this.#stage.db : await this.#clientOf(via);
+    const db = recordedDb(client, {
+      client: via ?? '',
+      write: (call) => void this.#calls.push(call),
+    });
     const how = { ...this.#optionsOf(step), ...(via !== null && { via }) };
     const asked = askedOf(step, how);
     try {
-      return { asked, found: await this.#send(step, db, how) };
+      return { asked, found: await this.#send({ ...step, verb }, db, how) };
     } catch (cause) {
       if (!(cause instanceof DsysError) || cause.code === 'unsupported') throw cause;
       const found = cause.outcome === 'unknown' ? 'unknown' : (failures[cause.code] ?? 'failed');
@@ -52,7 +68,7 @@ export class Callers {
     }
   }
 
-  async #send(step: StepOf<'call'>, db: Db, how: ReadOptions): Promise<string> {
+  async #send(step: Step & { readonly verb: Request }, db: Db, how: ReadOptions): Promise<string> {
     const { verb, subject: key, options } = step;
     const { value = '1', ifVersion, in: transaction } = options;
     switch (verb) {
@@ -81,6 +97,25 @@ export class Callers {
         // The lease is no longer renewed, but the lock is not released.
         return ok((await this.#clientOf(step.subject)).close());
     }
+  }
+
+  /** Steps do not overlap, so their positions are their times. */
+  #check(): Finding {
+    const calls = judgeable(this.#calls).calls.map((each, at) => ({
+      ...each,
+      call: 2 * at + 1,
+      return: 2 * at + 2,
+    }));
+    const history = formatHistory('intervals', operationsOf(calls, 0), []);
+    const result = checkText(history, { model: 'register', budget });
+    assert('verdict' in result, 'dsys can read its own histories');
+    const { verdict, why } = result;
+    const found = {
+      valid: 'ok',
+      invalid: `that it is not linearizable: ${why}`,
+      unknown: 'unknown',
+    }[verdict];
+    return { asked: 'check', found, isFailure: verdict !== 'valid' };
   }
 
   #note(transaction: string, operation: BatchOperation): string {

@@ -44,6 +44,7 @@ export function abilitiesFor(step: Step): readonly Ability[] {
   if (isOf(step, 'call') || isOf(step, 'survey') || verb === 'load') return ['store'];
   if (verb === 'wait' && subject === 'converged') return ['store'];
   const needed = steps.flatMap(abilitiesFor);
+  if (verb === 'cut-power') needed.push('unsynced writes');
   if (isOf(step, 'fault')) needed.push(abilityFor(verb));
   if (subject.split(' ').some((word) => roles.includes(word))) needed.push('roles');
   return needed;
@@ -123,7 +124,7 @@ export class Player {
     const nodes = await this.cast.choose(step);
     for (const node of nodes) {
       await this.#stage.act(step.verb, node);
-      if (['kill', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
+      if (['kill', 'cut-power', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
       else this.#down.delete(node);
     }
     return `${step.verb} ${nodes.join(' ')}`;

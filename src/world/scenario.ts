@@ -96,6 +96,7 @@ const families = {
     commit: ['expect'],
     lock: ['as', 'expect'],
     freeze: [],
+    check: ['expect'],
   },
   survey: {
     count: asks,
@@ -104,7 +105,15 @@ const families = {
     replicas: asks,
     join: ['expect'],
   },
-  action: { kill: chooses, stop: chooses, start: [], restart: [], pause: chooses, resume: [] },
+  action: {
+    kill: chooses,
+    'cut-power': chooses,
+    stop: chooses,
+    start: [],
+    restart: [],
+    pause: chooses,
+    resume: [],
+  },
   fault: {
     split: ['oneWay', ...chooses],
     partition: ['oneWay', ...chooses],
@@ -207,6 +216,7 @@ export class StepReader {
   #subject(verb: Verb, found: YamlValue): string {
     if (verb === 'say') return this.prose(found);
     if (verb === 'count') return found.oneOf(['running', 'members']);
+    if (verb === 'check') return found.oneOf(['linearizable']);
     if (verb === 'commit') return found.oneOf(this.#named.transaction);
     if (verb === 'freeze') return found.oneOf(this.#named.lock);
     if (verb === 'repeat') return String(found.parsed(whole));

@@ -109,7 +109,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   checkers: allow({ 'core/model': 'values' }),
   // What happens on a stage, which is a live or a simulated cluster: scenarios, workloads, random faults.
   world: allow({
-    checkers: 'types',
+    checkers: 'values',
     client: 'values',
     'core/model': 'values',
     faults: 'values',
@@ -183,6 +183,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   ),
   cluster: allow(
     {
+      simulation: 'types',
       'core/model': 'values',
       client: 'values',
       engines: 'values',
@@ -288,11 +289,14 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   // What a test suite imports: clusters that end with the test.
   testing: allow(
     {
+      search: 'values',
+      terminal: 'values',
+      world: 'values',
       'core/model': 'types',
       checkers: 'values',
       client: 'values',
       cluster: 'values',
-      faults: 'types',
+      faults: 'values',
       home: 'values',
       'real-time': 'values',
       errors: 'values',
@@ -452,6 +456,7 @@ export const entries = {
     'src/client/socket-process.ts',
     'src/testing/testing.ts',
     'src/sim/sim.ts',
+    'src/simulation/with-bug.ts',
     'src/programs/trial-thread.ts',
     'src/cluster/guard.ts',
     'src/gateways/redis/main.ts',

@@ -1,0 +1,12 @@
+// The simulator as a program of its own, dist/simulator.cjs, into which a deliberate bug can be put
+// (cluster/broken-program.ts). Only plain data goes in and comes out, because it has its own classes.
+
+import type { Tell } from '../timeline/passage.ts';
+import type { Scenario } from '../world/scenario.ts';
+import type { Outcome } from './outcome.ts';
+import { scriptOf, simulateScript } from './stage.ts';
+
+/** Only the steps judge the run. An invariant would end it before a client has seen anything of the bug. */
+export function simulateScenario(scenario: Scenario, seed: string, tell: Tell): Promise<Outcome> {
+  return simulateScript({ ...scriptOf(scenario), skipsInvariants: true }, seed, tell);
+}
