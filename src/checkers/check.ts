@@ -6,6 +6,7 @@ import { etcdStore } from './etcd-store.ts';
 import { isolationNamed } from './findings.ts';
 import {
   type History,
+  type HistoryText,
   type Malformed,
   malformed,
   type Operation,
@@ -58,7 +59,7 @@ export interface CheckOptions {
 }
 
 /** Checks the text of a file, or reports where it is not a valid history. */
-export function checkText(text: string, options: CheckOptions): CheckerResult | Malformed {
+export function checkText(text: HistoryText, options: CheckOptions): CheckerResult | Malformed {
   const { isKeyed } = options;
   const history = readHistory(text, isKeyed === undefined ? {} : { isKeyed });
   return history.kind === 'malformed' ? history : checkHistory(history, options);

@@ -12,21 +12,30 @@ export interface Row {
 
 export type Rows = { readonly kind: 'rows'; readonly rows: readonly Row[] } | Malformed;
 
-/** Parses a line when it is needed, and skips empty ones. */
-export function* eachJsonLine(text: string): Iterable<Row | Malformed> {
-  for (let start = 0, line = 1; start < text.length; line++) {
-    const next = text.indexOf('\n', start) + 1 || text.length;
-    const content = text.slice(start, next);
-    start = next;
-    if (content.trim() === '') continue;
-    const map = parsedJson(content);
-    yield isMap(map) ? { map, line } : malformed(line, 'one JSON object per line', content.trim());
+/** Parses a line when it is needed, and skips empty ones. No line is divided between two pieces. */
+export function* eachJsonLine(pieces: Iterable<string>): Iterable<Row | Malformed> {
+  let line = 0;
+  for (const piece of pieces) {
+    const lines = withLineFeeds(piece).split('\n');
+    if (lines.at(-1) === '') lines.pop();
+    for (const content of lines) {
+      line += 1;
+      if (content.trim() === '') continue;
+      const map = parsedJson(content);
+      yield isMap(map)
+        ? { map, line }
+        : malformed(line, 'one JSON object per line', content.trim());
+    }
   }
+}
+
+export function withLineFeeds(text: string): string {
+  return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
 }
 
 export function jsonLineRows(text: string): Rows {
   const rows: Row[] = [];
-  for (const row of eachJsonLine(text)) {
+  for (const row of eachJsonLine([text])) {
     if ('kind' in row) return row;
     rows.push(row);
   }

@@ -47,6 +47,12 @@ export interface Conventions {
   readonly failedCas: 'comparison' | 'nothing';
 }
 
+/** A long file comes in pieces of whole lines, which can be read several times. */
+export type HistoryText = string | Iterable<string>;
+
+export const wholeText = (text: HistoryText): string =>
+  typeof text === 'string' ? text : [...text].join('');
+
 export type Format = 'dsys' | 'jepsen' | 'jepsen-log' | 'porcupine' | 'etcd';
 
 /** Lines or events of the file that are not part of the history. */

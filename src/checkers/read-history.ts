@@ -9,6 +9,7 @@ import {
   jsonObjectRows,
   type Row,
   type Rows,
+  withLineFeeds,
 } from './file-rows.ts';
 import {
   hasCalls,
@@ -26,11 +27,13 @@ import {
   type Conventions,
   type Format,
   type History,
+  type HistoryText,
   type Malformed,
   malformed,
   nemesisEvents,
   type Operation,
   skippedLines,
+  wholeText,
 } from './history.ts';
 import { canonical, isList, type Json, show } from './json.ts';
 
@@ -48,8 +51,12 @@ export interface ReadingOptions {
 }
 
 /** An empty text is an empty history. */
-export function readHistory(given: string, options: ReadingOptions = {}): History | Malformed {
-  const text = plainText(given);
+export function readHistory(given: HistoryText, options: ReadingOptions = {}): History | Malformed {
+  // The text and the rows of a long run would need more memory than its operations.
+  const pieces = typeof given === 'string' ? [given] : given;
+  if (hasIntervalLines(pieces))
+    return asHistory('dsys', operationsOfIntervals(eachJsonLine(pieces)));
+  const text = plainText(wholeText(given));
   const history = isLog(text) ? historyOfLog(text) : historyOfData(text);
   if (history.kind !== 'operations') return history;
   const keys = splitKeys(history.operations, options.isKeyed);
@@ -60,8 +67,7 @@ export function readHistory(given: string, options: ReadingOptions = {}): Histor
 
 /** Without what editors and web pages add. All lines keep their numbers. */
 function plainText(given: string): string {
-  const unmarked = given.replace(/^\uFEFF/, '');
-  const text = unmarked.includes('\r') ? unmarked.replace(/\r\n?/g, '\n') : unmarked;
+  const text = withLineFeeds(given.replace(/^\uFEFF/, ''));
   const isFenced = /^\s*```/.test(text);
   return isFenced ? text.replace(/^[ \t]*```.*$/gm, '') : text;
 }
@@ -74,15 +80,12 @@ function historyOfLog(text: string): History | Malformed {
 }
 
 function historyOfData(text: string): History | Malformed {
-  // The rows of a long run would need more memory than its operations.
-  if (hasIntervalLines(text)) return asHistory('dsys', operationsOfIntervals(eachJsonLine(text)));
   const rows = rowsOf(text);
   return rows.kind === 'malformed' ? rows : historyOf(rows.rows);
 }
 
-function hasIntervalLines(text: string): boolean {
-  if (!/^\s*\{ *"/.test(text)) return false;
-  for (const row of eachJsonLine(text)) {
+function hasIntervalLines(pieces: Iterable<string>): boolean {
+  for (const row of eachJsonLine(pieces)) {
     if ('kind' in row) return false;
     if (!isNemesis(row)) return 'call' in row.map && !('hash' in row.map) && !isEtcdRow(row);
   }

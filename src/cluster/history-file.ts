@@ -1,17 +1,26 @@
 // Finds the history that `dsys check` is asked for: a recorded run, a file or directory, or
 // standard input.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  statSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import type { HistoryText } from '../checkers/history.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
-import { readGivenBytes, readTextIfAny } from '../home/atomic-files.ts';
+import { readGivenBytes } from '../home/atomic-files.ts';
 import { clusterNames, hasCluster } from '../home/home.ts';
 import { openCluster } from './cluster.ts';
 import { findRun, programTests, type Run, type RunSummary, readSummary } from './runs.ts';
 
 export interface FoundHistory extends Partial<RunSummary> {
-  readonly text: string;
+  readonly text: HistoryText;
   /** For messages. */
   readonly name: string;
   /** null for files that are no recorded run. */
@@ -49,10 +58,9 @@ async function findAnyRun(
 }
 
 export function historyOf(run: Run): FoundHistory {
-  const text = readTextIfAny(run.history);
-  if (text === null) throw unfinished(run);
+  if (!existsSync(run.history)) throw unfinished(run);
   return {
-    text,
+    text: textOrPieces(run.history),
     name: run.name,
     run: run.name,
     directory: run.directory,
@@ -84,7 +92,7 @@ function unfinished({ name }: Run): DsysError {
 // of Jepsen keeps it in `store/…/latest`, and etcd's robustness tests write one file per client.
 
 interface HistoryFile {
-  readonly text: string;
+  readonly text: HistoryText;
   /** For messages. */
   readonly name: string;
 }
@@ -97,13 +105,13 @@ const newest = ['latest', 'current'];
 function readHistoryFile(path: string): HistoryFile {
   if (!isDirectory(path)) {
     if (isOneOfClients(path)) throw oneClient(path);
-    return { text: textOf(path), name: path };
+    return { text: textOrPieces(path), name: path };
   }
   const clients = clientsIn(path);
   if (clients.length > 0) return { text: clients.map(textOf).join('\n'), name: path };
   const names = jepsenFiles.flatMap((name) => [name, `${name}.gz`]);
   const found = names.map((name) => join(path, name)).find(existsSync);
-  if (found !== undefined) return { text: textOf(found), name: found };
+  if (found !== undefined) return { text: textOrPieces(found), name: found };
   const next = newest.map((name) => join(path, name)).find(isDirectory);
   if (next !== undefined) return readHistoryFile(next);
   throw new DsysError({
@@ -136,6 +144,43 @@ function decompressed(bytes: Buffer, name: string): Buffer {
 
 function textOf(path: string): string {
   return decodedHistory(readGivenBytes(path, 'a recorded history'), path);
+}
+
+/** Small enough to be collected with the young objects. */
+const pieceBytes = 64 << 10;
+
+function textOrPieces(path: string): HistoryText {
+  return isLongJson(path) ? { [Symbol.iterator]: () => piecesOf(path) } : textOf(path);
+}
+
+/** False for pipes, other encodings, and files that cannot be read, which `textOf` reports. */
+function isLongJson(path: string): boolean {
+  try {
+    const file = statSync(path);
+    if (!file.isFile() || file.size <= pieceBytes) return false;
+    const [first = ''] = piecesOf(path);
+    return first.startsWith('{"');
+  } catch {
+    return false;
+  }
+}
+
+/** Each piece ends with a line break, or with the file. */
+function* piecesOf(path: string): Generator<string> {
+  const file = openSync(path, 'r');
+  try {
+    let buffer = Buffer.allocUnsafe(pieceBytes);
+    for (let position = 0; ; ) {
+      const read = readSync(file, buffer, { position });
+      if (read === 0) return;
+      const end = read < buffer.length ? read : buffer.lastIndexOf('\n') + 1;
+      if (end === 0) buffer = Buffer.allocUnsafe(2 * buffer.length);
+      else yield buffer.toString('utf8', 0, end);
+      position += end;
+    }
+  } finally {
+    closeSync(file);
+  }
 }
 
 function isDirectory(path: string): boolean {

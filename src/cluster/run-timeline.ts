@@ -3,7 +3,12 @@
 
 import { appendFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Malformed, Operation } from '../checkers/history.ts';
+import {
+  type HistoryText,
+  type Malformed,
+  type Operation,
+  wholeText,
+} from '../checkers/history.ts';
 import { type Json, show } from '../checkers/json.ts';
 import { readHistory } from '../checkers/read-history.ts';
 import type { CheckerResult } from '../checkers/result.ts';
@@ -107,10 +112,11 @@ const partitionsDefault = 64;
 /** `directory`: of the run; null: the history comes from elsewhere. */
 export function recordedTimeline(options: {
   readonly name: string;
-  readonly text: string;
+  readonly text: HistoryText;
   readonly directory: string | null;
 }): RecordedTimeline {
-  const { name, text, directory } = options;
+  const { name, directory } = options;
+  const text = wholeText(options.text);
   const history = readHistory(text);
   if (history.kind === 'malformed') throw invalidHistory(name, history);
   const read = history.kind === 'operations' ? history.operations : [];
