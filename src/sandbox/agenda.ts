@@ -21,6 +21,12 @@ export class Agenda {
     return this.#nowMs;
   }
 
+  /** The time until the next event. */
+  get freeMs(): number {
+    while (this.#heap[0]?.event === null) this.#pop();
+    return (this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY) - this.#nowMs;
+  }
+
   /** Returns what cancels it. If the event returns a promise, time stands still until that settles. */
   after(ms: number, event: () => unknown): () => void {
     const appointment: Appointment = { atMs: this.#nowMs + ms, number: this.#made++, event };

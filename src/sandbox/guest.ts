@@ -41,6 +41,8 @@ export function outside<Result>(work: () => Result): Result {
 
 export class Guest {
   readonly random: Random;
+  /** The time of day at its start. */
+  readonly timeOrigin: number;
   readonly #options: GuestOptions;
   readonly #startMs: number;
   /** The events that became due in a pause; null: it is not paused. */
@@ -51,6 +53,7 @@ export class Guest {
 
   constructor(options: GuestOptions) {
     this.random = options.random;
+    this.timeOrigin = options.wallMs();
     this.#options = options;
     this.#startMs = options.agenda.nowMs;
   }

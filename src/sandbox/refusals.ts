@@ -30,6 +30,7 @@ export function replaceTheRest(): void {
     Object.keys(owner).filter((name) => `${name}Sync` in owner);
   const synchronous = functionsOf(fs).filter((name) => name.endsWith('Sync'));
   replace(fs, Object.fromEntries(synchronous.map((name) => [name, unlessForNode(name)])));
+  replace(fs.promises, { readFile: readForImport });
   refuse('fs.', fs, functionsOf(fs), hints.files);
   refuse('fs.promises.', fs.promises, functionsOf(fs.promises), hints.files);
   refuse('', globalThis, ['fetch'], hints.sockets);
@@ -49,7 +50,8 @@ export function replaceTheRest(): void {
   refuse('Atomics.', Atomics, ['wait', 'waitAsync'], 'wait with a timer');
   refuse('crypto.', crypto, withSyncTwin(crypto), hints.threads);
   refuse('crypto.subtle.', subtle, functionsOf(Object.getPrototypeOf(subtle)), hints.threads);
-  refuse('zlib.', zlib, withSyncTwin(zlib), hints.threads);
+  const streams = functionsOf(zlib).filter((name) => name.startsWith('create'));
+  refuse('zlib.', zlib, [...withSyncTwin(zlib), ...streams], hints.threads);
 }
 
 function functionsOf(owner: object): readonly string[] {
@@ -71,6 +73,12 @@ function unlessForNode(name: string): Replacement {
     if (readsSource()) return outside(() => real(...given));
     throw guest.refuse(`fs.${name}`, hints.files);
   };
+}
+
+/** Node.js 20 reads modules on another thread, which would take real time. */
+function readForImport({ guest }: Call, path: string | URL): Promise<Buffer> {
+  if (readsSource()) return outside(async () => fs.readFileSync(path));
+  throw guest.refuse('fs.promises.readFile', hints.files);
 }
 
 function readsSource(): boolean {

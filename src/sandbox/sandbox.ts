@@ -20,6 +20,7 @@ export function prepareSandbox(): void {
   replaceChance();
   replaceTheRest();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
+  for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
   replace(globalThis, { queueMicrotask: guarded });
   replace(process, { nextTick: guarded });
   // Jest gives tests a copy of `process`, which gets no events.
@@ -42,6 +43,13 @@ export async function inSandbox<Result>(work: () => Promise<Result>): Promise<Re
 
 function log({ guest }: Call, ...given: unknown[]): void {
   guest.log(format(...given));
+}
+
+function write({ guest }: Call, data: unknown, ...rest: unknown[]): boolean {
+  guest.log(String(data));
+  const callback = rest.at(-1);
+  if (typeof callback === 'function') process.nextTick(callback);
+  return true;
 }
 
 function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {

@@ -3,7 +3,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import type { Guest } from './guest.ts';
+import { currentGuest, type Guest } from './guest.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 
 export function replaceTimers(): void {
@@ -42,6 +42,11 @@ export function replaceClocks(): void {
       isNew ? real(...(given.length > 0 ? given : [guest.wallMs()])) : String(new Date()),
   });
   replace(performance, { now: ({ guest }) => guest.uptimeMs() });
+  const { timeOrigin } = performance;
+  Reflect.defineProperty(performance, 'timeOrigin', {
+    configurable: true,
+    get: () => currentGuest()?.timeOrigin ?? timeOrigin,
+  });
   replace(process.hrtime, { bigint: (call) => BigInt(nanoseconds(call)) });
   replace(process, {
     uptime: ({ guest }) => guest.uptimeMs() / 1000,

@@ -95,7 +95,7 @@ export class Actor {
     const world = this.#worldOf(this.#life);
     worlds.set(guest, world);
     const run = async (): Promise<void> => {
-      await this.#program(world);
+      await this.#program.call(undefined, world);
       if (guest.isAlive) this.#onReturn();
     };
     guest.after(0, () => void run().catch((error) => guest.fail(error)));
@@ -166,7 +166,10 @@ export class Actor {
 
   async #perform<Result>(act: Act<Result>, life: Life, lockMs: number): Promise<Result> {
     const { guest, link, open } = life;
-    if (!guest.isAlive) await guest.sleep(0);
+    if (!guest.isAlive) {
+      currentGuest()?.refuse('a client from an earlier run or start', 'connect again each time');
+      await guest.sleep(0);
+    }
     const mishaps = this.#scene
       .mishapsAt(cueOf(this.name, act.method, lockMs > 0))
       .map((each) =>

@@ -59,7 +59,7 @@ export interface SimulateOptions {
   readonly faults?: readonly FaultName[];
   /** True: an error of dsys that a fault has caused and that nothing catches is a failure, too. */
   readonly strict?: boolean;
-  /** A run fails if it takes more simulated time, besides that of its faults. Default 300,000. */
+  /** A run fails if it takes more simulated time, besides faults and long sleeps. Default 300,000. */
   readonly timeMs?: number;
   /** Directory for the file that repeats a failure. Default: `test.replays` in DSYS_HOME. */
   readonly out?: string;

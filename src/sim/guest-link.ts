@@ -4,6 +4,7 @@
 import type { ClientPlatform, ClientSocket, SocketOptions } from '../client/platform.ts';
 import type { Agenda } from '../sandbox/agenda.ts';
 import { type Guest, outside } from '../sandbox/guest.ts';
+import { trueMs } from '../simulation/machine.ts';
 import type { Mishap } from './mishaps.ts';
 
 export class GuestLink {
@@ -21,6 +22,7 @@ export class GuestLink {
   readonly adapt = (platform: ClientPlatform): ClientPlatform => ({
     ...platform,
     nowMs: () => this.#agenda.nowMs,
+    wallMs: () => trueMs(this.#agenda.nowMs, 1),
     startTimer: (ms, callback) => this.#guest.after(Math.max(1, Math.ceil(ms)), callback),
     nextTurn: (callback) => void this.#guest.after(0, callback),
     openSocket: (options) => outside(() => this.#open(platform, options)),

@@ -1,12 +1,9 @@
 // One run of `simulate`: a simulated cluster starts, and the test and its programs play on it until the test
-// returns or something fails. The ticks of the cluster are events of the same agenda as those of the
-// programs.
+// returns or something fails.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { lookMs } from '../client/leased-locks.ts';
 import { nodeId } from '../core/model/ids.ts';
-import { limits } from '../core/model/limits.ts';
-import { seededRandom } from '../core/model/random.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
 import { timeOf } from '../faults/fault.ts';
 import { exactDuration } from '../home/settings.ts';
@@ -18,14 +15,9 @@ import type { Played } from '../search/search.ts';
 import { passagesOf, type Step, storyOf, traceOf } from '../search/story.ts';
 import type { SimulatedClients } from '../simulation/clients.ts';
 import { trueMs } from '../simulation/machine.ts';
-import type { Plan } from '../simulation/plan.ts';
-import { planOf, SimulatedStage } from '../simulation/stage.ts';
-import { playTick } from '../simulation/tick.ts';
-import { TimelineObserver } from '../simulation/timeline.ts';
-import { World } from '../simulation/world.ts';
-import { leaderOf, repeatUntil } from '../world/stage.ts';
-import { jumpOf, unsettledGroups } from '../world/time-jump.ts';
+import { jumpOf } from '../world/time-jump.ts';
 import { Actor, type Scene } from './actor.ts';
+import { Background } from './background.ts';
 import { delayOf, type Mishap, type MishapPlan } from './mishaps.ts';
 import { expectAmong, type Settings } from './settings.ts';
 
@@ -36,8 +28,6 @@ export interface Performed extends Replayed {
 
 type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
 
-const readyMsMax = 30_000;
-const partitions = 4;
 const restartMs = 300;
 const stepsMax = 200_000;
 
@@ -50,9 +40,7 @@ export class Performance implements Scene {
   aheadMs = 0;
   readonly #mishaps: readonly Mishap[];
   readonly #settings: Settings;
-  readonly #world: World;
-  readonly #stage: SimulatedStage;
-  readonly #timeline: TimelineObserver | null;
+  readonly #cluster: Background;
   readonly #setup: Actor;
   readonly #test: Actor;
   readonly #programs: ReadonlyMap<string, Actor>;
@@ -65,16 +53,19 @@ export class Performance implements Scene {
 
   /** `isRecorded`: with the events for the page. */
   constructor({ seed, faults }: MishapPlan, settings: Settings, isRecorded = false) {
-    const plan = clusterOf(seed, settings.nodes);
     this.seed = seed;
     this.#mishaps = faults;
     this.#settings = settings;
-    this.#timeline = isRecorded ? new TimelineObserver(plan) : null;
-    const observer = this.#timeline ?? {};
-    this.#world = new World({ plan, random: seededRandom(`${seed}/world`), observers: [observer] });
-    this.#stage = new SimulatedStage(this.#world, 'raft', observer);
-    this.clients = this.#world.clients;
-    this.saboteur = new Saboteur(this.#stage, this.agenda, (text) =>
+    const isAwaited = () => this.#actors.some(({ openCalls }) => openCalls.length > 0);
+    this.#cluster = new Background({
+      agenda: this.agenda,
+      seed,
+      nodes: settings.nodes,
+      isRecorded,
+      isAwaited,
+    });
+    this.clients = this.#cluster.world.clients;
+    this.saboteur = new Saboteur(this.#cluster.stage, this.agenda, (text) =>
       this.tell({ who: '', role: 'fault', text }),
     );
     this.#setup = new Actor('setup', settings.setup, this);
@@ -93,10 +84,12 @@ export class Performance implements Scene {
     const ending = await this.agenda.run(over);
     const steps = this.#steps;
     const events =
-      this.#timeline?.events.concat(passagesOf(steps, `Seed ${this.seed}`, this.#startMs)) ?? [];
+      this.#cluster.timeline?.events.concat(
+        passagesOf(steps, `Seed ${this.seed}`, this.#startMs),
+      ) ?? [];
     return {
       ...ending,
-      story: ending.verdict === 'valid' && this.#timeline === null ? [] : storyOf(steps),
+      story: ending.verdict === 'valid' && this.#cluster.timeline === null ? [] : storyOf(steps),
       trace: traceOf(steps),
       cues: this.#cues,
       events: events.sort((a, b) => a.t - b.t),
@@ -111,18 +104,14 @@ export class Performance implements Scene {
     const byMs = jumpOf(time, this.aheadMs);
     this.aheadMs += byMs;
     this.tell({ who: '', role: 'write', text: `the time jumps by ${exactDuration(byMs)}` });
-    for (const { clock } of this.#world.machines.all) clock.aheadMs = this.aheadMs;
-    await this.agenda.sleep(lookMs);
-    const look = async () =>
-      unsettledGroups(await this.#stage.db.status(), this.aheadMs, partitions);
-    await repeatUntil(this.#stage, readyMsMax, look, (groups) => groups === 0);
+    await Promise.all([this.#cluster.advance(byMs), this.agenda.sleep(2 * lookMs)]);
   }
 
   tell(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
     this.#hasFaults ||= step.role === 'fault';
     const steps = this.#steps.push({ t: this.agenda.nowMs - this.#startMs, ...step });
-    if (steps === stepsMax) this.#neverEnds(`${stepsMax} steps`);
+    if (steps === stepsMax) this.#neverEnds(`has not ended after ${stepsMax} steps`);
   }
 
   mishapsAt(cue: string): readonly Mishap[] {
@@ -151,13 +140,10 @@ export class Performance implements Scene {
   }
 
   async crash(target: string): Promise<void> {
-    const stage = this.#stage;
+    const { stage } = this.#cluster;
     expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...stage.nodes]);
     if (this.#programs.has(target)) return this.#programs.get(target)?.crash(restartMs);
-    const node =
-      target === 'leader'
-        ? await repeatUntil(stage, readyMsMax, () => leaderOf(stage), Boolean)
-        : target;
+    const node = target === 'leader' ? await this.#cluster.leader() : target;
     if (node !== null) this.saboteur.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
@@ -166,7 +152,7 @@ export class Performance implements Scene {
     this.tell({ who: '', role: 'write', text: 'all faults end' });
     for (const actor of this.#actors) actor.heal();
     await this.saboteur.heal();
-    await this.#untilReady();
+    await this.#cluster.untilReady();
   }
 
   async finished(names: readonly string[], caller: Actor): Promise<void> {
@@ -183,18 +169,14 @@ export class Performance implements Scene {
 
   async #perform(): Promise<void> {
     const { timeMs } = this.#settings;
-    const tick = (): Promise<void> => {
-      this.agenda.after(limits.tickMs, tick);
-      return playTick(this.#world, null);
-    };
-    this.clients.onCalm();
-    await this.#world.start();
-    this.agenda.after(limits.tickMs, tick);
-    await this.#untilReady();
+    const limitMs = timeMs + delayOf(this.#mishaps);
+    await this.#cluster.start(() => {
+      if (this.#cluster.isDeserted)
+        this.#neverEnds('waits for a promise that nothing in the simulation will settle');
+      else if (this.#cluster.tickedMs - this.#startMs > limitMs)
+        this.#neverEnds(`has not ended after ${timeOf(timeMs)} of simulated time (timeMs)`);
+    });
     this.#startMs = this.agenda.nowMs;
-    this.agenda.after(timeMs + delayOf(this.#mishaps), () =>
-      this.#neverEnds(`${timeOf(timeMs)} of simulated time (timeMs)`),
-    );
     this.#setup.start();
     await this.#setup.returned;
     for (const actor of [...this.#programs.values(), this.#test]) actor.start();
@@ -205,13 +187,8 @@ export class Performance implements Scene {
     this.#end({ verdict: 'valid', why: '', symptom: '' });
   }
 
-  /** A scan needs a leader in every partition. */
-  async #untilReady(): Promise<void> {
-    for await (const _ of this.#stage.db.scan({ limit: 1, timeoutMs: readyMsMax })) break;
-  }
-
-  #neverEnds(limit: string): void {
-    const why = `the test has not ended after ${limit}`;
+  #neverEnds(what: string): void {
+    const why = `the test ${what}`;
     for (const { name, openCalls } of this.#actors)
       for (const call of openCalls.slice(0, 3))
         this.tell({ who: name, role: 'write', text: `still waits for \`${call}\`` });
@@ -224,13 +201,6 @@ export class Performance implements Scene {
     this.#resolve = null;
     for (const actor of this.#actors) actor.stop();
   }
-}
-
-/** Its network and its disks are quick, because the programs are under test, not the nodes. */
-function clusterOf(seed: string, nodes: number): Plan {
-  const plan = planOf({ nodes, consensus: 'raft' }, seed);
-  const quick = { delayMin: 0, delayMax: 0 };
-  return { ...plan, partitions, network: { ...plan.network, ...quick }, disk: quick };
 }
 
 /** Besides those that can be retried, or whose outcome is unknown. */

@@ -101,6 +101,7 @@ function failureOf(
   replay: string,
 ): DsysError {
   const { verdict, why, story, cause } = run;
+  const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
   const opening =
     verdict === 'invalid'
       ? `seed ${plan.seed}: ${why.split('\n')[0]}`
@@ -109,7 +110,8 @@ function failureOf(
     code: 'not-as-expected',
     message: [opening, ...story].join('\n'),
     hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
-    details: { seed: Number(plan.seed), seeds, verdict, story, replay, traceHash: hashOf(run) },
+    // Not enumerable, or test runners would print the story twice.
+    details: Object.defineProperty(details, 'story', { value: story }),
     cause,
   });
 }

@@ -17,7 +17,11 @@ export class TimelineObserver implements Observer {
   /** Events of one tick keep their order: each is a little later than the one before. */
   #step = 0;
 
-  constructor({ seed, partitions, pbft }: Plan) {
+  readonly #skippedMs: () => number;
+
+  /** `skippedMs`: time that has passed without ticks. */
+  constructor({ seed, partitions, pbft }: Plan, skippedMs = () => 0) {
+    this.#skippedMs = skippedMs;
     this.events.push({
       t: 0,
       kind: 'opening',
@@ -81,7 +85,7 @@ export class TimelineObserver implements Observer {
 
   #now(): number {
     this.#step += 1;
-    return limits.tickMs * (this.#tick + Math.min(0.999, this.#step / 10_000));
+    return this.#skippedMs() + limits.tickMs * (this.#tick + Math.min(0.999, this.#step / 10_000));
   }
 }
 

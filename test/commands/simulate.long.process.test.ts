@@ -154,8 +154,9 @@ test('a failure of simulate is repeated in its test, also for a debugger', async
   const script = written({
     'shop.test.mjs': `import { test } from 'node:test';
       import { simulate } from '${inProject('dist/lib/sim/sim.js')}';
-      import { payment } from '${inProject('templates/samples/mistakes.mjs')}';
-      for (const isRight of [true, false]) test('pays', () => simulate({ seeds: 20 }, payment(isRight)[1]));`,
+      const load = () => import('${inProject('templates/samples/mistakes.mjs')}');
+      for (const isRight of [true, false])
+        test('pays', () => simulate({ seeds: 20 }, async (world) => (await load()).payment(isRight)[1](world)));`,
   });
   const { stdout } = await execa(process.execPath, ['--test', script], {
     reject: false,

@@ -127,6 +127,31 @@ test('state from an earlier run is reported with the first difference', async ()
   expect(message).toMatch(/first run .*order:1 .*\n.*second run .*order:2 /);
 });
 
+test('a long sleep is skipped, and values expire on time', async () => {
+  const day = 86_400_000;
+  await simulate({ seeds: 3, faults: [], timeMs: 20_000 }, async ({ sleep }) => {
+    const db = await connect();
+    await db.put('a', 'x', { ttlMs: day });
+    await sleep(day - 5000);
+    expect(Math.round((Number((await db.get('a')).expiresAt) - Date.now()) / 1000)).toBe(5);
+    await sleep(6000);
+    expect((await db.get('a')).found).toBe(false);
+    expect(performance.timeOrigin + performance.now()).toBe(Date.now());
+  });
+});
+
+test('a promise from outside, and a client from an earlier run, are named', async () => {
+  expect((await failure({}, () => new Promise(() => undefined))).message).toMatch(
+    /nothing in the simulation will settle/,
+  );
+  let kept: ReturnType<typeof connect> | undefined;
+  const { message } = await failure({}, async () => {
+    kept ??= connect();
+    await (await kept).get('a');
+  });
+  expect(message).toMatch(/^a client from an earlier run/);
+});
+
 test('a file is refused', async () => {
   const { message } = await failure({}, () => readFileSync('package.json'));
   expect(message).toMatch(/^fs.readFileSync is not simulated, at test\/sim\/.*:\d+/);
