@@ -121,12 +121,6 @@ export class Loop {
   }
 }
 
-/**
- * Timers of Node.js round both the time and the delay down to milliseconds. A node that counted one tick too
- * few would wake up a second time for it.
- */
-const earlyMsMax = 2;
-
 /** Idle nodes wake up at multiples of the longest of these periods that is not too long. */
 const sharedTicks = [limits.aliveTicksLarge, limits.aliveTicks];
 
@@ -168,7 +162,7 @@ export class Ticker {
 
   #fire(): void {
     this.#cancel = null;
-    const elapsedMs = this.#clock.monotonicMs() + earlyMsMax - this.#countedUntilMs;
+    const elapsedMs = this.#clock.monotonicMs() - this.#countedUntilMs;
     const ticks = Math.floor(elapsedMs / limits.tickMs);
     if (ticks > 0) {
       this.#countedUntilMs += ticks * limits.tickMs;
