@@ -1,5 +1,5 @@
 // `npm run bench:idle -- --seconds 10 --nodes 9`: measures the CPU time of an idle cluster. Goals:
-// less than 1 % of a core per node, and a cluster of up to nine nodes starts within 3 s.
+// less than 0.7 % of a core per node, and a cluster of up to nine nodes starts within 3 s.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BenchCluster } from './cluster.ts';
@@ -7,7 +7,7 @@ import { cpuMs } from './processes.ts';
 import { runProgram } from './program.ts';
 import { smallValue } from './store.ts';
 
-const shareMax = 0.01;
+const shareMax = 0.007;
 const upMsMax = 3000;
 /** By then all groups have become quiescent and V8 has finished its garbage collections. */
 const calmMs = 20_000;
