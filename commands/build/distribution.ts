@@ -29,6 +29,7 @@ function copyTypes(): void {
 function writeLicenses(): void {
   const folders = inputs.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
   const notices = new Set([...new Set(folders)].map(noticeOf));
+  notices.add('Lua 5.1 (MIT), in wasmoon-lua5.1\n\nCopyright (C) 1994-2012 Lua.org, PUC-Rio');
   const sections = ['dsys contains code of the following packages.', ...[...notices].sort()];
   writeFileSync(join(root, 'dist/licenses.txt'), `${sections.join(`\n\n${'='.repeat(80)}\n`)}\n`);
 }

@@ -23,7 +23,16 @@ import {
   type EntryId,
   type Stream,
 } from '../values.ts';
-import { boundOf, entriesIn, entryReply, idMax, idOf, idText, parseId } from './streams.ts';
+import {
+  blockEntries,
+  boundOf,
+  entriesIn,
+  entryReply,
+  idMax,
+  idOf,
+  idText,
+  parseId,
+} from './streams.ts';
 
 const unknown = -1;
 
@@ -375,11 +384,12 @@ function groupFacts(stream: Stream, name: string, group: ConsumerGroup): Reply {
 
 function streamFacts({ entries, lastId, deletedIdMax, added, groups }: Stream): Reply {
   const [first, last] = [entries[0], entries.at(-1)];
+  const blocks = Math.ceil(entries.length / blockEntries);
   return mapOf({
     length: entries.length,
-    // Clients find fields by their position, so these stay: all entries are in one block.
-    'radix-tree-keys': first ? 1 : 0,
-    'radix-tree-nodes': first ? 2 : 1,
+    // Clients find fields by their position, so these stay. They count the blocks that `~` trims.
+    'radix-tree-keys': blocks,
+    'radix-tree-nodes': blocks + 1,
     'last-generated-id': idText(lastId),
     'max-deleted-entry-id': idText(deletedIdMax),
     'entries-added': added,

@@ -96,7 +96,7 @@ function assertLimit({ limit, isRough }: Trimming): void {
 }
 
 /** With `~`, Redis removes only whole blocks of entries. */
-const blockEntries = 100;
+export const blockEntries = 100;
 
 function trim({ entries }: Stream, trimming: Trimming): number {
   const { lengthMax = Infinity, idMin = 0n, isRough, limit = 100 * blockEntries } = trimming;
