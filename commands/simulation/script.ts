@@ -48,7 +48,7 @@ export async function shownScript(
   output: Output,
 ): Promise<Shown> {
   const { kind, name, word, bug } = script;
-  const flags = [`--${kind}`, word, ...(bug === undefined ? [] : ['--bug', bug.name])];
+  const words = bug === undefined ? word : [word, '--bug', bug.name];
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);
   const tell = passagePrinter(note, paletteFor(process.stderr));
   for (const seed of seeds) {
@@ -58,7 +58,7 @@ export async function shownScript(
       throw new DsysError({
         code: 'not-as-expected',
         message: `${name}, seed ${seed}: ${failure.message}`,
-        hint: advice`repeat it: ${dsys`sim --seed ${seed} ${flags}`}`,
+        hint: advice`repeat it: ${dsys`sim --seed ${seed} --${kind} ${words}`}`,
         details: { seed },
       });
     note(`trace ${traceHash}`);

@@ -48,10 +48,12 @@ export function millisecondsIn(text: string): number {
   return match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
 }
 
-/** In the largest unit of which it is a whole number, such as `90m`. */
+/** For example `1d 2h 30m`. */
 export function exactDuration(ms: number): string {
-  const unit = ['d', 'h', 'm', 's'].find((each) => ms % (unitMs[each] ?? 1) === 0) ?? 'ms';
-  return `${ms / (unitMs[unit] ?? 1)}${unit}`;
+  const units = ['d', 'h', 'm', 's', 'ms'];
+  const sizeAt = (at: number): number => unitMs[units[at] ?? 'none'] ?? Number.POSITIVE_INFINITY;
+  const parts = units.map((unit, at) => `${Math.floor((ms % sizeAt(at - 1)) / sizeAt(at))}${unit}`);
+  return parts.filter((part) => !part.startsWith('0')).join(' ');
 }
 
 export function parseDuration(text: string): number {

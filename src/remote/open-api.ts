@@ -51,7 +51,7 @@ export function openApiOf(offers: readonly Offer[], version: string, url: string
   ]);
   return {
     openapi: '3.1.0',
-    info: { title: 'dsys', version, description: 'The commands of dsys for one cluster.' },
+    info: { title: 'dsys', version, description: 'The commands for one cluster.' },
     servers: [{ url }],
     security: [{ token: [] }],
     paths: Object.fromEntries(offers.map((offer) => [`/v1/${offer.verb}`, pathOf(offer)])),

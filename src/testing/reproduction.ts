@@ -37,7 +37,8 @@ export async function reproduce(
     });
     // The check is the last step.
     if (failure?.invariant === 'expectation' && passed === parsed.steps.length - 1) {
-      const repeat = dsys`sim --seed ${seed} --scenario ${scenario} ${bug === null ? [] : ['--bug', bug]}`;
+      const words = bug === null ? scenario : [scenario, '--bug', bug];
+      const repeat = dsys`sim --seed ${seed} --scenario ${words}`;
       return {
         scenario,
         seed,

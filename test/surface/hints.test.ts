@@ -57,6 +57,8 @@ const prose = [
   'needs',
   'nodes',
   'can',
+  'cannot',
+  'draws',
 ];
 
 function faultOf(

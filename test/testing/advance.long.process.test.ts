@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, expect, test } from 'vitest';
+import { exactDuration } from '../../src/home/settings.ts';
 import { startCluster } from '../../src/testing/testing.ts';
 import { eventually, Lab } from '../commands/lab.ts';
 
@@ -62,6 +63,10 @@ test('the jumps of two tools add up, and survive heal', async () => {
   await Promise.all([dsys('advance', '2h'), cluster.advance(hour)]);
   await cluster.heal();
   expect((await dsys('status')).json.at('aheadMs')).toBe(before + 3 * hour);
+});
+
+test('the sum of the jumps is shown exactly', () => {
+  expect(exactDuration(26.5 * hour + 7)).toBe('1d 2h 30m 7ms');
 });
 
 test('a snapshot has the time that a value has left', async () => {

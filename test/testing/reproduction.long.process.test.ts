@@ -3,31 +3,30 @@
 import { afterAll, expect, test, vi } from 'vitest';
 import { connect } from '../../src/client/connect.ts';
 import { startCluster } from '../../src/testing/testing.ts';
-import { eventually, Lab } from '../commands/lab.ts';
+import { Lab } from '../commands/lab.ts';
 
 const timeoutMs = 60_000;
 const lab = await Lab.open();
 vi.stubEnv('DSYS_HOME', lab.home);
 afterAll(() => lab.close());
 
-test('a stale read gets a seed, which fails with the bug and passes without it', async () => {
+/** What `check` says after a read at a deposed leader. */
+async function afterStaleRead() {
   await using cluster = await startCluster({ bug: 'stale-read' });
   const db = await cluster.connect();
-  let round = 0;
-  // The old leader must answer before it notices that it is alone.
-  await eventually(async () => {
-    const key = `k${++round}`;
-    await cluster.heal();
-    await cluster.waitFor('converged');
-    const { via } = await db.put(key, 'old', { timeoutMs });
-    await cluster.pause(via);
-    await cluster.partition(via);
-    await db.put(key, 'new', { timeoutMs });
-    const read = db.get(key, { via, timeoutMs: 5000 }).catch(() => null);
-    await cluster.start(via);
-    return (await read)?.text === 'old';
-  });
-  const { message, details } = await cluster.check({ simulateMs: 200_000 }).catch((error) => error);
+  const { via } = await db.put('k', 'old', { timeoutMs });
+  await cluster.pause(via);
+  await cluster.partition(via);
+  await db.put('k', 'new', { timeoutMs });
+  await Promise.all([db.get('k', { via, timeoutMs: 5000 }).catch(() => null), cluster.start(via)]);
+  return await cluster.check().catch((error) => error);
+}
+
+test('a stale read gets a seed, which fails with the bug and passes without it', async () => {
+  // The old leader must answer before it notices that it is alone, which is a race.
+  let failure = await afterStaleRead();
+  for (let left = 8; left > 0 && !failure.details?.seed; left--) failure = await afterStaleRead();
+  const { message, details } = failure;
   const words = ['sim', '--seed', String(details.seed), '--scenario', details.scenario];
   expect(message).toContain(`fails in the same way: dsys ${words.join(' ')} --bug stale-read`);
   expect(await lab.run([...words, '--bug', 'stale-read'])).toMatchObject({
