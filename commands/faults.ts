@@ -1,6 +1,7 @@
 // `dsys faults`: lists the active faults.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { faultWarnings } from '../src/cluster/fault-warnings.ts';
 import { activeFaults, countedFaultReport } from '../src/cluster/faults.ts';
 import { faultLine } from '../src/terminal/status-view.ts';
 import { DsysCommand, type Input } from './cli/command.ts';
@@ -20,6 +21,7 @@ export default class Faults extends DsysCommand<typeof Faults> {
       json: { faults },
       text: () => (faults.length === 0 ? ['no faults'] : faults.map(faultLine)),
       names: faults.map(({ id }) => id),
+      warnings: faultWarnings(cluster).filter((warning) => warning.faults.length > 0),
     };
   }
 }

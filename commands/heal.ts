@@ -1,6 +1,7 @@
 // `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { faultWarnings } from '../src/cluster/fault-warnings.ts';
 import { countedFaultReport, endFaults, unmatchedRules } from '../src/cluster/faults.ts';
 import { faultLine } from '../src/terminal/status-view.ts';
 import { Args, DsysCommand, type Input } from './cli/command.ts';
@@ -19,6 +20,7 @@ export default class Heal extends DsysCommand<typeof Heal> {
   async execute({ args, flags, output }: Input<typeof Heal>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
     for (const warning of unmatchedRules(cluster, args.id)) output.note(`warning: ${warning}`);
+    const warnings = faultWarnings(cluster);
     const faults = await endFaults(cluster, args.id ?? null);
     const ended = faults.map((fault) => countedFaultReport(cluster, fault));
     return {
@@ -26,6 +28,11 @@ export default class Heal extends DsysCommand<typeof Heal> {
       text: () =>
         ended.length === 0 ? ['no faults'] : ended.map((fault) => `ended ${faultLine(fault)}`),
       names: ended.map(({ id }) => id),
+      warnings: [
+        ...warnings.filter((warning) => ended.some(({ id }) => warning.faults.includes(id))),
+        // The proxy has just tried to open the addresses that a fault had closed.
+        ...faultWarnings(cluster).filter(({ kind }) => kind === 'port-lost'),
+      ],
     };
   }
 }

@@ -1,6 +1,7 @@
 // `dsys run -- SERVER…`: runs a cluster of any server that uses TCP, until Ctrl-C.
 
 import type { Cluster } from '../src/cluster/cluster.ts';
+import { faultWarnings } from '../src/cluster/fault-warnings.ts';
 import { clientAddress, describeServers } from '../src/cluster/server-program.ts';
 import { advice, dsys, exitCodes } from '../src/errors.ts';
 import { selectedCluster } from '../src/home/home.ts';
@@ -86,5 +87,6 @@ async function shownReady(cluster: Cluster, elapsedMs: number): Promise<Shown> {
       runnable(advice`  watch     ${dsys`ui --open ${here}`}`),
     ],
     names: cluster.nodes,
+    warnings: faultWarnings(cluster),
   };
 }

@@ -76,6 +76,7 @@ export async function runFault({
   const result = await startFaults(cluster, wanted, flags.for ?? null);
   const { faultReport } = await import('../../src/cluster/faults.ts');
   const { faultLine } = await import('../../src/terminal/status-view.ts');
+  const { faultWarnings } = await import('../../src/cluster/fault-warnings.ts');
   const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
   return {
     json: {
@@ -91,6 +92,9 @@ export async function runFault({
       ...(notes?.(wanted, cluster) ?? []),
     ],
     names: started.map(({ id }) => id),
+    warnings: faultWarnings(cluster).filter(
+      ({ faults }) => faults.length === 0 || started.some(({ id }) => faults.includes(id)),
+    ),
   };
 }
 

@@ -63,6 +63,11 @@ export async function runAction(options: {
     timeoutMs,
     warn: (text) => output.note(text),
   });
+  if (action === 'pause') {
+    const { faultWarnings } = await import('../../src/cluster/fault-warnings.ts');
+    const warnings = faultWarnings(cluster).filter(({ kind }) => kind === 'not-paused');
+    return { ...shownAction({ cluster, result, words, signal: null, done: action }), warnings };
+  }
   if (action !== 'kill') return shownAction({ cluster, result, words, signal: null, done: action });
   const { effectOf } = await import('../../src/cluster/node-process.ts');
   return shownAction({ cluster, result, words, signal, done: effectOf(signal) });

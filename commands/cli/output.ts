@@ -2,7 +2,8 @@
 // value, or one per line for streams; with -q only names.
 
 import type { DsysError } from '../../src/errors.ts';
-import { failureJson, failureText } from '../../src/terminal/error-text.ts';
+import type { FaultWarning } from '../../src/faults/warning.ts';
+import { failureJson, failureText, warningText } from '../../src/terminal/error-text.ts';
 import type { Phases } from '../../src/terminal/phases.ts';
 
 /** The result of a command in all output formats. */
@@ -13,6 +14,8 @@ export interface Shown {
   readonly text: () => Promise<readonly string[] | Uint8Array> | readonly string[] | Uint8Array;
   /** Output with -q. */
   readonly names: readonly string[] | Uint8Array;
+  /** Printed on stderr in every format, and added to the JSON value as `warnings`. */
+  readonly warnings?: readonly FaultWarning[];
   /** Default 0. */
   readonly exitCode?: number;
   /** Set if the command failed but has a result to print as well. */
@@ -72,8 +75,12 @@ class StandardOutput implements Output {
     if (shown === nothing) return;
     if (shown.exitCode !== undefined) process.exitCode = shown.exitCode;
     if (shown.failure !== undefined) return this.#finishFailed(shown.json, shown.failure);
-    if (this.json) return writeLines([JSON.stringify({ schema: 1, ...shown.json })]);
-    writeData(this.quiet ? shown.names : await shown.text());
+    const { warnings } = shown;
+    if (this.json)
+      writeLines([JSON.stringify({ schema: 1, ...shown.json, ...(warnings && { warnings }) })]);
+    else writeData(this.quiet ? shown.names : await shown.text());
+    for (const warning of warnings ?? [])
+      process.stderr.write(`warning: ${warningText(warning)}\n`);
   }
 
   #finishFailed(json: Readonly<Record<string, unknown>>, failure: DsysError): void {

@@ -1,16 +1,19 @@
 // The cluster of `dsys run`. It exists as long as the command runs, however that ends.
 
-import { existsSync, mkdirSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { Guard } from '../../src/cluster/child-process.ts';
 import { allClusters, type Cluster, readCluster } from '../../src/cluster/cluster.ts';
 import { makeHome } from '../../src/cluster/create.ts';
 import { type FreshOptions, guardCluster, startFresh } from '../../src/cluster/fresh.ts';
 import { crashedNodes } from '../../src/cluster/probe.ts';
 import type { NodeReport } from '../../src/cluster/report.ts';
+import { waitForExitStatus } from '../../src/cluster/server-exit.ts';
 import { pause } from '../../src/cluster/wait-until.ts';
 import { advice, DsysError, dsys } from '../../src/errors.ts';
 import { hasCode } from '../../src/home/atomic-files.ts';
-import { type ClusterPaths, clusterPaths } from '../../src/home/home.ts';
+import { type ClusterPaths, clusterPaths, nodePaths } from '../../src/home/home.ts';
 
 interface Observer {
   onReady(cluster: Cluster, elapsedMs: number): Promise<void>;
@@ -59,8 +62,26 @@ async function watch(cluster: Cluster, observer: Observer, signal?: AbortSignal)
   while (!signal?.aborted && existsSync(cluster.paths.root) && !isReplaced(cluster)) {
     const crashed = crashedNodes(cluster);
     timesSeen = new Map(crashed.map(({ name }) => [name, (timesSeen.get(name) ?? 0) + 1]));
-    for (const node of crashed) if (timesSeen.get(node.name) === 2) observer.onCrash(node);
+    for (const { name } of crashed)
+      if (timesSeen.get(name) === 2) await report(cluster, name, observer);
     await pause(pollMs);
+  }
+}
+
+async function report(cluster: Cluster, name: string, observer: Observer): Promise<void> {
+  await waitForExitStatus(nodePaths(cluster.paths, name));
+  const crash = crashedNodes(cluster).find((node) => node.name === name)?.crash;
+  if (crash) observer.onCrash({ name, crash: { ...crash, log: keepLog(crash.log, name) } });
+}
+
+/** Returns a copy that outlasts the cluster, or the log itself if it cannot be copied. */
+function keepLog(log: string, node: string): string {
+  try {
+    const copy = join(mkdtempSync(join(tmpdir(), 'dsys-crash-')), `${node}.log`);
+    copyFileSync(log, copy);
+    return copy;
+  } catch {
+    return log;
   }
 }
 

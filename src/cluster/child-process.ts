@@ -1,11 +1,12 @@
 // Runs other programs. The only file that imports `execa`, which is loaded on first use. Nodes are
 // spawned without it, because loading it takes longer than spawning them.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { constants } from 'node:os';
 import { ownEnvironment } from '../home/package.ts';
+import { markDescriptor } from './processes.ts';
 
 interface ProgramResult {
   readonly ok: boolean;
@@ -42,28 +43,72 @@ export function gated(command: readonly string[]): readonly string[] {
 }
 
 /**
- * Starts a process that outlives this one, in a process group of its own, and appends its output to
- * `logFile`. If that fails, the result is null or has no pid.
+ * Starts a process that outlives this one, in a session of its own, and appends its output to `logFile`.
+ * Returns its pid, or null if that fails.
  */
-export function spawnDetached(
-  { command, cwd, env }: Launch,
-  logFile: string,
-  stdin: 'ignore' | 'pipe',
-): ChildProcess | null {
-  const [file = '', ...args] = command;
-  const log = openSync(logFile, 'a', 0o600);
+export function spawnDetached(launch: Launch, logFile: string): number | null {
+  return withFile(logFile, (log) => detach(launch, ['ignore', log, log]))?.pid ?? null;
+}
+
+/** A process that has not executed its program yet. */
+export interface GatedProcess {
+  readonly pid: number;
+  readonly monitorPid: number;
+  /** Lets it execute the program, or makes it exit. It also exits if this process ends first. */
+  open(mayStart: boolean): void;
+}
+
+/** Reports its pid on the gate, waits for a line from there, and leaves the gate open as a mark. */
+const gateScript =
+  `exec >&4 2>&4 4>&- ${markDescriptor}<&3 3<&-; echo $$ >&${markDescriptor} && ` +
+  `read -r _ <&${markDescriptor} && exec "$@"`;
+/** The trap is for servers that signal their whole process group. */
+const monitorScript = `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${gateScript}' dsys "$@"; echo $?`;
+
+/**
+ * Like `spawnDetached`, for a program of the user. Only a parent learns how a process has ended, so a shell
+ * stays as its monitor and writes the exit status to a file.
+ */
+export async function spawnMonitored(
+  launch: Launch,
+  files: { readonly log: string; readonly exitStatus: string },
+): Promise<GatedProcess | null> {
+  const command = ['/bin/sh', '-c', monitorScript, 'dsys-monitor', ...launch.command];
+  const monitor = withFile(files.log, (log) =>
+    withFile(files.exitStatus, (status) =>
+      detach({ ...launch, command }, ['ignore', status, 'ignore', 'pipe', log]),
+    ),
+  );
+  const gate = monitor?.stdio?.[3];
+  if (monitor?.pid === undefined || !(gate instanceof Socket)) return null;
+  const pid = await new Promise<number | null>((resolve) => {
+    gate.once('data', (line) => resolve(Number(String(line))));
+    gate.on('error', () => resolve(null)).on('close', () => resolve(null));
+  });
+  const open = (mayStart: boolean) => void gate.end(mayStart ? '\n' : '', () => gate.destroy());
+  return pid === null ? null : { pid, monitorPid: monitor.pid, open };
+}
+
+function withFile<Result>(path: string, use: (descriptor: number) => Result): Result {
+  const descriptor = openSync(path, 'a', 0o600);
   try {
-    const child = spawn(file, args, { cwd, env, detached: true, stdio: [stdin, log, log] });
+    return use(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+function detach({ command, cwd, env }: Launch, stdio: StdioOptions): ChildProcess | null {
+  const [file = '', ...args] = command;
+  try {
+    const child = spawn(file, args, { cwd, env, detached: true, stdio });
     // The missing pid, or the end of the process, reports the error.
     child.on('error', () => undefined);
-    child.stdin?.on('error', () => undefined);
     child.unref();
     return child;
   } catch {
     // Node throws for some system errors, such as ENOMEM.
     return null;
-  } finally {
-    closeSync(log);
   }
 }
 

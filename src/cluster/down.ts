@@ -10,7 +10,7 @@ import { removeCluster } from './create.ts';
 import { recordEvent } from './events.ts';
 import { killLeftovers, liveProcess, signalProcess, stopNode } from './node-process.ts';
 import { readPidRecord } from './processes.ts';
-import { proxyName, stopIdleProxy } from './proxy-process.ts';
+import { confirmAddresses, proxyName, stopIdleProxy } from './proxy-process.ts';
 import { gatewayOf } from './redis-gateway.ts';
 import { expectNode } from './target.ts';
 
@@ -57,6 +57,7 @@ export async function stopNodes(
   const ends = await Promise.allSettled(stopped.map((node) => stopNode(cluster, node, timeoutMs)));
   await killLeftovers(cluster.paths, names);
   await stopIdleProxy(cluster);
+  await confirmAddresses(cluster.paths, stopped);
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
   const failed = ends.find((end) => end.status === 'rejected');
   if (failed !== undefined) throw failed.reason;

@@ -228,7 +228,7 @@ function endOne(cluster: Cluster, id: string): Promise<readonly ActiveFault[]> {
   });
 }
 
-function faultsIfReadable(cluster: Cluster): readonly ActiveFault[] {
+export function faultsIfReadable(cluster: Cluster): readonly ActiveFault[] {
   try {
     return activeFaults(cluster);
   } catch {

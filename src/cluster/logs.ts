@@ -9,12 +9,12 @@ import { pause } from './wait-until.ts';
 const tailBytes = 16 << 10;
 
 /** The last lines of a file, reading only its end; empty if it does not exist. */
-export function lastLines(path: string, count: number): string[] {
+export function lastLines(path: string, count: number, bytesMax = tailBytes): string[] {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   if (size === 0) return [];
   const file = openSync(path, 'r');
   try {
-    const bytes = Buffer.alloc(Math.min(size, tailBytes));
+    const bytes = Buffer.alloc(Math.min(size, bytesMax));
     readSync(file, bytes, 0, bytes.length, size - bytes.length);
     return withoutEnd(bytes.toString('utf8').split('\n')).slice(-count);
   } finally {

@@ -23,7 +23,7 @@ import {
 } from './node-process.ts';
 import { findLeader, probeCluster } from './probe.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';
-import { stopIdleProxy } from './proxy-process.ts';
+import { confirmAddresses, stopIdleProxy } from './proxy-process.ts';
 import { gatewayOf, resumeGateway } from './redis-gateway.ts';
 import type { NodeState } from './report.ts';
 import { bringUp } from './start.ts';
@@ -101,6 +101,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const since = wallMs();
   const pids = await perform(cluster, fitting, request);
   await stopIdleProxy(cluster);
+  if (action === 'kill' || action === 'stop') await confirmAddresses(cluster.paths, fitting);
   // If no node was running before, the removals are known only now.
   const removed = starts && known.length === 0 ? await removedNodes(cluster) : known;
   await Promise.all(removed.map((node) => tryToRecoverWrites(cluster, node, request.warn)));

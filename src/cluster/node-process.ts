@@ -1,21 +1,27 @@
-// Starts, signals and waits for the process of one node. Signals go only to the process recorded in
-// the pid file (pid and start time), never to a later process with the same pid.
+// Starts, signals and waits for the processes of one node. Signals go only to the process recorded in
+// the pid file (pid and start time) and, for a server of the user, to those that it has started.
 
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { NodeId } from '../core/model/ids.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { writeFileWhole } from '../home/atomic-files.ts';
-import { type ClusterPaths, nodePaths } from '../home/home.ts';
+import { type ClusterPaths, type NodePaths, nodePaths } from '../home/home.ts';
 import { ownEnvironment } from '../home/package.ts';
 import { wallMs } from '../real-time.ts';
 import { programOf } from './broken-program.ts';
-import { gated, type Launch, spawnDetached } from './child-process.ts';
+import { type Launch, spawnDetached, spawnMonitored } from './child-process.ts';
 import type { Cluster } from './cluster.ts';
 import {
-  conditionsOf,
+  descriptorMark,
+  markVariable,
   nodeArguments,
   type PidRecord,
   type ProcessCondition,
+  type ProcessId,
+  ProcessTable,
+  ProcessTree,
   processFacts,
   readPidRecord,
   recordedProcess,
@@ -23,7 +29,7 @@ import {
   writeLastAction,
   writePidRecord,
 } from './processes.ts';
-import { pause } from './wait-until.ts';
+import { waitUntil } from './wait-until.ts';
 
 export type SignalName = NodeJS.Signals;
 
@@ -49,60 +55,108 @@ function nodeCommand(cluster: ClusterPaths, node: string): readonly string[] {
  * the pid cannot be recorded, the process is killed, because no later command could find it. V8
  * flags are avoided: with any, Node recompiles its built-in modules at each start.
  */
-export function spawnNode(
+export async function spawnNode(
   cluster: ClusterPaths,
   node: string,
   command: readonly string[] = nodeCommand(cluster, node),
 ): Promise<PidRecord> {
-  return spawnRecorded(
-    cluster,
-    node,
-    { command, cwd: cluster.root, env: nodeEnvironment() },
-    false,
-  );
+  const paths = preparePaths(cluster, node);
+  const pid = spawnDetached({ command, cwd: cluster.root, env: nodeEnvironment() }, paths.log);
+  return recordOrKill(paths, { ...identify(pid, node, paths), startedAt: wallMs() });
 }
 
 /**
  * Starts a program of the user. Nothing in its command line says that it is a node, so it begins only when
- * its record is written: the guard finds it there, whenever this command dies.
+ * its record is written: the guard finds it there, whenever this command dies. `prepare` runs in between.
  */
-export function spawnServer(
+export async function spawnServer(
   cluster: ClusterPaths,
   node: string,
   launch: Launch,
+  prepare: () => Promise<void>,
 ): Promise<PidRecord> {
-  return spawnRecorded(cluster, node, { ...launch, command: gated(launch.command) }, true);
+  const paths = preparePaths(cluster, node);
+  const logOffset = statSync(paths.log, { throwIfNoEntry: false })?.size ?? 0;
+  const mark = randomUUID();
+  const env = { ...launch.env, [markVariable]: mark };
+  const child = await spawnMonitored({ ...launch, env }, paths);
+  if (child === null) throw spawnFailed(node, paths.log);
+  let mayStart = false;
+  try {
+    const monitor = identify(child.monitorPid, node, paths);
+    const marks = [`${markVariable}=${mark}`, ...descriptorMark(child.pid)];
+    const record = await recordOrKill(paths, {
+      ...identify(child.pid, node, paths),
+      startedAt: wallMs(),
+      isGroup: true,
+      server: { monitor, marks, logOffset },
+    });
+    await prepare().catch(async (cause: unknown) => {
+      await killProcess(record);
+      throw cause;
+    });
+    // The guard deletes cluster.json before it reads the records.
+    mayStart = existsSync(cluster.clusterFile);
+    return record;
+  } finally {
+    child.open(mayStart);
+  }
 }
 
-async function spawnRecorded(
-  cluster: ClusterPaths,
-  node: string,
-  launch: Launch,
-  isGroup: boolean,
-): Promise<PidRecord> {
+function preparePaths(cluster: ClusterPaths, node: string): NodePaths {
   const paths = nodePaths(cluster, node);
   mkdirSync(paths.root, { recursive: true, mode: 0o700 });
-  for (const old of [paths.exit, paths.lastAction]) rmSync(old, { force: true });
-  const child = spawnDetached(launch, paths.log, isGroup ? 'pipe' : 'ignore');
-  const pid = child?.pid ?? null;
+  for (const old of [paths.exit, paths.exitStatus, paths.lastAction]) rmSync(old, { force: true });
+  return paths;
+}
+
+function identify(pid: number | null, node: string, paths: NodePaths): ProcessId {
   const startTime = pid === null ? null : processFacts(pid).startTime;
   if (pid === null || startTime === null) throw spawnFailed(node, paths.log);
-  const record = { pid, startTime, startedAt: wallMs(), ...(isGroup && { isGroup }) };
+  return { pid, startTime };
+}
+
+async function recordOrKill(paths: NodePaths, record: PidRecord): Promise<PidRecord> {
   try {
     writePidRecord(paths, record);
+    return record;
   } catch (cause) {
     await killProcess(record);
     throw cause;
   }
-  // The guard deletes cluster.json before it reads the records.
-  child?.stdin?.end(existsSync(cluster.clusterFile) ? '\n' : '');
-  return record;
 }
 
 /** Resolves when it is gone. */
 export async function killProcess(record: PidRecord | null): Promise<void> {
-  if (record !== null && signalProcess(record, 'SIGKILL'))
-    await waitForCondition(record, 'gone', effectLimitMs);
+  if (record !== null) await endProcess(record, ['SIGKILL'], effectLimitMs);
+}
+
+/** Sends the signals and waits until all processes of the node are gone. Resolves to false on timeout. */
+async function endProcess(
+  record: PidRecord,
+  signals: readonly SignalName[],
+  timeoutMs: number,
+): Promise<boolean> {
+  if (!record.isGroup) {
+    for (const signal of signals) signalProcess(record, signal);
+    return waitForCondition(record, 'gone', timeoutMs);
+  }
+  const tree = new ProcessTree(record);
+  const isKill = signals.includes('SIGKILL');
+  // A stopped tree does not grow, and no member reacts to the death of another.
+  await tree.freeze(timeoutMs);
+  for (const signal of isKill ? signals : new Set([...signals, 'SIGCONT'] as const))
+    tree.signal(signal);
+  const ask = () =>
+    ((isKill ? !tree.signal('SIGKILL') : tree.isGone) && !isMonitored(record)) || null;
+  return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
+}
+
+/** False as soon as the exit status of a server is written, and for other nodes. */
+export function isMonitored({ server, startedAt }: PidRecord): boolean {
+  return (
+    server !== undefined && recordedProcess({ ...server.monitor, startedAt }).condition !== 'gone'
+  );
 }
 
 /** Kills what crashed servers have left behind, such as the child of a script. */
@@ -121,6 +175,18 @@ export function liveProcess(cluster: ClusterPaths, node: string): PidRecord | nu
   return record !== null && recordedProcess(record).condition !== 'gone' ? record : null;
 }
 
+/** The node of every process that belongs to one, by pid. */
+export function nodesByPid({ paths, file }: Cluster): ReadonlyMap<number, NodeId> {
+  const table = new ProcessTable();
+  const nodes = new Map<number, NodeId>();
+  for (const { node } of file.members) {
+    const record = readPidRecord(nodePaths(paths, node));
+    for (const { pid } of record === null ? [] : new ProcessTree(record).members(table))
+      nodes.set(pid, node);
+  }
+  return nodes;
+}
+
 /** False while it is paused. */
 export function isRunning(cluster: ClusterPaths, node: string): boolean {
   const record = liveProcess(cluster, node);
@@ -129,8 +195,9 @@ export function isRunning(cluster: ClusterPaths, node: string): boolean {
 
 /** Returns false if the process no longer exists. */
 export function signalProcess(record: PidRecord, signal: SignalName): boolean {
-  if (conditionsOf(record).length === 0) return false;
-  signalIfAlive(record.isGroup ? -record.pid : record.pid, signal);
+  if (record.isGroup) return new ProcessTree(record).signal(signal);
+  if (recordedProcess(record).condition === 'gone') return false;
+  signalIfAlive(record.pid, signal);
   return true;
 }
 
@@ -140,16 +207,8 @@ export async function waitForCondition(
   wanted: ProcessCondition,
   timeoutMs: number,
 ): Promise<boolean> {
-  const deadline = wallMs() + timeoutMs;
-  const isReached = (): boolean => {
-    const [first = 'gone', ...others] = conditionsOf(record);
-    return [first, ...others].every((condition) => condition === wanted);
-  };
-  while (!isReached()) {
-    if (wallMs() >= deadline) return false;
-    await pause(pollMs);
-  }
-  return true;
+  const ask = () => recordedProcess(record).condition === wanted || null;
+  return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
 }
 
 function spawnFailed(node: string, log: string): DsysError {
@@ -196,10 +255,11 @@ export async function killNode(
   if (effect === 'pause') return pauseNode(cluster, node);
   if (effect === 'resume') return resumeNode(cluster, node);
   const record = expectProcess(cluster, node);
-  const isEnd = effect === 'kill';
-  if (isEnd) writeLastAction(nodePaths(cluster.paths, node), record, { action: 'kill', signal });
-  signalProcess(record, signal);
-  if (isEnd) await expectGone(node, record, effectLimitMs);
+  if (effect === 'none') signalProcess(record, signal);
+  else {
+    writeLastAction(nodePaths(cluster.paths, node), record, { action: 'kill', signal });
+    await endNode(node, record, [signal], effectLimitMs);
+  }
   return record.pid;
 }
 
@@ -209,10 +269,7 @@ export async function cutPower(cluster: Located, node: string): Promise<number> 
   const paths = nodePaths(cluster.paths, node);
   writeLastAction(paths, record, { action: 'kill', signal: 'SIGKILL' });
   writeFileWhole(paths.powerCut, `${JSON.stringify({ pid: record.pid })}\n`);
-  const isPaused = recordedProcess(record).condition === 'paused';
-  signalProcess(record, 'SIGUSR2');
-  if (isPaused) signalProcess(record, 'SIGCONT');
-  await expectGone(node, record, effectLimitMs);
+  await endNode(node, record, waking(record, 'SIGUSR2'), effectLimitMs);
   return record.pid;
 }
 
@@ -221,16 +278,14 @@ export async function stopNode(cluster: Located, node: string, timeoutMs: number
   const record = expectProcess(cluster, node);
   const paths = nodePaths(cluster.paths, node);
   writeLastAction(paths, record, { action: 'stop', signal: 'SIGTERM' });
-  const paused = recordedProcess(record).condition === 'paused';
-  signalProcess(record, 'SIGTERM');
-  if (paused) signalProcess(record, 'SIGCONT');
-  await expectGone(node, record, timeoutMs);
+  await endNode(node, record, waking(record, 'SIGTERM'), timeoutMs);
   return record.pid;
 }
 
 export async function pauseNode(cluster: Located, node: string): Promise<number> {
   const record = expectProcess(cluster, node);
-  signalProcess(record, 'SIGSTOP');
+  if (record.isGroup) await new ProcessTree(record).freeze(effectLimitMs);
+  else signalProcess(record, 'SIGSTOP');
   await waitForCondition(record, 'paused', effectLimitMs);
   return record.pid;
 }
@@ -253,8 +308,18 @@ function expectProcess(cluster: Located, node: string): PidRecord {
   });
 }
 
-async function expectGone(node: string, record: PidRecord, timeoutMs: number): Promise<void> {
-  if (await waitForCondition(record, 'gone', timeoutMs)) return;
+/** A paused process handles a signal only after it is resumed. */
+function waking(record: PidRecord, signal: SignalName): readonly SignalName[] {
+  return recordedProcess(record).condition === 'paused' ? [signal, 'SIGCONT'] : [signal];
+}
+
+async function endNode(
+  node: string,
+  record: PidRecord,
+  signals: readonly SignalName[],
+  timeoutMs: number,
+): Promise<void> {
+  if (await endProcess(record, signals, timeoutMs)) return;
   throw new DsysError({
     code: 'still-running',
     message: `${node} (pid ${record.pid}) is still running after ${timeoutMs / 1000} s`,
@@ -266,7 +331,7 @@ async function expectGone(node: string, record: PidRecord, timeoutMs: number): P
 // Checks the Node.js version before anything is started, because an older one fails later and less
 // clearly.
 
-export const nodeVersionFix = 'install Node.js 20.19 or newer';
+export const nodeVersionFix = 'install the current LTS release of Node.js from https://nodejs.org';
 
 /** Must match `engines` in package.json. */
 export function isNodeVersionSupported(version: string): boolean {

@@ -1,11 +1,12 @@
-// Finds the process that listens on a TCP port, or has connected to one. On Linux it looks up the
-// socket's inode in /proc/net/tcp and the process that has it open; elsewhere, or for processes of
-// other users, it tries `lsof`.
+// Finds the process that listens on a TCP port, and the sockets of given processes. On Linux it looks up
+// the socket's inode in /proc/net and the process that has it open; elsewhere, or for processes of other
+// users, it tries `lsof`.
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { hasCode } from '../home/atomic-files.ts';
 import { runProgram } from './child-process.ts';
-import { membersOf, processCommand } from './processes.ts';
+import { processCommand } from './processes.ts';
 
 export interface Occupant {
   readonly pid: number;
@@ -25,9 +26,10 @@ export function occupantText(occupant: Occupant | null): string {
   return `pid ${occupant.pid} (${occupant.command.replace(/\s+/g, ' ')})`;
 }
 
+const listening = '0A';
+
 /** Parses /proc/net/tcp or tcp6. */
 export function listeningInodes(table: string, port: number): string[] {
-  const listening = '0A';
   return socketsIn(table)
     .filter(({ local, state }) => local === port && state === listening)
     .map(({ inode }) => inode);
@@ -43,36 +45,79 @@ function socketsIn(table: string) {
 
 /** The local and the remote port of a socket. */
 export type Ends = `${number}>${number}`;
-type Owners = ReadonlyMap<Ends, number | null>;
+type Protocol = 'tcp' | 'udp';
 
-const tableFiles = ['/proc/net/tcp', '/proc/net/tcp6'];
-
-/** For every TCP socket, which of these process groups has it open; null: none of them. */
-export function socketOwners(groups: readonly number[], platform = process.platform): Owners {
-  if (platform !== 'linux') return ownersFromLsof(groups);
-  // In this order: a socket that is opened in between would seem to have no owner.
-  const sockets = tableFiles.map(readText).flatMap(socketsIn);
-  const owners = new Map(
-    membersOf(groups).flatMap(({ pid, group }) => inodesOf(pid).map((inode) => [inode, group])),
-  );
-  return new Map(
-    sockets.map(({ local, remote, inode }) => [`${local}>${remote}`, owners.get(inode) ?? null]),
-  );
+export interface OpenSocket<Owner> {
+  readonly protocol: Protocol;
+  readonly local: number;
+  /** 0: it is not connected. */
+  readonly remote: number;
+  /** null: none of the given processes had it open when the listing began. */
+  readonly owner: Owner | null;
 }
 
-/** For each process, lsof prints `gGROUP`, and `nHOST:PORT->HOST:PORT` for each of its connections. */
-function ownersFromLsof(groups: readonly number[]): Owners {
-  const { stdout } = spawnSync('lsof', ['-nP', '-Fgn', '-iTCP'], {
-    encoding: 'utf8',
-    timeout: 5000,
-  });
-  const owners = new Map<Ends, number | null>();
-  for (const lines of (stdout ?? '').split(/^g/m)) {
-    const owner = groups.find((group) => group === Number.parseInt(lines, 10)) ?? null;
-    for (const [, local, remote] of lines.matchAll(/:(\d+)->.*:(\d+)$/gm))
-      owners.set(`${Number(local)}>${Number(remote)}`, owner);
+export interface SocketListing<Owner> {
+  readonly sockets: readonly OpenSocket<Owner>[];
+  /** Why sockets or their owners may be missing; null: the listing is complete. */
+  readonly problem: string | null;
+}
+
+const tableFiles = ['/proc/net/tcp', '/proc/net/tcp6'];
+const lsofMsMax = 5000;
+
+/** All sockets that some process has open. `owners` are by pid. */
+export function listSockets<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+  platform = process.platform,
+): SocketListing<Owner> {
+  return platform === 'linux'
+    ? socketsFromProc(owners, protocols)
+    : socketsFromLsof(owners, protocols);
+}
+
+/** Reads the owners first. A socket that its owner closes in between is then missing, and not ownerless. */
+function socketsFromProc<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+): SocketListing<Owner> {
+  const byInode = new Map<string, Owner>();
+  let problem: string | null = null;
+  for (const [pid, owner] of owners) {
+    const inodes = inodesOf(pid);
+    if (inodes === null) problem = `no permission to read /proc/${pid}/fd`;
+    for (const inode of inodes ?? []) byInode.set(inode, owner);
   }
-  return owners;
+  const sockets = protocols.flatMap((protocol) => {
+    const tables = [`/proc/net/${protocol}`, `/proc/net/${protocol}6`].map(readText);
+    if (tables[0] === '') problem = `cannot read /proc/net/${protocol}`;
+    return tables.flatMap(socketsIn).map(({ local, remote, inode }) => {
+      return { protocol, local, remote, owner: byInode.get(inode) ?? null };
+    });
+  });
+  return { sockets, problem };
+}
+
+/** lsof prints `pPID` for a process, then `PPROTOCOL` and `nHOST:PORT[->HOST:PORT]` for each socket. */
+function socketsFromLsof<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+): SocketListing<Owner> {
+  const args = ['-nPw', '-FpPn', ...protocols.map((protocol) => `-i${protocol.toUpperCase()}`)];
+  const options = { encoding: 'utf8', timeout: lsofMsMax, maxBuffer: 64 << 20 } as const;
+  const { stdout, stderr, error, signal } = spawnSync('lsof', args, options);
+  // The exit code is also 1 if there is no socket of one protocol.
+  const failure = error?.message ?? signal ?? stderr.trim().split('\n')[0];
+  if (failure) return { sockets: [], problem: `lsof failed: ${failure}` };
+  const sockets = stdout.split(/^p/m).flatMap((lines) => {
+    const owner = owners.get(Number.parseInt(lines, 10)) ?? null;
+    const rows = lines.matchAll(/^P(TCP|UDP)\nn.*?:(\d+)(?:->.*:(\d+))?$/gm);
+    return [...rows].map(([, name, local, remote = 0]): OpenSocket<Owner> => {
+      const protocol = name === 'TCP' ? 'tcp' : 'udp';
+      return { protocol, local: Number(local), remote: Number(remote), owner };
+    });
+  });
+  return { sockets, problem: null };
 }
 
 function pidFromProc(port: number): number | null {
@@ -80,13 +125,19 @@ function pidFromProc(port: number): number | null {
   const inodes = new Set(tables.flatMap((table) => listeningInodes(table, port)));
   if (inodes.size === 0) return null;
   const pids = listDirectory('/proc').filter((name) => /^\d+$/.test(name));
-  const owner = pids.find((pid) => inodesOf(Number(pid)).some((inode) => inodes.has(inode)));
+  const owner = pids.find((pid) => inodesOf(Number(pid))?.some((inode) => inodes.has(inode)));
   return owner === undefined ? null : Number(owner);
 }
 
-function inodesOf(pid: number): readonly string[] {
-  const links = listDirectory(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
-  return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
+/** null: the process belongs to another user, or has changed its user. */
+function inodesOf(pid: number): readonly string[] | null {
+  try {
+    const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
+    return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
+  } catch (cause) {
+    // The directory of a process that is exiting belongs to root, too. It has no command line any more.
+    return hasCode(cause, 'EACCES') && readText(`/proc/${pid}/cmdline`) !== '' ? null : [];
+  }
 }
 
 async function pidFromLsof(port: number): Promise<number | null> {

@@ -16,6 +16,7 @@ import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from './c
 import { withConnection, withRunningNodes } from './connection.ts';
 import { exitReason, reasonLines } from './failed-operations.ts';
 import { areCut, networkMark } from './fault-effects.ts';
+import { faultWarnings, warningMark } from './fault-warnings.ts';
 import { activeFaults, faultReport } from './faults.ts';
 import { lastLines } from './logs.ts';
 import { liveProcess } from './node-process.ts';
@@ -39,6 +40,7 @@ import {
   nodeState,
   type StateFacts,
 } from './report.ts';
+import { errorLines, exitOf, outputOf } from './server-exit.ts';
 import { readyServers } from './server-program.ts';
 import { waitUntil } from './wait-until.ts';
 
@@ -139,10 +141,14 @@ function reportFrom(
   const answers = new Map(running);
   const { faults, problem } = knownFaults(cluster);
   const effects = faults.map(({ effect }) => effect);
-  const nodes = cluster.nodes.map((name) => ({
-    ...nodeReport(cluster, name, answers, ready.includes(name)),
-    disturbances: networkMark(effects, name, cluster.nodes),
-  }));
+  const warnings = faultWarnings(cluster);
+  const nodes = cluster.nodes.map((name) => {
+    const [mark, doubt] = [networkMark(effects, name, cluster.nodes), warningMark(warnings, name)];
+    return {
+      ...nodeReport(cluster, name, answers, ready.includes(name)),
+      disturbances: mark !== '' && doubt !== '' ? `${mark} (${doubt})` : mark || doubt,
+    };
+  });
   const { settings, name, clusterId, members, etcd, servers } = cluster.file;
   const { replicationFactor, partitions } = settings;
   const facts = {
@@ -164,6 +170,7 @@ function reportFrom(
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
+    warnings,
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
     // Etcd reads the locks only with a quorum.
     hasQuorum: etcd !== undefined && control !== null,
@@ -271,21 +278,34 @@ function crashOf(
 ): CrashReport | null {
   if (node.state !== 'crashed') return null;
   const { exit, record } = node.facts;
+  if (cluster.file.servers) return serverCrash(cluster, node.name, record?.pid);
   const { log, root } = nodePaths(cluster.paths, node.name);
   const ending = lastLines(log, reasonLines);
-  const lines = ending.slice(-crashLines);
   const reason = exit !== null && exit.pid === record?.pid ? exit : exitReason(ending, root);
-  const { servers, name } = cluster.file;
-  const how = servers ? 'has ended' : 'exited without a message; possibly killed';
-  // Unlike `dsys up`, `dsys run` does not select its cluster.
-  const start = dsys`start ${node.name} ${servers ? ['--name', name] : []}`;
   return {
     exitCode: reason?.exitCode ?? null,
     code: reason?.code ?? null,
-    message: reason?.message ?? `process ${record?.pid} ${how}`,
-    hint: adviceText(reason?.hint || advice`restart it: ${start}`),
+    message: reason?.message ?? `process ${record?.pid} exited without a message; possibly killed`,
+    hint: adviceText(reason?.hint || advice`restart it: ${dsys`start ${node.name}`}`),
     log,
-    lastLines: lines,
+    lastLines: ending.slice(-crashLines),
+  };
+}
+
+function serverCrash({ paths }: Cluster, node: string, pid: number | undefined): CrashReport {
+  const files = nodePaths(paths, node);
+  const { exitCode, signal, text } = exitOf(files);
+  const output = outputOf(files);
+  const reason = exitReason(output.slice(-reasonLines), files.root);
+  return {
+    exitCode,
+    signal,
+    code: reason?.code ?? null,
+    message: `process ${pid} ${text}${reason === null ? '' : `: ${reason.message}`}`,
+    // Unlike `dsys up`, `dsys run` does not select its cluster.
+    hint: adviceText(advice`restart it: ${dsys`start ${node} --name ${paths.name}`}`),
+    log: files.log,
+    lastLines: errorLines(output),
   };
 }
 

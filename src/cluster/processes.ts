@@ -3,7 +3,7 @@
 // with the same pid and start time.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { Advice } from '../errors.ts';
@@ -15,14 +15,30 @@ import {
 } from '../home/atomic-files.ts';
 import type { NodePaths } from '../home/home.ts';
 import { wallMs } from '../real-time.ts';
+import { waitUntil } from './wait-until.ts';
 
-export interface PidRecord {
+/** Pids are reused, so only both values together identify a process. */
+export interface ProcessId {
   readonly pid: number;
   readonly startTime: string;
+}
+
+export interface PidRecord extends ProcessId {
   /** Milliseconds since the epoch. */
   readonly startedAt: number;
-  /** The node is the whole process group: scripts start the real server as their child. */
+  /** The node is a server of the user, and includes all processes that this one has started. */
   readonly isGroup?: boolean;
+  /** Absent in the records of servers that an earlier version has started. */
+  readonly server?: ServerRecord;
+}
+
+interface ServerRecord {
+  /** The parent of the server, which leads its session and records its exit status. */
+  readonly monitor: ProcessId;
+  /** What `marksOf` returns for the server, and for the processes that inherit from it. */
+  readonly marks: readonly string[];
+  /** The size of the log before the start. */
+  readonly logOffset: number;
 }
 
 type Ending = 'stop' | 'kill';
@@ -64,9 +80,9 @@ export function readPidRecord(paths: NodePaths): PidRecord | null {
 }
 
 function parsePidRecord(text: string): PidRecord {
-  const { pid, startTime, startedAt, isGroup } = JSON.parse(text) as Partial<PidRecord>;
+  const { pid, startTime, startedAt, ...others } = JSON.parse(text) as Partial<PidRecord>;
   if (typeof pid !== 'number' || typeof startTime !== 'string') throw new Error('no pid record');
-  return { pid, startTime, startedAt: startedAt ?? 0, ...(isGroup && { isGroup }) };
+  return { pid, startTime, startedAt: startedAt ?? 0, ...others };
 }
 
 function findProcess({ root }: NodePaths): PidRecord | null {
@@ -141,22 +157,17 @@ export function readSeenFaults(paths: NodePaths, record: PidRecord): string | nu
   return seen?.pid === record.pid && typeof seen.digest === 'string' ? seen.digest : null;
 }
 
-/** Of all live processes of the node. A group can outlive its first process, whose pid stays taken. */
-export function conditionsOf(record: PidRecord): readonly ProcessCondition[] {
-  const own = recordedProcess(record).condition;
-  if (!record.isGroup) return own === 'gone' ? [] : [own];
-  const { startTime } = processFacts(record.pid);
-  if (startTime === null ? isFromBeforeBoot(record) : startTime !== record.startTime) return [];
-  return membersOf([record.pid])
-    .map(({ pid }) => processFacts(pid).condition)
-    .filter((condition) => condition !== 'gone');
-}
-
 /** Current state of the recorded process; `gone` if the pid now belongs to another one. */
 export function recordedProcess(record: PidRecord): ProcessFacts {
   const facts = processFacts(record.pid);
   const same = facts.startTime === record.startTime || isFormerStartTime(record, facts.startTime);
   return same ? facts : { condition: 'gone', startTime: null };
+}
+
+/** Cheap enough for polling. Outside of Linux it avoids `ps`, and so is misled by a reused pid. */
+export function hasEnded(record: PidRecord): boolean {
+  if (process.platform === 'linux') return recordedProcess(record).condition === 'gone';
+  return !send(record.pid, 0);
 }
 
 /** True if the machine has been rebooted since: the node was shut down and did not crash. */
@@ -166,7 +177,6 @@ export function isFromBeforeBoot(record: PidRecord): boolean {
 }
 
 // Process information from the operating system: from /proc on Linux, from `ps` elsewhere.
-// Processes are identified by pid and start time, because pids are reused.
 
 /** `gone` includes zombies. */
 export type ProcessCondition = 'running' | 'paused' | 'gone';
@@ -211,14 +221,9 @@ export function runningPrograms(): RunningProgram[] {
 /** The children of every process that has any. */
 export function childrenOf(): ReadonlyMap<number, readonly number[]> {
   const children = new Map<number, number[]>();
-  for (const { pid, parent } of lineages())
+  for (const { pid, parent } of new ProcessTable().entries.values())
     children.set(parent, [...(children.get(parent) ?? []), pid]);
   return children;
-}
-
-/** The processes of these process groups. */
-export function membersOf(groups: readonly number[]): readonly Lineage[] {
-  return lineages().filter(({ group }) => groups.includes(group));
 }
 
 /** Converts a `startTime` to milliseconds since the epoch. */
@@ -236,7 +241,14 @@ const msPerTick = 10;
  * be a zombie while some of its threads still exit. Until the last one has, its ports and files are open.
  */
 export function parseProcStat(stat: string): ProcessFacts {
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return factsOfFields(statFields(stat));
+}
+
+function statFields(stat: string): readonly string[] {
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+}
+
+function factsOfFields(fields: readonly string[]): ProcessFacts {
   const state = fields[0] ?? '';
   const startTime = fields[19];
   const threads = Number(fields[17]);
@@ -283,40 +295,94 @@ export function isFormerStartTime(
 /** Between the start of a process and its record. */
 const spawnMsMax = 10_000;
 
-function programsFromPs(): RunningProgram[] {
-  const lines = runPs(['-axo', 'pid=,command='], readable)?.split('\n') ?? [];
+function programsFromPs(flags: readonly string[] = []): RunningProgram[] {
+  const lines = runPs([...flags, '-axo', 'pid=,command='], readable)?.split('\n') ?? [];
   return lines.flatMap((line) => {
     const [, pid, command] = /^\s*(\d+) (.+)$/.exec(line) ?? [];
     return pid === undefined || command === undefined ? [] : [{ pid: Number(pid), command }];
   });
 }
 
-interface Lineage {
-  readonly pid: number;
+interface ProcessEntry extends ProcessId {
   readonly parent: number;
-  readonly group: number;
+  /** The pid of the session leader. The `ps` of macOS does not tell it; there it is the group leader. */
+  readonly leader: number;
+  readonly isPaused: boolean;
+  /** It is in an uninterruptible wait, after which it handles signals before anything else. */
+  readonly isBlocked: boolean;
 }
 
-function lineages(): readonly Lineage[] {
-  return process.platform === 'linux' ? lineagesFromProc() : lineagesFromPs();
+/** An inherited environment variable and an inherited file descriptor mark the processes of a server. */
+export const markVariable = 'DSYS_PROCESS_MARK';
+export const markDescriptor = 7;
+const markPattern = new RegExp(`\\b${markVariable}=[\\w-]+`);
+
+/** The live processes of the machine at one moment. */
+export class ProcessTable {
+  readonly entries: ReadonlyMap<number, ProcessEntry>;
+  readonly #marks = new Map<number, readonly string[]>();
+  #environments: readonly RunningProgram[] | undefined;
+
+  constructor() {
+    const entries = process.platform === 'linux' ? entriesFromProc() : entriesFromPs();
+    this.entries = new Map(entries.map((entry) => [entry.pid, entry]));
+  }
+
+  /**
+   * Either mark alone is not enough: PostgreSQL, Redis and nginx overwrite their environment with a
+   * process title, and Python and Node.js close descriptors in their children.
+   */
+  marksOf(pid: number): readonly string[] {
+    const marks = this.#marks.get(pid) ?? [
+      ...(markPattern.exec(this.#environmentOf(pid)) ?? []),
+      ...descriptorMark(pid),
+    ];
+    this.#marks.set(pid, marks);
+    return marks;
+  }
+
+  #environmentOf(pid: number): string {
+    if (process.platform === 'linux') return readProc(`/proc/${pid}/environ`) ?? '';
+    this.#environments ??= programsFromPs(['-Eww']);
+    return this.#environments.find((program) => program.pid === pid)?.command ?? '';
+  }
 }
 
-function lineagesFromProc(): readonly Lineage[] {
+/** Such as `socket:[4711]`. Empty if the descriptor is closed, and outside of Linux. */
+export function descriptorMark(pid: number): readonly string[] {
+  try {
+    return [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)];
+  } catch {
+    return [];
+  }
+}
+
+function entriesFromProc(): readonly ProcessEntry[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
-    const stat = readProc(`/proc/${pid}/stat`);
-    if (stat === null) return [];
-    const [, parent, group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return [{ pid: Number(pid), parent: Number(parent), group: Number(group) }];
+    const fields = statFields(readProc(`/proc/${pid}/stat`) ?? '');
+    const [state, parent, , leader] = fields;
+    return entryOf([pid, parent, leader], factsOfFields(fields), state === 'D');
   });
 }
 
-function lineagesFromPs(): readonly Lineage[] {
-  const lines = runPs(['-axo', 'pid=,ppid=,pgid='], neutral)?.split('\n') ?? [];
-  return lines.map((line) => {
-    const [pid, parent, group] = line.trim().split(/\s+/);
-    return { pid: Number(pid), parent: Number(parent), group: Number(group) };
+function entriesFromPs(): readonly ProcessEntry[] {
+  const lines = runPs(['-axo', 'pid=,ppid=,pgid=,state=,lstart='], neutral)?.split('\n') ?? [];
+  return lines.flatMap((line) => {
+    const [pid, parent, leader, ...rest] = line.trim().split(/\s+/);
+    const facts = rest.join(' ');
+    return entryOf([pid, parent, leader], parsePs(facts), /^[DU]/.test(facts));
   });
+}
+
+function entryOf(
+  pids: readonly (string | undefined)[],
+  { condition, startTime }: ProcessFacts,
+  isBlocked: boolean,
+): readonly ProcessEntry[] {
+  const [pid = 0, parent = 0, leader = 0] = pids.map(Number);
+  if (startTime === null) return [];
+  return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', isBlocked }];
 }
 
 function readProc(path: string): string | null {
@@ -338,57 +404,120 @@ function ps(pid: number, columns: string): string | null {
 function runPs(args: readonly string[], language: NodeJS.ProcessEnv): string | null {
   const env = { ...process.env, ...language };
   try {
-    return execFileSync('ps', args, { encoding: 'utf8', stdio: 'pipe', env }).trim() || null;
+    return (
+      execFileSync('ps', args, {
+        encoding: 'utf8',
+        stdio: 'pipe',
+        env,
+        maxBuffer: 64 << 20,
+      }).trim() || null
+    );
   } catch {
     return null;
   }
 }
 
-// A program and all processes that it has started. Programs such as `sh` and `npm run` end at a signal and
-// leave their children behind. A process group would need a new session, in which the program could not use
-// the terminal.
+// A program and all processes that it has started, directly or not. A process group is not enough: every
+// child of PostgreSQL leaves it, and a program in a session of its own could not use the terminal.
+
+const treePollMs = 2;
 
 export class ProcessTree {
-  /** The start times of the processes, also of those that have lost their parent since. */
-  readonly #members = new Map<number, string | null>();
+  readonly #record: PidRecord | null;
+  /** The start times of the members by pid, also of those that have ended or lost their parent since. */
+  readonly #known = new Map<number, string | null>();
 
-  constructor(root: number) {
-    this.#add(root);
+  /** With the record of a server, orphans are found too, even after the server has ended. */
+  constructor(root: number | PidRecord) {
+    if (typeof root === 'number') {
+      this.#record = null;
+      this.#known.set(root, processFacts(root).startTime);
+      return;
+    }
+    const isOver = isFromBeforeBoot(root) && recordedProcess(root).condition === 'gone';
+    this.#record = isOver ? null : root;
+    for (const { pid, startTime } of isOver ? [] : [root, root.server?.monitor ?? root])
+      this.#known.set(pid, startTime);
   }
 
   get isGone(): boolean {
-    return this.#alive().length === 0;
+    return this.members().length === 0;
   }
 
-  signal(signal: NodeJS.Signals): void {
-    const children = childrenOf();
-    // The map grows during the loop.
-    for (const pid of this.#members.keys())
-      if (this.#isAlive(pid)) for (const child of children.get(pid) ?? []) this.#add(child);
-    for (const pid of this.#alive()) send(pid, signal);
+  /** The live members. The monitor of a server is none. */
+  members(table = new ProcessTable()): readonly ProcessEntry[] {
+    const members = new Set<ProcessEntry>();
+    // A child can have a lower pid than its parent.
+    for (let size = -1; size < members.size; ) {
+      size = members.size;
+      for (const entry of table.entries.values()) {
+        if (members.has(entry) || !this.#includes(entry, table)) continue;
+        members.add(entry);
+        this.#known.set(entry.pid, entry.startTime);
+      }
+    }
+    return [...members].filter(({ pid }) => pid !== this.#record?.server?.monitor.pid);
   }
 
-  #add(pid: number): void {
-    if (!this.#members.has(pid)) this.#members.set(pid, processFacts(pid).startTime);
+  /** Returns false if there is no member. */
+  signal(signal: NodeJS.Signals): boolean {
+    const members = this.members();
+    // A parent such as `su` stops itself when it finds its child stopped.
+    for (const { pid } of signal === 'SIGCONT' ? members.toReversed() : members) send(pid, signal);
+    return members.length > 0;
   }
 
-  #alive(): readonly number[] {
-    return [...this.#members.keys()].filter((pid) => this.#isAlive(pid));
+  /**
+   * Stops all members. Until it has stopped, a member can fork, so this ends only after a listing that
+   * began when all had stopped. Members that run as another user cannot be stopped.
+   */
+  async freeze(timeoutMs: number): Promise<void> {
+    const signaled = new Set<number>();
+    const isStill = ({ pid, isPaused, isBlocked }: ProcessEntry): boolean => {
+      const wasSignaled = signaled.has(pid);
+      signaled.add(pid);
+      // The caller of vfork() stays blocked as long as its child is stopped.
+      return isPaused ? wasSignaled : !send(pid, 'SIGSTOP') || (isBlocked && wasSignaled);
+    };
+    let stillListings = 0;
+    const ask = (): true | null => {
+      stillListings = this.members().map(isStill).every(Boolean) ? stillListings + 1 : 0;
+      return stillListings === 2 || null;
+    };
+    await waitUntil({ ask, everyMs: treePollMs, timeoutMs });
   }
 
-  /** Another process may have got its pid. */
-  #isAlive(pid: number): boolean {
-    const { condition, startTime } = processFacts(pid);
-    return condition !== 'gone' && startTime === this.#members.get(pid);
+  #includes(entry: ProcessEntry, table: ProcessTable): boolean {
+    // A pid is not reused while a session has it as its id, so the leader may have ended.
+    const isKnown = (pid: number): boolean =>
+      this.#known.has(pid) &&
+      (!table.entries.has(pid) || table.entries.get(pid)?.startTime === this.#known.get(pid));
+    return [entry.pid, entry.parent, entry.leader].some(isKnown) || this.#isOrphan(entry, table);
+  }
+
+  /** An orphan is adopted by an ancestor of the server, so the marks of few processes must be read. */
+  #isOrphan({ pid, parent, startTime }: ProcessEntry, table: ProcessTable): boolean {
+    const server = this.#record?.server;
+    if (server === undefined) return false;
+    const since = orderOf(server.monitor.startTime);
+    const adopter = table.entries.get(parent);
+    if (orderOf(startTime) < since || (adopter && orderOf(adopter.startTime) > since)) return false;
+    return table.marksOf(pid).some((mark) => server.marks.includes(mark));
   }
 }
 
-function send(pid: number, signal: NodeJS.Signals): void {
+/** Larger for a later start. */
+function orderOf(startTime: string): number {
+  return process.platform === 'linux' ? Number(startTime) : Date.parse(startTime);
+}
+
+/** False if the process has ended, or runs as another user, such as a child of `sudo`. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
-    process.kill(pid, signal);
+    return process.kill(pid, signal);
   } catch (cause) {
-    // It has ended meanwhile, or runs as another user, such as a child of `sudo`.
-    if (!hasCode(cause, 'ESRCH') && !hasCode(cause, 'EPERM')) throw cause;
+    if (hasCode(cause, 'ESRCH') || hasCode(cause, 'EPERM')) return false;
+    throw cause;
   }
 }
 

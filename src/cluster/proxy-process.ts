@@ -7,15 +7,22 @@ import { join } from 'node:path';
 import { assert } from '../core/model/assert.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
-import { readTextIfAny, writeFileWhole } from '../home/atomic-files.ts';
+import { readJsonObjectIfAny, readTextIfAny, writeFileWhole } from '../home/atomic-files.ts';
 import { type ClusterPaths, nodePaths } from '../home/home.ts';
 import { type Cluster, kindOf, knownBlocks } from './cluster.ts';
 import { withStartLock } from './locks.ts';
 import { lastLines } from './logs.ts';
-import { killProcess, liveProcess } from './node-process.ts';
-import { busyPorts, portsFrom, portsOfAddresses, randomBlock } from './port-blocks.ts';
-import { type PidRecord, readSeenFaults } from './processes.ts';
+import { killProcess, liveProcess, signalProcess } from './node-process.ts';
+import {
+  assertPortsFree,
+  busyPorts,
+  portsFrom,
+  portsOfAddresses,
+  randomBlock,
+} from './port-blocks.ts';
+import { hasEnded, type PidRecord, readPidRecord, readSeenFaults } from './processes.ts';
 import { startSidecar } from './sidecar.ts';
+import { waitUntil } from './wait-until.ts';
 
 /** What arrives at `port` is passed on to `target`, where the node `to` listens. */
 export interface Route {
@@ -26,6 +33,26 @@ export interface Route {
   readonly target: number;
 }
 
+/** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
+export type Call = Omit<Route, 'port'>;
+
+/** What the running proxy tells commands. */
+export interface ProxyState {
+  readonly pid: number;
+  /** The nodes whose addresses are closed because their servers have ended. */
+  readonly down: readonly NodeId[];
+  /** It should listen at their ports, but cannot. */
+  readonly lostRoutes: readonly Route[];
+  /** Without duplicates. Connections that are still open are included once a fault is active. */
+  readonly calls: readonly Call[];
+  /** Where it has applied the active faults to a connection without knowing the caller. */
+  readonly guesses: readonly {
+    readonly to: NodeId;
+    readonly asClient: boolean;
+    readonly reason: string;
+  }[];
+}
+
 interface ServerPorts {
   readonly client: number;
   readonly peer: number;
@@ -34,6 +61,9 @@ interface ServerPorts {
 export const proxyName = 'tcp.proxy';
 const program = 'dist/src/proxy/main.js';
 const shownLines = 8;
+const pollMs = 5;
+/** The proxy answers within milliseconds; more on a very busy machine. */
+const confirmMsMax = 10_000;
 
 export function hasProxy(cluster: Pick<Cluster, 'file'>): boolean {
   return ['etcd', 'servers'].includes(kindOf(cluster));
@@ -101,6 +131,50 @@ export async function startProxy(cluster: Cluster): Promise<void> {
 
 export async function restartLostProxy(cluster: Cluster): Promise<void> {
   if (hasLostProxy(cluster)) await withStartLock(cluster.paths, () => startProxy(cluster));
+}
+
+/** True if the node was started and has ended. */
+export function isDown(paths: ClusterPaths, node: string): boolean {
+  const record = readPidRecord(nodePaths(paths, node));
+  return record !== null && hasEnded(record);
+}
+
+/**
+ * Waits until the addresses of these nodes refuse connections if their servers have ended, and accept them
+ * otherwise. Rejects with `port-busy` if another program has taken one of them meanwhile.
+ */
+export async function confirmAddresses(
+  paths: ClusterPaths,
+  nodes: readonly string[],
+): Promise<void> {
+  const proxy = liveProcess(paths, proxyName);
+  if (proxy === null || readProxyState(paths) === null) return;
+  signalProcess(proxy, 'SIGUSR2');
+  const ask = (): readonly Route[] | null => {
+    const state = readProxyState(paths);
+    if (state === null) return [];
+    const isCurrent = nodes.every(
+      (node) => state.down.some((each) => each === node) === isDown(paths, node),
+    );
+    return isCurrent ? state.lostRoutes.filter(({ to }) => nodes.includes(to)) : null;
+  };
+  const lost = await waitUntil({ ask, everyMs: pollMs, timeoutMs: confirmMsMax });
+  await assertPortsFree((lost ?? []).map(({ port }) => port));
+}
+
+/** null: there is no proxy, or it is that of an earlier version. */
+export function readProxyState(paths: ClusterPaths): ProxyState | null {
+  const state = readJsonObjectIfAny(stateFile(paths));
+  const isCurrent = state !== null && state.pid === liveProcess(paths, proxyName)?.pid;
+  return isCurrent ? (state as unknown as ProxyState) : null;
+}
+
+export function writeProxyState(paths: ClusterPaths, state: ProxyState): void {
+  writeFileWhole(stateFile(paths), `${JSON.stringify(state)}\n`);
+}
+
+function stateFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, proxyName).root, 'state.json');
 }
 
 /** A cluster without running nodes has no process and no open port. */

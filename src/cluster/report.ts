@@ -13,6 +13,7 @@ import type {
   OpenTransaction,
   PeerStatus,
 } from '../core/model/status.ts';
+import type { FaultWarning } from '../faults/warning.ts';
 import type { NodeCondition } from '../timeline/event.ts';
 import type { FaultReport } from './faults.ts';
 import {
@@ -42,7 +43,7 @@ export interface NodeReport {
   readonly incarnation: number | null;
   /** Running peers to which the node has no connection. */
   readonly silentPeers: readonly string[];
-  /** How the active faults disturb its connections; may be empty. */
+  /** How the active faults disturb its connections, and what they miss; may be empty. */
   readonly disturbances: string;
   /** Set if the node crashed. */
   readonly crash: CrashReport | null;
@@ -50,6 +51,8 @@ export interface NodeReport {
 
 export interface CrashReport {
   readonly exitCode: number | null;
+  /** Only for a server of the user: the signal that its exit code stands for. */
+  readonly signal?: string | null;
   readonly code: string | null;
   readonly message: string;
   readonly hint: string;
@@ -150,6 +153,8 @@ export interface ClusterReport {
   readonly aheadMs: number;
   /** Why the faults cannot be read; null: they can. */
   readonly faultsProblem: string | null;
+  /** Why faults do not have, or would not have, their effect. */
+  readonly warnings: readonly FaultWarning[];
 }
 
 interface MembershipChanges {
@@ -174,6 +179,7 @@ interface ReportInput {
   readonly faults?: readonly FaultReport[];
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
+  readonly warnings?: readonly FaultWarning[];
   /** A quorum has just answered, although this machine may not reach all its members. */
   readonly hasQuorum?: boolean;
   /** For nodes that do not report their connections: whether a fault separates the two. */
@@ -220,6 +226,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
     faults: input.faults ?? [],
     aheadMs: input.aheadMs ?? 0,
     faultsProblem: input.faultsProblem ?? null,
+    warnings: input.warnings ?? [],
     redis: input.redis ?? null,
   };
 }

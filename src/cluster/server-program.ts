@@ -11,11 +11,11 @@ import type { ServerFacts } from '../wire/cluster-file.ts';
 import { filled } from '../world/cast.ts';
 import { placeholder } from '../world/scenario.ts';
 import type { Cluster } from './cluster.ts';
-import { lastLines } from './logs.ts';
 import { isRunning, liveProcess, spawnServer } from './node-process.ts';
 import { isAnswered } from './port-blocks.ts';
 import type { PidRecord } from './processes.ts';
-import { ownPorts, publicPorts, routesOf } from './proxy-process.ts';
+import { confirmAddresses, ownPorts, publicPorts, routesOf } from './proxy-process.ts';
+import { errorLines, exitOf, outputOf, waitForExitStatus } from './server-exit.ts';
 import { assertNotInterrupted, type Limit, waitUntil } from './wait-until.ts';
 
 const placeholders = [
@@ -26,7 +26,6 @@ const placeholders = [
 const host = '127.0.0.1';
 const answerMsMax = 2000;
 const pollMs = 50;
-const shownLines = 8;
 
 /** Servers that start in the directory and with the environment of this process. Throws `usage`. */
 export function describeServers(command: readonly string[], ready?: string): ServerFacts {
@@ -65,11 +64,12 @@ export function startServer(
     return [`DSYS_${name.toUpperCase().replaceAll('-', '_')}`, value];
   });
   mkdirSync(values.dir, { recursive: true, mode: 0o700 });
-  return spawnServer(cluster.paths, node, {
+  const launch = {
     command: command.map((word) => filled(word, values)),
     cwd: directory,
     env: { ...env, ...Object.fromEntries(variables) },
-  });
+  };
+  return spawnServer(cluster.paths, node, launch, () => confirmAddresses(cluster.paths, [node]));
 }
 
 function valuesOf(cluster: Cluster, node: string): Record<(typeof placeholders)[number], string> {
@@ -119,7 +119,7 @@ export async function waitForServers(
   const ask = async (): Promise<true | null> => {
     const found = await Promise.all(nodes.map((node) => obstacleOf(cluster, node, readyPath)));
     const ended = nodes.find((node) => liveProcess(cluster.paths, node) === null);
-    if (ended !== undefined) throw failure(cluster, 'start-failed', endOf(cluster, ended));
+    if (ended !== undefined) throw failure(cluster, 'start-failed', await endOf(cluster, ended));
     obstacles = found.filter((obstacle) => obstacle !== null);
     return obstacles.length === 0 || null;
   };
@@ -173,8 +173,10 @@ async function statusOf(port: number, path: string): Promise<number | null> {
   });
 }
 
-function endOf({ paths, file }: Cluster, node: string): Obstacle {
-  const lines = lastLines(nodePaths(paths, node).log, 3 * shownLines);
+async function endOf({ paths, file }: Cluster, node: string): Promise<Obstacle> {
+  const files = nodePaths(paths, node);
+  await waitForExitStatus(files);
+  const lines = outputOf(files);
   // The shell that starts the server has this name (child-process.ts).
   if (lines.at(-1)?.startsWith('dsys: '))
     return {
@@ -185,7 +187,7 @@ function endOf({ paths, file }: Cluster, node: string): Obstacle {
   const hint = lines.some((line) => /address (already )?in use/i.test(line))
     ? usePort
     : 'fix what its log says; a server must stay in the foreground';
-  return { node, what: 'ended before the cluster was ready', hint };
+  return { node, what: `${exitOf(files).text} before the cluster was ready`, hint };
 }
 
 function failure(
@@ -193,11 +195,8 @@ function failure(
   code: 'start-failed' | 'not-ready',
   { node, what, hint }: Obstacle,
 ): DsysError {
-  // Stack traces would hide the message before them.
-  const lines = lastLines(nodePaths(paths, node).log, 100)
-    .filter((line) => !/^\s*$|^\s+at /.test(line))
-    .slice(-shownLines);
-  const log = [lines.length === 0 ? 'its log is empty' : 'the end of its log:', ...lines];
+  const lines = errorLines(outputOf(nodePaths(paths, node)));
+  const log = [lines.length === 0 ? 'its log is empty' : 'from its log:', ...lines];
   const message = `${node} ${what}\n  ${log.join('\n    ')}`;
   return new DsysError({ code, message, hint, details: { node, lastLines: lines } });
 }

@@ -19,7 +19,16 @@ import { type GroupView, groupViews } from './pending-moves.ts';
 import { assertPortsFree, portsOfAddresses } from './port-blocks.ts';
 import { probeCluster } from './probe.ts';
 import { type ExitRecord, type PidRecord, readExitRecord, recordedProcess } from './processes.ts';
-import { hasProxy, ownPorts, proxyName, startProxy, stopIdleProxy } from './proxy-process.ts';
+import {
+  confirmAddresses,
+  hasProxy,
+  ownPorts,
+  proxyName,
+  readProxyState,
+  routesOf,
+  startProxy,
+  stopIdleProxy,
+} from './proxy-process.ts';
 import type { ClusterReport } from './report.ts';
 import { startServer, waitForServers } from './server-program.ts';
 import { type Limit, notReady, waitUntil } from './wait-until.ts';
@@ -60,6 +69,11 @@ async function startNode(cluster: Cluster, name: string): Promise<StartedNode> {
   const record = servers
     ? await startServer(cluster, name, servers)
     : await spawnNode(cluster.paths, name, etcd && etcdCommand(cluster, name));
+  if (etcd)
+    await confirmAddresses(cluster.paths, [name]).catch(async (cause: unknown) => {
+      await killProcess(record);
+      throw cause;
+    });
   return { name, record, tail: new Tail({ name, path }, offset) };
 }
 
@@ -240,7 +254,9 @@ async function waitUntilBack(
 export function portsOf(cluster: Cluster, name: string): number[] {
   if (liveProcess(cluster.paths, proxyName) !== null) {
     const { client, peer } = ownPorts(cluster, name);
-    return [...new Set([client, peer])];
+    const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
+    const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];
+    return [...new Set([client, peer, ...routes.map(({ port }) => port)])];
   }
   const member = cluster.file.members.find(({ node }) => node === name);
   return member === undefined ? [] : portsOfAddresses(member.addresses);

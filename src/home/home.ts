@@ -36,6 +36,8 @@ export interface NodePaths {
   readonly log: string;
   readonly pid: string;
   readonly exit: string;
+  /** Of a server of the user: its exit status, as a shell reports it. */
+  readonly exitStatus: string;
   readonly lastAction: string;
   readonly faultsSeen: string;
   readonly powerCut: string;
@@ -85,6 +87,7 @@ export function nodePaths(cluster: ClusterPaths, node: string): NodePaths {
     log: at('node.log'),
     pid: at('pid'),
     exit: at('exit.json'),
+    exitStatus: at('exit-status'),
     lastAction: at('last-action.json'),
     faultsSeen: at('faults-seen.json'),
     powerCut: at('power-cut.json'),

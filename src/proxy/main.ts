@@ -1,10 +1,12 @@
 // The process of a cluster's proxy (cluster/proxy-process.ts starts it). It reads and confirms faults.json
-// exactly as a node does.
+// exactly as a node does, and tells commands what it has seen in its state file.
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { readCluster } from '../cluster/cluster.ts';
-import { routesOf } from '../cluster/proxy-process.ts';
+import { nodesByPid } from '../cluster/node-process.ts';
+import { listSockets } from '../cluster/port-occupant.ts';
+import { isDown, routesOf, writeProxyState } from '../cluster/proxy-process.ts';
 import { nodeId } from '../core/model/ids.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { clusterPaths } from '../home/home.ts';
@@ -20,12 +22,15 @@ const options = { home: { type: 'string' }, node: { type: 'string' } } as const;
 const { home = '', node: self = '' } = parseArgs({ options }).values;
 const cluster = readCluster(clusterPaths(basename(home), dirname(home)));
 const random = seededRandom(`${cluster.file.seed}/proxy`);
-const callers = new Callers(cluster);
+const callers = new Callers(() => listSockets(nodesByPid(cluster), ['tcp']));
 const proxy = new FaultyProxy(routesOf(cluster), {
   clock,
   random,
   callers,
   losses: lossesIn(home),
+  isDown: (node) => isDown(cluster.paths, node),
+  // By then, the ports have been opened.
+  onChange: () => setImmediate(publish),
   onError,
 });
 const faults = new FaultPlayer({
@@ -37,14 +42,30 @@ const faults = new FaultPlayer({
   whenInEffect: setImmediate,
 });
 let hasStarted = false;
+let published = '';
 
-process.on('SIGUSR2', () => faults.onSignal());
+process.on('SIGUSR2', () => {
+  faults.onSignal();
+  setImmediate(() => proxy.listen());
+});
 faults.read();
 setImmediate(() => {
   hasStarted = true;
 });
 setInterval(() => faults.onTick(), tickMs);
 setInterval(() => proxy.listen(), tickMs);
+
+function publish(): void {
+  const state = { pid: process.pid, ...proxy.state };
+  const text = JSON.stringify(state);
+  if (text === published) return;
+  try {
+    writeProxyState(cluster.paths, state);
+    published = text;
+  } catch (cause) {
+    log(`cannot write the state: ${cause}`);
+  }
+}
 
 function onError({ message }: Error): void {
   log(message);

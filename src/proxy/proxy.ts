@@ -6,18 +6,22 @@
 //   client ─► client address of node2 ────────────┘
 
 import { createServer, type Server, type Socket } from 'node:net';
-import type { Route } from '../cluster/proxy-process.ts';
+import type { Call, ProxyState, Route } from '../cluster/proxy-process.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { NetworkEffect } from '../faults/fault.ts';
 import { type LinkState, linkState, undisturbed } from '../faults/links.ts';
 import type { Losses } from '../faults/losses.ts';
-import type { Callers } from './callers.ts';
+import type { Caller, Callers } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
 import { loopback, Relay, type Surroundings, socketOptions, type Treatments } from './relay.ts';
 
 interface ProxyOptions extends Surroundings {
   readonly callers: Callers;
   readonly losses: Losses;
+  /** The addresses of such a node refuse connections. */
+  readonly isDown: (node: NodeId) => boolean;
+  /** Called when `state` may have changed. */
+  readonly onChange: () => void;
   readonly onError: (error: Error) => void;
 }
 
@@ -28,7 +32,7 @@ interface Connection {
   /** It leads to the server, and not to etcd-calls.ts. */
   readonly isDirect: boolean;
   /** Looked up when the first fault begins, because that takes milliseconds. */
-  caller?: NodeId | null;
+  caller?: Caller;
 }
 
 const connectionsMax = 4096;
@@ -40,7 +44,11 @@ export class FaultyProxy {
   readonly #listeners = new Map<Route, Server>();
   readonly #connections = new Set<Connection>();
   readonly #inspectors = new Map<Route, Server>();
+  readonly #calls = new Map<string, Call>();
+  readonly #guesses = new Map<Route, ProxyState['guesses'][number]>();
+  readonly #lostRoutes = new Set<Route>();
   #effects: readonly NetworkEffect[] = [];
+  #down: readonly NodeId[] = [];
 
   /** Begins to listen at the first call of `change`. */
   constructor(routes: readonly Route[], options: ProxyOptions) {
@@ -48,8 +56,22 @@ export class FaultyProxy {
     this.#nodes = [...new Set(routes.map(({ to }) => to))];
     for (const route of routes) {
       const server = createServer(socketOptions, (socket) => this.#accept(route, socket));
-      this.#listeners.set(route, server.on('error', options.onError));
+      server.on('listening', () => this.#lostRoutes.delete(route));
+      server.on('error', (error) => {
+        if (!this.#lostRoutes.has(route)) options.onError(error);
+        if (!server.listening) this.#lostRoutes.add(route);
+      });
+      this.#listeners.set(route, server);
     }
+  }
+
+  get state(): Omit<ProxyState, 'pid'> {
+    return {
+      down: this.#down,
+      lostRoutes: [...this.#lostRoutes],
+      calls: [...this.#calls.values()],
+      guesses: [...this.#guesses.values()],
+    };
   }
 
   /** In effect when the current turn of the event loop has ended. */
@@ -57,6 +79,7 @@ export class FaultyProxy {
     this.#effects = effects;
     const { losses, onError } = this.#options;
     losses.change(effects);
+    if (effects.length === 0) this.#guesses.clear();
     for (const route of this.#listeners.keys())
       if (this.#hasRule(route) && !this.#inspectors.has(route))
         this.#inspectors.set(
@@ -67,17 +90,25 @@ export class FaultyProxy {
     for (const connection of this.#connections) this.#treat(connection);
   }
 
-  /** Opens every port that should be open, also one that could not be opened before. */
+  /** Closes the ports that must refuse, and opens the others, also those that were in use before. */
   listen(): void {
-    for (const [{ from, to, port }, server] of this.#listeners) {
-      const refuses = from === 'clients' && this.#ofClients(to).forth.isBroken;
+    this.#down = this.#nodes.filter(this.#options.isDown);
+    for (const [route, server] of this.#listeners) {
+      const { from, to, port } = route;
+      const refuses =
+        this.#down.includes(to) || (from === 'clients' && this.#ofClients(to).forth.isBroken);
+      if (refuses) this.#lostRoutes.delete(route);
       if (refuses && server.listening) server.close();
       if (!refuses && !server.listening) server.listen(port, loopback);
     }
+    this.#options.onChange();
   }
 
   #accept(route: Route, socket: Socket): void {
-    const forget = (): void => void this.#connections.delete(connection);
+    const forget = (): void => {
+      if (this.#connections.delete(connection) && connection.caller === undefined)
+        this.#noteCall(route, route.from);
+    };
     const inspector = this.#hasRule(route) ? this.#inspectors.get(route)?.address() : null;
     const port = inspector instanceof Object ? inspector.port : route.target;
     const relay = new Relay(socket, port, this.#options, forget);
@@ -104,12 +135,48 @@ export class FaultyProxy {
 
   #treatmentsOf(connection: Connection): Treatments {
     const { from, to } = connection.route;
-    if (typeof from === 'object') return this.#ofLinks([from.node], to);
-    if (connection.caller === undefined)
-      connection.caller = this.#options.callers.find(connection.socket);
-    if (connection.caller !== null) return this.#ofLinks([connection.caller], to);
-    // An unknown peer may be any node. A cut must hold in any case.
-    return from === 'peers' ? this.#ofLinks(this.#nodes, to) : this.#ofClients(to);
+    connection.caller ??= this.#identify(connection);
+    const { caller } = connection;
+    if (caller.kind === 'node') return this.#ofLinks([caller.node], to);
+    // An unknown caller at a peer address may be any node. A cut must hold in any case.
+    const isPeer = caller.kind === 'unknown' && from === 'peers';
+    return isPeer ? this.#ofLinks(this.#nodes, to) : this.#ofClients(to);
+  }
+
+  #identify({ route, socket }: Connection): Caller {
+    const { from } = route;
+    const caller: Caller =
+      typeof from === 'object' ? { kind: 'node', ...from } : this.#options.callers.find(socket);
+    if (caller.kind !== 'unknown')
+      this.#noteCall(route, caller.kind === 'node' ? { node: caller.node } : 'clients');
+    else {
+      this.#noteCall(route, from);
+      // A wrong guess does no harm to a connection that carries nothing, such as a port check.
+      const note = () => this.#noteGuess(route, caller.reason);
+      const isBroken = from === 'peers' && this.#ofLinks(this.#nodes, route.to).forth.isBroken;
+      if (isBroken && !socket.readableEnded) note();
+      else socket.on('data', note);
+    }
+    return caller;
+  }
+
+  #noteCall({ to, target }: Route, from: Call['from']): void {
+    const call = { from, to, target };
+    const key = JSON.stringify(call);
+    if (this.#calls.has(key)) return;
+    this.#calls.set(key, call);
+    this.#options.onChange();
+  }
+
+  /** Only while the faults make a difference between the possible callers. */
+  #noteGuess(route: Route, reason: string): void {
+    const { to, from } = route;
+    const { forth, back } = this.#ofLinks(this.#nodes, to);
+    const matters =
+      forth !== undisturbed || back !== undisturbed || this.#ofClients(to) !== untreated;
+    if (!matters || this.#guesses.has(route)) return;
+    this.#guesses.set(route, { to, asClient: from === 'clients', reason });
+    this.#options.onChange();
   }
 
   #ofLinks(callers: readonly NodeId[], callee: NodeId): Treatments {

@@ -2,6 +2,7 @@
 // only for internal errors and with DSYS_DEBUG=1.
 
 import { advice, DsysError, dsys } from '../errors.ts';
+import type { FaultWarning } from '../faults/warning.ts';
 import { folded } from './columns.ts';
 import { runnableByProgram, runnableWords } from './invocation.ts';
 import { paletteFor } from './text.ts';
@@ -88,4 +89,8 @@ function withOutcome(
 function stackOf(error: DsysError): string {
   const { cause } = error;
   return (cause instanceof Error ? cause.stack : error.stack) ?? '';
+}
+
+export function warningText({ message, hint }: FaultWarning): string {
+  return `${message}; ${hint}`;
 }

@@ -8,6 +8,7 @@ import { advice, dsys } from '../errors.ts';
 import { exactDuration } from '../home/settings.ts';
 import { vocabularyOf } from '../timeline/picture.ts';
 import { type Column, columns, folded, terminalWidth } from './columns.ts';
+import { warningText } from './error-text.ts';
 import { runnable } from './invocation.ts';
 import {
   bar,
@@ -52,7 +53,11 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       { title: 'NODE', cell: (row) => row.name },
       { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
       { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') },
-      { title: 'NETWORK', cell: (row) => row.disturbances || (row.pid === null ? '-' : 'ok') },
+      {
+        title: 'NETWORK',
+        cell: (row) =>
+          row.disturbances || (row.pid === null || report.faultsProblem !== null ? '-' : 'ok'),
+      },
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
     ])),
@@ -204,11 +209,15 @@ function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {
   return [`REDIS  ${address}  ${statePaint(state, palette)(state)}  ${process}`];
 }
 
-function faultLines({ faults, faultsProblem }: ClusterReport, { yellow }: Palette): string[] {
+function faultLines(
+  { faults, faultsProblem, warnings }: ClusterReport,
+  { yellow }: Palette,
+): string[] {
   const problem = faultsProblem === null ? [] : [yellow(`FAULTS unknown: ${faultsProblem}`)];
   return [
     ...problem,
     ...faults.map((fault, at) => `${at === 0 ? 'FAULTS ' : '       '}${faultLine(fault)}`),
+    ...warnings.map((warning) => yellow(`WARNING ${warningText(warning)}`)),
   ];
 }
 

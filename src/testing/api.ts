@@ -1,7 +1,8 @@
-// What a test can do with its cluster. Its types refer to no others than those of the client library, so they
+// What a test can do with its cluster. Its types refer only to types that the package contains, so they
 // compile in any project.
 
 import type { ConnectOptions, Db } from '../client/api.ts';
+import type { FaultWarning } from '../faults/warning.ts';
 
 export interface TestCluster extends AsyncDisposable {
   /** For commands beside the test: `DSYS_HOME=… dsys status`. */
@@ -37,6 +38,11 @@ export interface TestCluster extends AsyncDisposable {
   loseAnswer(options?: LoseAnswerOptions): Promise<LostAnswers>;
   /** Ends all partitions, delays and faults of clients. */
   heal(): Promise<void>;
+  /**
+   * Why faults miss their target at the moment, for example because servers bypass the proxy. Faults, `heal`
+   * and `stop` also emit these as process warnings of the type `DsysWarning`.
+   */
+  warnings(): Promise<readonly FaultWarning[]>;
 
   /** `leader`: every partition has one. `all-up`: every node answers. `converged`: all replicas are equal. */
   waitFor(

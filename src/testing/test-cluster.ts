@@ -1,6 +1,6 @@
 // A running cluster in the hands of a test.
 
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { checkText } from '../checkers/check.ts';
 import type { Operation } from '../checkers/history.ts';
 import { expectAbility } from '../client/abilities.ts';
@@ -13,6 +13,7 @@ import { clientFaults, lossRule } from '../cluster/client-faults.ts';
 import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/emptying.ts';
 import { readEvents } from '../cluster/events.ts';
+import { faultWarnings } from '../cluster/fault-warnings.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults.ts';
 import { actOnNodes, type NodeAction } from '../cluster/node-actions.ts';
 import { type WaitGoal, waitForGoal } from '../cluster/probe.ts';
@@ -22,6 +23,7 @@ import { clientAddress } from '../cluster/server-program.ts';
 import { drawNodes, linksOf, partitionOf } from '../cluster/target.ts';
 import { DsysError } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
+import type { FaultWarning } from '../faults/warning.ts';
 import { clusterPaths } from '../home/home.ts';
 import { monotonicMs, wallMs } from '../real-time.ts';
 import { judgeable } from '../world/recorded-calls.ts';
@@ -55,6 +57,7 @@ export class LiveTestCluster implements TestCluster {
   readonly #connections = new Set<Db>();
   readonly #servesRedis: boolean;
   readonly #rules: (LostAnswers & { readonly summary: string })[] = [];
+  readonly #warned = new Set<string>();
   #calls: RecordedCall[] = [];
   #start: RecordingStart = { at: wallMs(), micros: nowMicros() };
 
@@ -92,7 +95,9 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async pause(target: string): Promise<readonly string[]> {
-    return this.#act('pause', target);
+    const nodes = await this.#act('pause', target);
+    this.#warn('started');
+    return nodes;
   }
 
   async start(target = 'all'): Promise<readonly string[]> {
@@ -122,6 +127,7 @@ export class LiveTestCluster implements TestCluster {
       how,
     });
     await startFaults(this.#cluster, effects, null);
+    this.#warn('started');
   }
 
   async loseAnswer({ target, ...options }: LoseAnswerOptions = {}): Promise<LostAnswers> {
@@ -149,7 +155,21 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async heal(): Promise<void> {
+    this.#warn('ending');
     await endFaults(this.#cluster, null);
+  }
+
+  async warnings(): Promise<readonly FaultWarning[]> {
+    return faultWarnings(this.#cluster);
+  }
+
+  /** Emits each warning once. A fault that has just started may still get its traffic. */
+  #warn(faults: 'started' | 'ending'): void {
+    for (const { kind, message, hint } of faultWarnings(this.#cluster)) {
+      if (this.#warned.has(message) || (faults === 'started' && kind === 'no-traffic')) continue;
+      this.#warned.add(message);
+      process.emitWarning(message, { type: 'DsysWarning', code: kind, detail: hint });
+    }
   }
 
   async waitFor(goal: WaitGoal, { timeoutMs = waitMsDefault } = {}): Promise<void> {
@@ -239,7 +259,11 @@ export class LiveTestCluster implements TestCluster {
   async stop(): Promise<void> {
     await Promise.all([...this.#connections].map((db) => db.close()));
     const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
-    await this.#guard.end();
+    try {
+      if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) this.#warn('ending');
+    } finally {
+      await this.#guard.end();
+    }
     if (unmatched.length === 0) return;
     throw new DsysError({
       code: 'not-as-expected',
@@ -275,5 +299,6 @@ export class LiveTestCluster implements TestCluster {
 
   async #disturb(effect: LiveEffect): Promise<void> {
     await startFaults(this.#cluster, [effect], null);
+    this.#warn('started');
   }
 }

@@ -12,6 +12,7 @@ import type { EngineName } from '../home/settings.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
+export type { FaultWarning } from '../faults/warning.ts';
 export type {
   CheckedCalls,
   ClientFault,

@@ -51,6 +51,7 @@ beforeEach(() => {
     log: file('node.log'),
     pid: file('pid'),
     exit: file('exit.json'),
+    exitStatus: file('exit-status'),
     lastAction: file('last-action.json'),
     faultsSeen: file('faults-seen.json'),
     powerCut: file('power-cut.json'),

@@ -1,26 +1,20 @@
 // Servers of the user behind the proxy, through `dsys run` and `startCluster`.
 
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { get } from 'node:http';
-import { join } from 'node:path';
-import { json } from 'node:stream/consumers';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, get } from 'node:http';
+import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { readCluster } from '../../src/cluster/cluster.ts';
 import { waitForServers } from '../../src/cluster/server-program.ts';
 import { clusterPaths } from '../../src/home/home.ts';
 import { startCluster } from '../../src/testing/testing.ts';
 import { eventually, Lab } from '../commands/lab.ts';
+import { ask, server } from './test-server.ts';
 
-const server = [process.execPath, new URL('server.mjs', import.meta.url).pathname, '{dir}'];
-/** The real server is the child of a script. */
-const script = ['sh', '-c', '"$@"; exit', 'sh', ...server];
+/** The real server is the child of a script, in a session of its own. */
+const script = ['sh', '-c', 'setsid "$@"; exit', 'sh', ...server];
 const run = ['run', '--timeout', '200s'];
-
-async function ask(address = '', path = '/'): Promise<Record<string, string>> {
-  const [answer] = await once(get(`http://${address}${path}`, { agent: false }), 'response');
-  return (await json(answer)) as Record<string, string>;
-}
 
 async function openLab(): Promise<Lab> {
   const lab = await Lab.open();
@@ -89,6 +83,14 @@ describe('a running cluster', () => {
       expect(await call(0, 1, '/')).toHaveProperty('error');
     },
   );
+
+  test('treats a caller outside all nodes as a client, also at a peer address', async () => {
+    await dsys('split node1');
+    for (const { DSYS_PEER_ADDRESS, DSYS_NODE } of told)
+      expect(await ask(DSYS_PEER_ADDRESS)).toMatchObject({ DSYS_NODE });
+    await dsys('clients reset node2');
+    await expect(ask(told[1]?.DSYS_PEER_ADDRESS)).rejects.toMatchObject({ code: 'ECONNRESET' });
+  });
 
   test.each([
     ['refuse', 'ECONNREFUSED'],
@@ -170,7 +172,11 @@ describe('a running cluster', () => {
 
 test.each([
   ['is missing', [...run, '--', './missing'], /node\d did not start: cannot execute \.\/missing/],
-  ['dies', [...run, '--', 'sh', '-c', 'echo no config'], /node\d ended .* no config/s],
+  [
+    'dies',
+    [...run, '--', 'sh', '-c', 'echo no config'],
+    /node\d ended with exit code 0 .* no config/s,
+  ],
   [
     'is never ready',
     ['run', '--timeout', '1s', '--ready', 'GET /sick', '--', ...server],
@@ -211,6 +217,67 @@ test('down and rm end dsys run', async () => {
   expect(lab.commands()).toEqual([]);
   expect((await lab.run(['rm', 'servers', '--yes'])).code).toBe(0);
   expect((await running).exitCode).toBe(0);
+});
+
+test('a crash is reported with its exit code, its error and a log that stays', async () => {
+  const lab = await openLab();
+  const running = lab.start([...run, '--nodes', '2', '--', ...server]);
+  let notes = '';
+  running.stderr.on('data', (text) => {
+    notes += text;
+  });
+  const [address] = /127\S+/.exec(String(await once(running.stdout, 'data'))) ?? [];
+  // The command that has started the server is gone when it crashes.
+  expect((await lab.run(['restart', 'node1', '--timeout', '200s'])).code).toBe(0);
+  await expect(ask(address, '/crash')).rejects.toThrow();
+  await eventually(() => /log: .*\n/.test(notes));
+  const [, log = ''] = /log: (.*)/.exec(notes) ?? [];
+  onTestFinished(() => rmSync(dirname(log), { recursive: true, force: true }));
+  expect(notes).toMatch(/node1 crashed: process \d+ ended with exit code 1\n.*the pool is broken/s);
+
+  process.kill(Number((await lab.json(['status'])).json.at('nodes', 1, 'pid')), 'SIGSEGV');
+  await eventually(() => /node2 crashed.*log: .*\n/s.test(notes));
+  const [, other = ''] = /log: (.*node2.*)/.exec(notes) ?? [];
+  onTestFinished(() => rmSync(dirname(other), { recursive: true, force: true }));
+  expect((await lab.json(['status'])).json.at('nodes')).toMatchObject([
+    { crash: { exitCode: 1, signal: null } },
+    { crash: { exitCode: 139, signal: 'SIGSEGV', lastLines: ['node2 starts'] } },
+  ]);
+  running.kill('SIGINT');
+  await nothingIsLeft(lab);
+  expect(readFileSync(log, 'utf8')).toContain('the pool is broken');
+});
+
+test('the addresses of a dead server refuse connections until it starts again', async () => {
+  await using cluster = await startCluster({ nodes: 2, command: server, timeoutMs: 200_000 });
+  const [first, second] = await Promise.all(cluster.addresses.map((address) => ask(address)));
+  const addresses = [first?.DSYS_ADDRESS, first?.DSYS_PEER_ADDRESS, second?.DSYS_PEERS];
+  const outcomes = () =>
+    Promise.all(
+      addresses.map((each) =>
+        ask(each).then(
+          ({ DSYS_NODE }) => DSYS_NODE,
+          ({ code }) => code,
+        ),
+      ),
+    );
+  await cluster.kill('node1');
+  expect(await outcomes()).toEqual(Array(3).fill('ECONNREFUSED'));
+
+  const port = Number(first?.DSYS_ADDRESS?.split(':')[1]);
+  const intruder = createServer().listen(port, '127.0.0.1');
+  onTestFinished(() => void intruder.close());
+  await once(intruder, 'listening');
+  await expect(cluster.start()).rejects.toMatchObject({
+    code: 'port-busy',
+    details: { port, pid: process.pid },
+  });
+  await once(intruder.close(), 'close');
+  await cluster.start();
+  expect(await outcomes()).toEqual(Array(3).fill('node1'));
+
+  await expect(ask(first?.DSYS_ADDRESS, '/crash')).rejects.toThrow();
+  await eventually(async () => (await outcomes()).every((code) => code === 'ECONNREFUSED'));
 });
 
 test('startCluster takes a command', async () => {
