@@ -5,7 +5,7 @@ import { type CheckOptions, checkText } from '../src/checkers/check.ts';
 import { resultJson, resultLines } from '../src/checkers/check-report.ts';
 import { isolations } from '../src/checkers/findings.ts';
 import { modelNamed, modelNames } from '../src/checkers/models.ts';
-import { type CheckerResult, withDoubt } from '../src/checkers/result.ts';
+import { type HistoryResult, withFindings } from '../src/checkers/result.ts';
 import { type FoundHistory, findHistory } from '../src/cluster/history-file.ts';
 import { invalidHistory, recordedTimeline, violationOf } from '../src/cluster/run-timeline.ts';
 import { DsysError } from '../src/errors.ts';
@@ -71,31 +71,16 @@ export default class Check extends DsysCommand<typeof Check> {
     const result = checkText(history.text, options);
     if ('kind' in result) throw invalidHistory(history.name, result);
     const seconds = (performance.now() - startedAt) / 1000;
-    const judged = withDifference(
-      withDoubt(result, history.doubt ?? null),
-      history.difference ?? null,
-    );
+    const judged = withFindings(result, history);
     if (flags.html !== undefined) await writeReport(flags.html, history, judged);
     return shown(judged, { run: history.run, html: flags.html, seconds });
   }
 }
 
-/** Replicas that differ at the end are a violation, whatever the clients have seen. */
-function withDifference(result: CheckerResult, difference: string | null): CheckerResult {
-  if (difference === null) return result;
-  const others = result.why === undefined ? [] : [result.why];
-  return {
-    ...result,
-    verdict: 'invalid',
-    why: difference,
-    story: [...others, ...(result.story ?? [])],
-  };
-}
-
 async function writeReport(
   path: string,
   history: FoundHistory,
-  result: CheckerResult,
+  result: HistoryResult,
 ): Promise<void> {
   const timeline = recordedTimeline(history);
   const { verdict } = result;
@@ -108,7 +93,7 @@ async function writeReport(
 }
 
 function shown(
-  result: CheckerResult,
+  result: HistoryResult,
   facts: {
     readonly run: string | null;
     readonly html: string | undefined;
@@ -136,7 +121,9 @@ function optionsOf(flags: FlagsOf<typeof Check>, startedAt: number): CheckOption
   const { model, isolation, initial } = flags;
   if (model !== undefined && modelNamed(model) === null) throw unknown('model', model, modelNames);
   if (isolation !== undefined && !levelNames.includes(isolation))
-    throw unknown('isolation level', isolation, levelNames);
+    throw /^repeatable.read$/i.test(isolation)
+      ? ambiguousLevel()
+      : unknown('isolation level', isolation, levelNames);
   return {
     ...(model === undefined ? {} : { model }),
     ...(isolation === undefined ? {} : { isolation }),
@@ -158,6 +145,15 @@ function unknown(what: string, name: string, names: readonly string[]): DsysErro
     message: `unknown ${what}: ${JSON.stringify(name)}`,
     hint: similar === null ? `use one of ${names.join(', ')}` : `did you mean ${similar}?`,
     details: { found: name, suggestion: similar },
+  });
+}
+
+function ambiguousLevel(): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: 'repeatable read means something different in each database',
+    hint: 'use snapshot-isolation for PostgreSQL, and read-committed for MySQL',
+    details: { found: 'repeatable-read', suggestion: 'snapshot-isolation' },
   });
 }
 
@@ -189,7 +185,7 @@ function parseMemory(text: string | undefined): number {
 }
 
 function textOf(
-  result: CheckerResult,
+  result: HistoryResult,
   { run, seconds }: { readonly run: string | null; readonly seconds: number },
 ): readonly string[] {
   const { verdict, model, operations } = result;

@@ -1,6 +1,7 @@
 // `dsys workload NAME`: runs clients and faults against the cluster and records what happens, for
 // `dsys check`.
 
+import { countsText } from '../src/checkers/evidence.ts';
 import { openCluster } from '../src/cluster/cluster.ts';
 import { freshSeed } from '../src/cluster/target.ts';
 import { advice, dsys, exitCodes } from '../src/errors.ts';
@@ -63,25 +64,33 @@ export default class Workload extends DsysCommand<typeof Workload> {
     const result = await interruptible((signal) =>
       runWorkload(cluster, plan, { signal, progress }).finally(() => progress.stop()),
     );
-    const { run, settled, ...facts } = result;
-    return {
-      json: { run: run.name, history: run.history, plan, ...facts, replicas: settled },
-      text: () => workloadLines(plan, result),
-      names: [run.name],
-      exitCode: settled.verdict === 'different' ? exitCodes.failed : exitCodes.done,
-    };
+    return shown(plan, result);
   }
 }
 
+function shown(plan: NamedPlan, result: WorkloadResult): Shown {
+  const { run, settled, doubt, ...facts } = result;
+  const { silence, ...replicas } = settled;
+  const undecided = doubt === null ? exitCodes.done : exitCodes.unknown;
+  const why = doubt ?? undefined;
+  return {
+    json: { run: run.name, history: run.history, plan, ...facts, replicas, why },
+    text: () => workloadLines(plan, result),
+    names: [run.name],
+    exitCode: settled.verdict === 'different' ? exitCodes.failed : undecided,
+  };
+}
+
 function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
-  const { operations, faults, settled, run } = result;
+  const { operations, faults, settled, run, doubt, evidence } = result;
   const { ok, fail, unknown } = operations;
-  const happened = Object.entries(faults).map(([kind, times]) => `${kind} ${times}`);
   return [
     `WORKLOAD  ${plan.workload} at ${plan.consistency}, ${count(plan.clients, 'client')}, seed ${plan.seed}`,
     `RESULTS   ${ok} ok, ${fail} failed, ${unknown} unknown`,
-    ...(happened.length === 0 ? [] : [`FAULTS    ${happened.join(', ')}`]),
+    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
     `REPLICAS  ${replicasText(settled)}`,
+    ...evidence.warnings.map((warning) => `WARNING   ${warning}`),
+    ...(doubt === null ? [] : [`UNKNOWN   ${doubt}`]),
     runnable(advice`RECORDED  ${run.name}; check it: ${dsys`check`}`),
   ];
 }
@@ -89,5 +98,5 @@ function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
 function replicasText({ verdict, afterMs, difference }: WorkloadResult['settled']): string {
   if (verdict === 'different') return `different: ${difference}`;
   const time = durationText(afterMs);
-  return verdict === 'equal' ? `equal after ${time}` : `not at the same index after ${time}`;
+  return verdict === 'equal' ? `equal after ${time}` : `not all have responded after ${time}`;
 }

@@ -1,6 +1,7 @@
 // Runs the test of a program for `dsys test`, and says what came of it.
 
 import { resultJson, resultLines } from '../../src/checkers/check-report.ts';
+import { countsText } from '../../src/checkers/evidence.ts';
 import { historyOf } from '../../src/cluster/history-file.ts';
 import { followRun, recordedTimeline } from '../../src/cluster/run-timeline.ts';
 import type { Run } from '../../src/cluster/runs.ts';
@@ -55,12 +56,11 @@ export function shownResult(plan: TrialPlan, result: TrialResult, html: string |
   const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
   const { median, max } = latencyMs;
-  const happened = Object.entries(faults).map(([kind, times]) => `${kind} ${times}`);
   const until = result.isSpread ? ', until every read has an element' : '';
   const text = () => [
     `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
     `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without an answer`,
-    ...(happened.length === 0 ? [] : [`FAULTS    ${happened.join(', ')}`]),
+    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
     `MESSAGES  ${messages} between nodes, ${messagesPerOperation} per operation`,
     ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),
     `LOGS      ${run.directory}`,

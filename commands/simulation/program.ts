@@ -1,13 +1,14 @@
 // A user's program in the simulator: `dsys test --simulate`, and `dsys replay` for its failures and those of
 // `dsys/sim`.
 
+import { evidenceLines } from '../../src/checkers/evidence.ts';
 import { historyOf } from '../../src/cluster/history-file.ts';
 import { recordedTimeline } from '../../src/cluster/run-timeline.ts';
 import type { Run } from '../../src/cluster/runs.ts';
 import { advice, dsys } from '../../src/errors.ts';
 import type { AmbushPlan } from '../../src/programs/ambushes.ts';
 import { scriptIn } from '../../src/programs/script.ts';
-import type { TrialPlan } from '../../src/programs/trial.ts';
+import { type TrialPlan, trialResult } from '../../src/programs/trial.ts';
 import { recordPlan, searchTrials, type TrialFinding } from '../../src/programs/trial-search.ts';
 import { type Case, type Replayed, saveCase } from '../../src/search/case-file.ts';
 import { hashOf } from '../../src/search/search.ts';
@@ -44,7 +45,8 @@ export async function shownSearch(
 function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
   const { plan, seeds, undecided, traceHash } = found;
   const { verdict, why, story, judged } = found.run;
-  const { json, failure, ...live } = shownResult(plan.trial, { ...judged, run }, undefined);
+  const { json, failure, ...live } = shownResult(plan.trial, trialResult(judged, run), undefined);
+  const evidence = { ...found.evidence, run: run.name };
   const failures =
     verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];
   const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
@@ -61,11 +63,12 @@ function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
       ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
+    ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
     ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(runnable),
   ];
   return {
     ...live,
-    json: { ...json, firstSeed: wanted.seed, seeds, undecided, traceHash, failures },
+    json: { ...json, firstSeed: wanted.seed, seeds, undecided, traceHash, failures, evidence },
     text,
     ...(failure && {
       failure: failure.with({
@@ -103,10 +106,12 @@ function withCommand(plan: AmbushPlan, given: readonly string[]): AmbushPlan {
 }
 
 export function shownCase(file: string, before: Case, run: Replayed): Shown {
-  const { why, story, symptom } = run;
+  const { why, story, symptom, evidence } = run;
   const { seed } = before.plan;
   const traceHash = hashOf(run);
-  const failing = symptom === before.symptom ? 'fails-as-before' : 'fails-otherwise';
+  // Older files may have one of these two symptoms, which stand for many violations.
+  const isAlike = [symptom, 'invalid', 'error'].includes(before.symptom);
+  const failing = isAlike ? 'fails-as-before' : 'fails-otherwise';
   const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[
     run.verdict
   ];
@@ -119,11 +124,12 @@ export function shownCase(file: string, before: Case, run: Replayed): Shown {
   const failure = run.verdict === 'valid' ? null : { seed, message: why, story };
   const isSame = traceHash === before.traceHash;
   return {
-    json: { file, seed, verdict, failure, before: { message: before.why }, traceHash },
+    json: { file, seed, verdict, failure, before: { message: before.why }, traceHash, evidence },
     text: () => [
       ...storyLines(story, before.caller === null ? why : ''),
       '',
       `${verdictText(run.verdict)}  seed ${seed} ${words[verdict]}`,
+      ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
       `trace ${traceHash}, ${isSame ? 'as before' : 'which is another one: try all seeds again'}`,
     ],
     names: [verdict],
@@ -135,9 +141,11 @@ function eventsOf(run: Run): Replayed['events'] {
   return recordedTimeline(historyOf(run)).events;
 }
 
+function wrapped(line: string, indent: number): string {
+  return folded(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
+}
+
 function storyLines(story: readonly string[], why: string): readonly string[] {
-  const wrapped = (line: string, indent: number) =>
-    folded(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
   return [
     ...story.map((line) => wrapped(line, 18)),
     ...(why === '' ? [] : [wrapped(oneLine(why), 4)]),

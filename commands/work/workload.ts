@@ -1,6 +1,7 @@
 // Runs a workload on a live cluster: clients, faults, and a calm at the end in which all replicas must
 // become equal. The history is stored with the cluster, for `dsys check`.
 
+import { type Evidence, noEvidence, withContext } from '../../src/checkers/evidence.ts';
 import { formatHistory } from '../../src/checkers/write-history.ts';
 import { abilityFor, can, expectAbility, unsupported } from '../../src/client/abilities.ts';
 import type { Db, NodeAnswer } from '../../src/client/api.ts';
@@ -43,6 +44,10 @@ export interface WorkloadResult {
   /** How often each kind of fault has happened. */
   readonly faults: Readonly<Record<string, number>>;
   readonly settled: Settled;
+  /** Why the run cannot be valid, whatever its history shows; null: it can. */
+  readonly doubt: string | null;
+  /** Nothing in it is checked yet. */
+  readonly evidence: Evidence;
 }
 
 /** The clients stop early if `signal` aborts. The faults end in any case. */
@@ -64,15 +69,22 @@ export async function runWorkload(
       const clients = await connectClients(stage, plan, recorder);
       await workload.setUp?.(stage.db);
       progress.begin(`${plan.workload}: ${plan.clients} clients`);
-      const faults = await whileNodesRun(cluster, signal, (any) =>
+      const { faults } = await whileNodesRun(cluster, signal, (any) =>
         playWorkload({ stage, workload, clients, plan, signal: any }),
       );
       progress.begin('waiting until all replicas are equal');
       const settled = await settle(cluster, stage.db, startedAt);
       if (clients[0] !== undefined) await workload.finish?.(clients[0]);
-      saveSummary(run, { model: workload.model, difference: settled.difference });
+      const { model } = workload;
+      const doubt = idleness(recorder.operations) ?? settled.silence;
+      const context = {
+        faults: { requested: plan.faults, effective: faults.effective },
+        warnings: downWarnings(cluster),
+      };
+      saveSummary(run, { model, difference: settled.difference, doubt, ...context });
       const operations = tally(recorder.operations);
-      return { run, model: workload.model, operations, faults, settled };
+      const evidence = withContext(uncheckedEvidence(run, operations), context);
+      return { run, model, operations, faults: faults.injected, settled, doubt, evidence };
     });
   } finally {
     over.abort();
@@ -132,6 +144,28 @@ async function whileNodesRun<Result>(
   });
 }
 
+/** Reads of a store that accepts no writes cannot be wrong. */
+function idleness(operations: readonly Recorded[]): string | null {
+  const done = operations.filter(({ outcome }) => outcome === 'ok');
+  if (done.length === 0) return 'no operation succeeded, so there is nothing to check';
+  const hasWritten = done.some(({ f }) => f !== 'read');
+  return hasWritten ? null : 'no write succeeded, so there is nothing to check';
+}
+
+/** The workload starts only the nodes that it has stopped itself. */
+function downWarnings(cluster: Cluster): readonly string[] {
+  const down = cluster.nodes.filter((node) => hasEnded(cluster, node));
+  return down.length === 0 ? [] : [`not running at the end, so not compared: ${down.join(', ')}`];
+}
+
+function uncheckedEvidence(
+  run: Run,
+  { ok, fail, unknown }: WorkloadResult['operations'],
+): Evidence {
+  const omitted = [{ reason: 'recorded, but not checked yet', operations: ok + fail + unknown }];
+  return withContext(noEvidence, { run: run.name, omitted, answered: ok + fail });
+}
+
 function tally(operations: readonly Recorded[]): WorkloadResult['operations'] {
   const count = (wanted: string) => operations.filter(({ outcome }) => outcome === wanted).length;
   return { ok: count('ok'), fail: count('fail'), unknown: count('unknown') };
@@ -146,6 +180,8 @@ interface Settled {
   readonly afterMs: number;
   /** What is wrong; null: nothing. */
   readonly difference: string | null;
+  /** Why the verdict is `unsettled`; otherwise null. */
+  readonly silence: string | null;
 }
 
 type ReplicaState = ReplicaHash & Partial<EtcdHash> & { readonly node: string };
@@ -168,26 +204,35 @@ export async function settle(
   const startedAt = monotonicMs();
   let difference: string | null = null;
   let late: string | null = null;
+  let silent: readonly string[] = [];
   let progress = { indexes: '', at: startedAt };
   const ask = async (): Promise<true | null> => {
     const answers = (await db?.hashes({ timeoutMs: 2000 })) ?? [];
     const states = answers.flatMap(statesOf);
     difference = findCrash(cluster, since) ?? findDifference(states);
-    const haveAnswered = answers.every(
-      ({ node, ok }) => ok || liveProcess(cluster.paths, node) === null,
-    );
-    const isComplete = answers.length > 0 && haveAnswered;
+    const unanswered = answers.filter(({ ok }) => !ok).map(({ node }) => node);
+    const running = unanswered.filter((node) => liveProcess(cluster.paths, node) !== null);
+    silent = unanswered.length === answers.length ? cluster.nodes : running;
+    const isComplete = silent.length === 0;
     late = isComplete ? findLate(states) : null;
     const indexes = states.map(({ appliedIndex }) => appliedIndex).join();
     if (indexes !== progress.indexes) progress = { indexes, at: monotonicMs() };
     const isStuck = late !== null && monotonicMs() - progress.at > stuckMs;
-    return difference !== null || isStuck || (isComplete && late === null) || null;
+    const isDown = cluster.nodes.every((node) => hasEnded(cluster, node)) && !isComplete;
+    return difference !== null || isStuck || isDown || (isComplete && late === null) || null;
   };
-  const isOver = await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMsMax });
+  await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMsMax });
   const afterMs = Math.round(monotonicMs() - startedAt);
   difference ??= late;
-  if (difference !== null) return { verdict: 'different', afterMs, difference };
-  return { verdict: isOver === null ? 'unsettled' : 'equal', afterMs, difference };
+  if (difference !== null) return { verdict: 'different', afterMs, difference, silence: null };
+  if (silent.length === 0) return { verdict: 'equal', afterMs, difference, silence: null };
+  const silence = `${silent.join(', ')} did not respond after the workload and its faults had ended`;
+  return { verdict: 'unsettled', afterMs, difference, silence };
+}
+
+/** Of an attached cluster, dsys knows no processes. */
+function hasEnded({ paths }: Cluster, node: string): boolean {
+  return liveProcess(paths, node) === null && readLastAction(nodePaths(paths, node)) !== null;
 }
 
 /** A node that has ended because of a bug. */

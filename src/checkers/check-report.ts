@@ -2,13 +2,14 @@
 // that prove it.
 
 import { showRequest } from './etcd-evidence.ts';
+import { evidenceLines } from './evidence.ts';
 import type { Operation } from './history.ts';
 import { isList, isMap, type Json, show } from './json.ts';
 import { showRegisterOperation } from './register.ts';
-import type { CheckerResult } from './result.ts';
+import type { HistoryResult } from './result.ts';
 
 /** The lines after the verdict. The first one gives the reason. */
-export function resultLines(result: CheckerResult): readonly string[] {
+export function resultLines(result: HistoryResult): readonly string[] {
   const { why, story = [], witness = [] } = result;
   const others = (result.anomalies ?? []).slice(1);
   const isTold = story.length > 0 && witness.every(({ f }) => f === 'txn');
@@ -21,6 +22,7 @@ export function resultLines(result: CheckerResult): readonly string[] {
     ...(result.skipped ?? []).map(
       ({ what, count, line }) => `skipped ${what}: ${count}, the first on line ${line}`,
     ),
+    ...evidenceLines(result.evidence),
   ];
 }
 
@@ -48,8 +50,9 @@ function operationLines(operations: readonly Operation[]): readonly string[] {
   return [...lines, ...(rest > 0 ? [`… and ${rest} more`] : [])].map((line) => `  ${line}`);
 }
 
-function interval({ times: [call, end] }: Operation): string {
-  return end === null ? `[${call}, …) outcome unknown` : `[${call}, ${end}]`;
+function interval({ f, outcome, times: [call, end] }: Operation): string {
+  if (end === null) return `[${call}, …) outcome unknown`;
+  return `[${call}, ${end}]${outcome === 'fail' && f !== 'cas' ? ' failed' : ''}`;
 }
 
 export function showOperation(operation: Operation): string {
@@ -62,7 +65,7 @@ export function showOperation(operation: Operation): string {
 }
 
 /** The `check` object of the JSON output, without `schema`. */
-export function resultJson(result: CheckerResult): Readonly<Record<string, unknown>> {
+export function resultJson(result: HistoryResult): Readonly<Record<string, unknown>> {
   const { verdict, model, operations, why, story, witness, anomalies, promise, skipped } = result;
   return {
     verdict,
@@ -73,11 +76,12 @@ export function resultJson(result: CheckerResult): Readonly<Record<string, unkno
     ...(witness === undefined ? {} : { witness: witness.map(operationJson) }),
     ...(anomalies === undefined
       ? {}
-      : { anomalies: anomalies.map(({ name, why: reason }) => ({ name, why: reason })) }),
+      : { anomalies: anomalies.map(({ name, why, count = 1 }) => ({ name, why, count })) }),
     ...(promise === undefined ? {} : { promise }),
     ...(skipped === undefined || skipped.length === 0
       ? {}
       : { skipped: skipped.map(({ what, count, line }) => ({ what, count, line })) }),
+    evidence: result.evidence,
   };
 }
 

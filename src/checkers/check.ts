@@ -1,8 +1,10 @@
 // Checks a history: detects its workload, unless a model is given, and runs the checker for that
 // workload. Only a history in which operations completed, and that was read as a whole, is valid.
 
+import { coverageOf } from './coverage.ts';
 import { missingWrites } from './etcd-evidence.ts';
 import { etcdStore } from './etcd-store.ts';
+import { noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
 import { isolationNamed } from './findings.ts';
 import {
   type History,
@@ -23,6 +25,7 @@ import {
   type Anomaly,
   type Budget,
   type CheckerResult,
+  type HistoryResult,
   resultOf,
   unknownResult,
   validResult,
@@ -59,39 +62,51 @@ export interface CheckOptions {
 }
 
 /** Checks the text of a file, or reports where it is not a valid history. */
-export function checkText(text: HistoryText, options: CheckOptions): CheckerResult | Malformed {
+export function checkText(text: HistoryText, options: CheckOptions): HistoryResult | Malformed {
   const { isKeyed } = options;
   const history = readHistory(text, isKeyed === undefined ? {} : { isKeyed });
   return history.kind === 'malformed' ? history : checkHistory(history, options);
 }
 
-export function checkHistory(history: History, options: CheckOptions): CheckerResult | Malformed {
-  const model = options.model === undefined ? null : modelNamed(options.model);
-  if (history.kind === 'replicas') {
-    const result = checkConvergence({ replicas: history.replicas, atTheEnd: false });
-    return { ...result, promise: promises.convergence };
-  }
+export function checkHistory(history: History, options: CheckOptions): HistoryResult | Malformed {
+  if (history.kind === 'replicas') return checkReplicas(history.replicas);
   const { operations, skipped = [] } = history;
+  const model = options.model === undefined ? null : modelNamed(options.model);
   const workload = model?.workload ?? workloadOf(operations);
   const strongest = history.hasNoCalls ? 'serializable' : 'strict-serializable';
   const isolation = options.isolation ?? model?.isolation ?? strongest;
+  const unchecked = (name: string, why: string): HistoryResult => ({
+    ...unknownResult({ model: name, operations: operations.length }, why),
+    evidence: withNothingChecked(coverageOf(history, null), omissionReasons.incomplete),
+    skipped,
+  });
   if (operations.length === 0)
-    return {
-      ...unknownResult(
-        { model: options.model ?? 'none', operations: 0 },
-        'the history is empty, so there is nothing to check',
-      ),
-      skipped,
-    };
+    return unchecked(options.model ?? 'none', 'the history is empty, so there is nothing to check');
   if (workload === null) return unknownWorkload(operations);
-  if (history.ambiguity !== undefined)
-    return unknownResult({ model: workload, operations: operations.length }, history.ambiguity);
+  if (history.ambiguity !== undefined) return unchecked(workload, history.ambiguity);
   const wrong = foreignOperation(operations, workload) ?? findMisfit(operations);
   if (wrong !== null) return wrong;
   const result = checkKeys({ history, workload, isolation, options });
-  const promise = promiseOf(workload, isolation);
+  const coverage = coverageOf(history, workload);
   const isTimed = !isTransactional(workload) || isolationNamed(isolation)?.timeMasks.length !== 1;
-  return { ...withEvidence(result, { history, isTimed }), promise, skipped };
+  return {
+    ...validOnlyWithEvidence(result, { history, isTimed }),
+    promise: promiseOf(workload, isolation),
+    skipped,
+    evidence:
+      result.verdict === 'unknown'
+        ? withNothingChecked(coverage, omissionReasons.incomplete)
+        : coverage,
+  };
+}
+
+function checkReplicas(replicas: readonly ReplicaReport[]): HistoryResult {
+  const result = checkConvergence({ replicas, atTheEnd: false });
+  const { length } = replicas;
+  const all = { ...noEvidence, operations: length, answered: length, checked: length };
+  const evidence =
+    result.verdict === 'unknown' ? withNothingChecked(all, 'nothing to compare them with') : all;
+  return { ...result, promise: promises.convergence, evidence };
 }
 
 const isTransactional = (workload: Workload): boolean =>
@@ -104,7 +119,7 @@ function promiseOf(workload: Workload, isolation: string): string {
 }
 
 /** Without evidence, a history that no operation contradicts is not valid but unknown. */
-function withEvidence(
+function validOnlyWithEvidence(
   result: CheckerResult,
   { history, isTimed }: { readonly history: OperationHistory; readonly isTimed: boolean },
 ): CheckerResult {

@@ -7,8 +7,10 @@ import { canonical, type Json, show } from './json.ts';
 import type { ModelEntry, ObjectKind } from './model.ts';
 import { observedBy, writtenBy } from './register.ts';
 import {
+  type Anomaly,
   type Budget,
   type CheckerResult,
+  resultOf,
   stepBudget,
   unknownResult,
   validResult,
@@ -33,12 +35,12 @@ export function checkLinearizability(options: LinearizabilityOptions): CheckerRe
     const checked = checkObject(operations, options);
     if (checked.kind === 'valid') continue;
     if (checked.kind === 'gave-up') gaveUp.push(describeGaveUp(key, operations.length, checked));
-    else
-      return {
-        ...about,
-        verdict: 'invalid',
-        ...explainViolation({ ...checked, key, kind: options.kind }),
-      };
+    else {
+      const failed = options.operations.filter(
+        (each) => each.key === key && each.outcome === 'fail',
+      );
+      return resultOf(about, [explainViolation({ ...checked, key, kind: options.kind, failed })]);
+    }
   }
   if (gaveUp.length > 0) return unknownResult(about, gaveUp.join('; '));
   if (relevant.some(({ outcome }) => outcome === 'ok')) return validResult(about);
@@ -277,17 +279,13 @@ function withoutChunks(
 // read, are named. Otherwise the explanation is the longest valid order and the operations that
 // cannot follow it.
 
-interface Explanation {
-  readonly why: string;
-  readonly story: readonly string[];
-  readonly witness: readonly Operation[];
-}
-
 interface ExplainedViolation {
   readonly kind: ObjectKind;
   readonly key: string | null;
   /** All operations on the object. */
   readonly all: readonly Operation[];
+  /** Those that are reported to have had no effect. */
+  readonly failed: readonly Operation[];
   readonly initial: Json;
   readonly witness: readonly Operation[];
   readonly deepest: readonly Operation[];
@@ -298,16 +296,44 @@ interface ExplainedViolation {
 /** If many operations wrote the value that was read, only this many are shown. */
 const writersMax = 4;
 
-function explainViolation(violation: ExplainedViolation): Explanation {
+function explainViolation(violation: ExplainedViolation): Anomaly {
   const where = violation.key === null ? '' : `key ${show(violation.key)}: `;
   const isRegister = violation.kind.name === 'register';
-  const known = isRegister
-    ? (explainUnwrittenValue(violation) ?? explainStaleRead(violation))
-    : (explainBlocked(violation) ?? explainDoubleAcquire(violation));
   const witness = isRegister ? withWrites(violation) : violation.witness;
+  const story = detailsOf(violation);
+  const aborted = isRegister ? explainAbortedRead(violation) : null;
+  if (aborted !== null) return { ...aborted, why: `${where}${aborted.why}` };
+  for (const [name, explain] of Object.entries(isRegister ? registerPatterns : otherPatterns)) {
+    const why = explain(violation);
+    if (why !== null) return { name, why: `${where}${why}`, story, witness };
+  }
   const many = witness.length === 1 ? 'the operation' : `the ${witness.length} operations`;
-  const why = known ?? `no order of ${many} below explains all results`;
-  return { why: `${where}${why}`, story: detailsOf(violation), witness };
+  const why = `${where}no order of ${many} below explains all results`;
+  return { name: 'not-linearizable', why, story, witness };
+}
+
+const registerPatterns = {
+  'unwritten-read': explainUnwrittenValue,
+  'stale-read': explainStaleRead,
+};
+const otherPatterns = { 'not-linearizable': explainBlocked, 'two-holders': explainDoubleAcquire };
+
+/** Detects a value that only a failed write has written. Often the test has recorded a timeout wrongly. */
+function explainAbortedRead(violation: ExplainedViolation): Anomaly | null {
+  const [read] = violation.witness;
+  if (read === undefined || explainUnwrittenValue(violation) === null) return null;
+  const value = observedBy(read) ?? null;
+  const write = violation.failed.findLast(
+    (each) =>
+      each.call < (read.return ?? 0) && isSame(writtenBy({ ...each, outcome: 'ok' }), value),
+  );
+  if (write === undefined) return null;
+  return {
+    name: 'aborted-read',
+    why: `${clientOf(read)} read ${show(value)}, but its write on line ${write.line} is recorded as failed`,
+    story: ['if that write timed out, its outcome is unknown: record it as info instead of fail'],
+    witness: [write, read],
+  };
 }
 
 /**

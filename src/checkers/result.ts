@@ -1,6 +1,7 @@
 // The result of a check: a verdict and, if the history is invalid, an explanation and the
 // operations that prove it.
 
+import { type Evidence, type RunContext, withContext } from './evidence.ts';
 import type { Operation, Skipped } from './history.ts';
 
 type Verdict = 'valid' | 'invalid' | 'unknown';
@@ -13,6 +14,8 @@ export interface Anomaly {
   /** Further explanation, one step per line. */
   readonly story: readonly string[];
   readonly witness: readonly Operation[];
+  /** How often it was found, if more than once. */
+  readonly count?: number;
 }
 
 export interface CheckerResult {
@@ -34,6 +37,19 @@ export interface CheckerResult {
   readonly skipped?: readonly Skipped[];
 }
 
+/** The result of checking a whole history. */
+export interface HistoryResult extends CheckerResult {
+  readonly evidence: Evidence;
+}
+
+/** What a run knows that its history does not show. */
+export interface RunFindings extends RunContext {
+  /** A violation, such as replicas that differ. */
+  readonly difference?: string | null;
+  /** Why a history without a violation proves too little. */
+  readonly doubt?: string | null;
+}
+
 interface Subject {
   readonly model: string;
   readonly operations: number;
@@ -43,9 +59,17 @@ export function unknownResult(about: Subject, why: string): CheckerResult {
   return { ...about, verdict: 'unknown', why };
 }
 
-/** `doubt`: why a history without a violation proves too little; null: there is none. */
-export function withDoubt(result: CheckerResult, doubt: string | null): CheckerResult {
-  return doubt === null || result.verdict === 'invalid' ? result : unknownResult(result, doubt);
+/** The verdict on a run. `dsys check` and the command that made the run both get it here. */
+export function withFindings(result: HistoryResult, findings: RunFindings): HistoryResult {
+  const { difference = null, doubt = null } = findings;
+  const evidence = withContext(result.evidence, findings);
+  if (difference !== null) {
+    const others = result.why === undefined ? [] : [result.why];
+    const story = [...others, ...(result.story ?? [])];
+    return { ...result, evidence, verdict: 'invalid', why: difference, story };
+  }
+  if (doubt === null || result.verdict === 'invalid') return { ...result, evidence };
+  return { ...result, evidence, verdict: 'unknown', why: doubt };
 }
 
 export function validResult(about: Subject): CheckerResult {
@@ -60,7 +84,10 @@ export function resultOf(about: Subject, anomalies: readonly Anomaly[]): Checker
   const [first] = anomalies;
   if (first === undefined) return validResult(about);
   const names = new Map<string, Anomaly>();
-  for (const each of anomalies) if (!names.has(each.name)) names.set(each.name, each);
+  for (const each of anomalies) {
+    const known = names.get(each.name);
+    names.set(each.name, known === undefined ? each : { ...known, count: (known.count ?? 1) + 1 });
+  }
   const { why, story, witness } = first;
   return { ...about, verdict: 'invalid', why, story, witness, anomalies: [...names.values()] };
 }

@@ -43,14 +43,22 @@ function check(options: {
   if (reads.length === 0)
     return unknownResult(about, 'no read of the set completed, so there is nothing to check');
   const adds = operations.filter(({ f }) => f === 'add');
-  return resultOf(about, findAnomalies(adds, reads));
+  const anomalies = findAnomalies(adds, reads);
+  return additiveResult(about, anomalies, { reads: reads.map(({ read }) => read), adds });
 }
 
 function findAnomalies(adds: readonly Operation[], reads: readonly SetRead[]): readonly Anomaly[] {
+  const lost = adds.flatMap((add) => findLost(add, reads));
   return [
-    ...adds.flatMap((add) => findLost(add, reads)),
+    ...lost.map((each, at) => (at === 0 ? withLostCount(each, lost.length, adds) : each)),
     ...reads.flatMap((read) => [...findUnexpected(read, adds), ...findDuplicate(read)]),
   ];
+}
+
+function withLostCount(first: Anomaly, lost: number, adds: readonly Operation[]): Anomaly {
+  const acknowledged = adds.filter(({ outcome }) => outcome === 'ok').length;
+  const counts = `${lost} of ${Math.max(lost, acknowledged)} acknowledged elements are lost`;
+  return lost === 1 ? first : { ...first, why: `${counts}; for example, ${first.why}` };
 }
 
 function readsOf(operations: readonly Operation[]): readonly SetRead[] {
@@ -112,10 +120,23 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
   if (reads.length === 0)
     return unknownResult(about, 'no read completed, so there is nothing to check');
   const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
-  return resultOf(
-    about,
-    reads.flatMap((read) => checkBounds(read, adds)),
-  );
+  const anomalies = reads.flatMap((read) => checkBounds(read, adds));
+  return additiveResult(about, anomalies, { reads, adds });
+}
+
+/** A set or counter that stays empty proves nothing, unless an addition was acknowledged before a read. */
+function additiveResult(
+  about: Pick<CheckerResult, 'model' | 'operations'>,
+  anomalies: readonly Anomaly[],
+  { reads, adds }: Readonly<Record<'reads' | 'adds', readonly Operation[]>>,
+): CheckerResult {
+  const lastCall = reads.at(-1)?.call ?? -1;
+  const isIdle =
+    reads.every(({ output }) => (isList(output) ? output.length : Number(output)) === 0) &&
+    !adds.some(({ outcome, return: end }) => outcome === 'ok' && end !== null && end < lastCall);
+  return anomalies.length === 0 && isIdle
+    ? unknownResult(about, 'nothing was added before a read, so there is nothing to check')
+    : resultOf(about, anomalies);
 }
 
 function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
@@ -160,10 +181,8 @@ function checkFinalReads(
   if (reads.length === 0)
     return unknownResult(about, 'no completed read is marked as final (:final? true)');
   const adds = operations.filter(({ f }) => f === 'add');
-  return resultOf(
-    about,
-    reads.flatMap((read) => check(read, adds)),
-  );
+  const anomalies = reads.flatMap((read) => check(read, adds));
+  return additiveResult(about, anomalies, { reads, adds });
 }
 
 function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {

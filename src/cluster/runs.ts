@@ -2,6 +2,7 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import type { RunFindings } from '../checkers/result.ts';
 import { formatHistory } from '../checkers/write-history.ts';
 import { nowMicros, type RecordedCall, recordingFiles } from '../client/recording-client.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
@@ -56,13 +57,9 @@ export function findRun(keeper: RunKeeper, name: string | null): Run | null {
 }
 
 /** What `dsys check` needs to know besides the history. */
-export interface RunSummary {
+export interface RunSummary extends RunFindings {
   readonly model: string;
   readonly isolation?: string;
-  /** A violation that the history does not show, such as replicas that differ; null: none. */
-  readonly difference: string | null;
-  /** Why a history without a violation proves too little. */
-  readonly doubt?: string | null;
 }
 
 export function saveSummary({ directory }: Run, summary: RunSummary): void {
@@ -72,14 +69,7 @@ export function saveSummary({ directory }: Run, summary: RunSummary): void {
 /** null if the workload was killed. */
 export function readSummary({ directory }: Run): RunSummary | null {
   const found = readJsonObjectIfAny(join(directory, 'summary.json'));
-  if (typeof found?.model !== 'string') return null;
-  const { model, isolation, difference, doubt } = found;
-  return {
-    model,
-    difference: typeof difference === 'string' ? difference : null,
-    ...(typeof isolation === 'string' && { isolation }),
-    ...(typeof doubt === 'string' && { doubt }),
-  };
+  return typeof found?.model === 'string' ? { ...found, model: found.model } : null;
 }
 
 /** A full disk must not end a workload without its faults being healed. */

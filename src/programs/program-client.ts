@@ -28,6 +28,8 @@ interface ProgramClientOptions extends PerformerOptions {
 
 export class ProgramClient extends Performer {
   readonly node: string;
+  /** Its requests, the responses to them, and how many of those were no error. */
+  readonly counts = { requests: 0, responses: 0, successes: 0 };
   readonly #options: ProgramClientOptions;
 
   constructor(options: ProgramClientOptions) {
@@ -42,6 +44,7 @@ export class ProgramClient extends Performer {
     const count = tally.get(body.type) ?? { asked: 0, answered: 0, trouble: '' };
     tally.set(body.type, count);
     count.asked += 1;
+    this.counts.requests += 1;
     const fail = (message: string, outcome: 'failed' | 'unknown'): never => {
       count.trouble = message;
       throw new DsysError({ code: 'unavailable', message, outcome });
@@ -50,6 +53,7 @@ export class ProgramClient extends Performer {
     if (reply === 'refused') return fail(`${this.node} was down`, 'failed');
     if (reply === 'silent')
       return fail(`${this.node} did not answer within ${timeoutMs} ms`, 'unknown');
+    this.counts.responses += 1;
     const { body: answer, line } = reply.message;
     const { type, code = null, text = '' } = answer;
     if (type === 'error' && !isFinding(body, code)) {
@@ -57,6 +61,7 @@ export class ProgramClient extends Performer {
       return fail(message.trim(), certainErrors.includes(code) ? 'failed' : 'unknown');
     }
     count.answered += 1;
+    this.counts.successes += 1;
     if (type === 'error' && body.type === 'read') return null;
     if (type === 'error') throw new DsysError({ code: 'condition-failed', message: String(text) });
     const value = field === undefined ? null : fieldIn(answer, field);

@@ -68,6 +68,8 @@ export class ProgramStage implements BareStage {
   /** The client of every request. Its msg_id is its position, so no two clients have the same. */
   readonly #askers: string[] = [''];
   readonly #open = new Map<unknown, (reply: Reply) => void>();
+  /** Faults of clients that a request has met. */
+  readonly #met = new WeakSet<LiveEffect>();
   #faultsEver = 0;
   #delivered = 0;
 
@@ -126,12 +128,17 @@ export class ProgramStage implements BareStage {
     for (const [id, effect] of this.#faults) this.#changeFault(id, effect, 'end');
   }
 
+  hasHit(effect: LiveEffect): boolean {
+    return this.#met.has(effect) || this.#switchboard.hasUsed(effect);
+  }
+
   /** Sends the request of a client. */
   async request(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
     const { quietMs = 0 } = this.#options.host;
     if (quietMs > 0) await this.sleep(quietMs);
     const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
     const trouble = faults.find((effect) => effect.node === node);
+    if (trouble !== undefined) this.#met.add(trouble);
     if (trouble?.how === 'slow') await this.sleep(trouble.delayMs);
     // Without the pause, a client that retries immediately would block the event loop.
     if (!this.#ready.has(node) || trouble?.how === 'refuse')

@@ -64,19 +64,16 @@ export class SimulatedTrial implements ProgramHost {
     const journal =
       run &&
       new Journal(timelineFile(run), { source: 'simulated', cluster: run.name, epochMs: null });
-    const beside = () => this.#ambusher.play(plan);
+    const nemesis = () => this.#ambusher.play(plan).then(() => this.#saboteur.counts);
     this.#plan = plan;
     this.#around = around;
-    this.#trial = new Trial(
-      { ...plan.trial, faults: [] },
-      {
-        host: this,
-        journal,
-        signal: this.#refused.signal,
-        beside,
-        onCheck: () => around.onTurn(null),
-      },
-    );
+    this.#trial = new Trial(plan.trial, {
+      host: this,
+      journal,
+      signal: this.#refused.signal,
+      nemesis,
+      onCheck: () => around.onTurn(null),
+    });
     this.#saboteur = new Saboteur(this.#trial.stage, this.#agenda, (text) =>
       this.#steps.push({ t: this.monotonicMs(), who: '', role: 'fault', text }),
     );
@@ -92,16 +89,17 @@ export class SimulatedTrial implements ProgramHost {
       recordTrial(this.#plan.trial, run, whole);
       for (const [node, { log }] of this.#nodes) writeFileSync(logOf(run, node), log);
     }
-    const { history, ...judged } = { ...whole, faults: this.#saboteur.counts };
-    const { verdict, why = '' } = judged.checked;
+    const { history, ...judged } = whole;
+    const { verdict, why = '', anomalies = [], evidence } = judged.checked;
     const proof = this.#proofOf(whole);
     const provedMs = proof.at(-1)?.t ?? this.#plan.trial.timeMs;
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
     return {
-      ...{ verdict, why, judged, provedMs },
-      symptom: judged.misconduct?.hint ?? verdict,
+      ...{ verdict, why, judged, provedMs, evidence },
+      isUnresponsive: judged.isUnresponsive,
+      symptom: judged.misconduct?.hint ?? anomalies[0]?.name ?? verdict,
       story: storyOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
       cues: this.#ambusher.cues,

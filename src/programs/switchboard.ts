@@ -2,7 +2,7 @@
 // reach nodes at once, because a delay there only hides mistakes. Services are as far away as other
 // nodes, but no fault cuts them off.
 
-import type { NodeId } from '../core/model/ids.ts';
+import { type NodeId, nodeId } from '../core/model/ids.ts';
 import type { Random } from '../core/model/random.ts';
 import type { NetworkEffect } from '../faults/fault.ts';
 import type { Timer } from '../faults/faulty-transport.ts';
@@ -42,6 +42,9 @@ export class Switchboard {
   readonly #due = new Map<number, { readonly parcels: Parcel[]; readonly cancel: () => void }>();
   #links = new Map<string, ReadonlyMap<string, LinkState>>();
   #deliveredUntil = 0;
+  /** The active faults that have not changed a message yet. */
+  #unused: readonly NetworkEffect[] = [];
+  readonly #used = new WeakSet<object>();
 
   constructor(options: SwitchboardOptions) {
     this.#options = options;
@@ -50,11 +53,17 @@ export class Switchboard {
   /** Replaces the active faults. */
   change(effects: readonly NetworkEffect[]): void {
     const { nodes } = this.#options;
+    this.#unused = effects.filter((effect) => !this.#used.has(effect));
     const linksOf = (from: NodeId) =>
       nodes
         .filter((to) => to !== from)
         .map((to) => [to, linkState(effects, { from, to })] as const);
     this.#links = new Map(nodes.map((from) => [from, new Map(linksOf(from))]));
+  }
+
+  /** True if the fault has dropped, delayed or duplicated a message. */
+  hasUsed(effect: object): boolean {
+    return this.#used.has(effect);
   }
 
   send(from: string, message: Message): void {
@@ -70,25 +79,34 @@ export class Switchboard {
   }
 
   #carry(parcel: Parcel): void {
-    const { random, lose } = this.#options;
-    const link = this.#linkOf(parcel);
     this.sent += 1;
-    if (link.isCut || random.chance(link.loss)) {
-      lose(parcel);
+    if (this.#meets(parcel, 'isCut') || this.#meets(parcel, 'loss')) {
+      this.#options.lose(parcel);
       return;
     }
-    this.#hold(parcel, this.#delayOn(link));
-    if (random.chance(link.dup)) this.#hold(parcel, this.#delayOn(link));
+    this.#hold(parcel, this.#delayOf(parcel));
+    if (this.#meets(parcel, 'dup')) this.#hold(parcel, this.#delayOf(parcel));
   }
 
-  #delayOn({ delayMs, jitterMs, reorder, windowMs }: LinkState): number {
+  /** Decides whether this happens to the message, and notes the faults that cause it. */
+  #meets(parcel: Parcel, what: 'isCut' | 'delayMs' | 'loss' | 'dup' | 'reorder'): boolean {
+    const amount = this.#linkOf(parcel)[what];
+    const isCertain = what === 'isCut' || what === 'delayMs';
+    if (!(isCertain ? amount : this.#options.random.chance(Number(amount)))) return false;
+    const link = { from: nodeId(parcel.from), to: nodeId(parcel.message.dest) };
+    for (const effect of this.#unused) if (linkState([effect], link)[what]) this.#used.add(effect);
+    this.#unused = this.#unused.filter((effect) => !this.#used.has(effect));
+    return true;
+  }
+
+  #delayOf(parcel: Parcel): number {
     const { random, latency } = this.#options;
+    const { delayMs, jitterMs, windowMs } = this.#linkOf(parcel);
     const share = random.below(2 ** 32) / 2 ** 32;
     const factor = { constant: 1, uniform: 2 * share, exponential: -Math.log(1 - share) };
-    const late = random.chance(reorder) ? random.between(1, windowMs) : 0;
-    return (
-      latency.meanMs * factor[latency.distribution] + delayMs + random.between(0, jitterMs) + late
-    );
+    const late = this.#meets(parcel, 'reorder') ? random.between(1, windowMs) : 0;
+    const slow = (this.#meets(parcel, 'delayMs') ? delayMs : 0) + random.between(0, jitterMs);
+    return latency.meanMs * factor[latency.distribution] + slow + late;
   }
 
   #hold(parcel: Parcel, delayMs: number): void {
@@ -113,7 +131,7 @@ export class Switchboard {
       this.#deliveredUntil += 1;
       for (const parcel of this.#due.get(this.#deliveredUntil)?.parcels ?? []) {
         this.backlog -= parcel.message.line.length;
-        if (this.#linkOf(parcel).isCut) lose(parcel);
+        if (this.#meets(parcel, 'isCut')) lose(parcel);
         else deliver(parcel);
       }
       this.#due.delete(this.#deliveredUntil);

@@ -9,7 +9,7 @@
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkText } from '../checkers/check.ts';
-import { type CheckerResult, withDoubt } from '../checkers/result.ts';
+import { type HistoryResult, type RunFindings, withFindings } from '../checkers/result.ts';
 import { formatHistory } from '../checkers/write-history.ts';
 import type { Guard } from '../cluster/child-process.ts';
 import { newGuard } from '../cluster/fresh.ts';
@@ -28,6 +28,7 @@ import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../real-time.ts';
 import { formatEvents, rounded } from '../timeline/event.ts';
 import { percentile } from '../timeline/operations.ts';
 import { filled } from '../world/cast.ts';
+import type { FaultCounts } from '../world/random-faults.ts';
 import { type Recorded, Recorder } from '../world/recorder.ts';
 import { type LoadPlan, playWorkload } from '../world/workloads.ts';
 import { type Exercise, type ExerciseName, exercises, type Setting } from './exercises.ts';
@@ -54,11 +55,13 @@ export interface TrialPlan extends LoadPlan {
 export interface Judged {
   readonly history: string;
   readonly model: string;
-  readonly checked: CheckerResult;
+  readonly checked: HistoryResult;
   /** Set if the program has broken the protocol. */
   readonly misconduct: ProgramStage['misconduct'];
-  /** Why a history without a violation proves too little. */
-  readonly doubt: string | null;
+  /** What the history does not show. */
+  readonly findings: RunFindings;
+  /** True if nodes did not serve requests after the faults had ended. */
+  readonly isUnresponsive: boolean;
   /** While the workload ran. `failed`: with an error, or without an answer. */
   readonly operations: number;
   readonly failed: number;
@@ -77,8 +80,8 @@ interface Venue {
   readonly host: ProgramHost;
   readonly journal: Journal | null;
   readonly signal: AbortSignal;
-  /** Runs while the workload does. */
-  readonly beside?: () => Promise<void>;
+  /** Injects the faults of the plan while the workload runs. Default: at random. */
+  readonly nemesis?: () => Promise<FaultCounts>;
   /** Before the checker runs, which can take long. */
   readonly onCheck?: () => void;
 }
@@ -87,6 +90,8 @@ const checkMsMax = 60_000;
 const checkBytesMax = 400_000_000;
 /** Before the first of the final reads, and between their rounds. */
 const calmMs = 1000;
+/** Between the requests to a node that has not recovered yet. */
+const retryMs = 100;
 
 interface TrialOptions {
   readonly signal: AbortSignal;
@@ -115,10 +120,14 @@ export async function runTrial(
     const judged = await new Trial(plan, { host, journal, signal }).play(progress);
     recordTrial(plan, run, judged);
     guard.dismiss();
-    return { ...judged, run };
+    return trialResult(judged, run);
   } finally {
     await guard.end();
   }
+}
+
+export function trialResult(judged: Omit<Judged, 'history'>, run: Run): TrialResult {
+  return { ...judged, run, checked: withFindings(judged.checked, { run: run.name }) };
 }
 
 /** The node to which the client with this number in the history has talked. */
@@ -127,13 +136,13 @@ export function nodeOfClient(client: number, { clients, nodes }: TrialPlan): str
 }
 
 export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged): void {
-  const { history, checked, misconduct, doubt, model } = judged;
+  const { history, checked, findings, model } = judged;
   saveHistory(run, history);
   if (checked.verdict === 'invalid') {
     const violation = violationOf(checked, recordedTimeline({ ...run, text: history }));
     appendFileSync(timelineFile(run), formatEvents([violation]));
   }
-  saveSummary(run, { model, isolation, difference: misconduct && (checked.why ?? null), doubt });
+  saveSummary(run, { model, isolation, ...findings });
 }
 
 export class Trial {
@@ -163,14 +172,17 @@ export class Trial {
     assertNotInterrupted(this.#venue);
     progress.begin('checking the history');
     const { misconduct } = this.stage;
-    const why = misconduct && `${misconduct.node} ${misconduct.what}`;
     const { model, format } = this.#exercise;
     const history = formatHistory(format, this.#recorder.operations, []);
-    const checked: CheckerResult =
-      why === null
-        ? withDoubt(this.#check(history), facts.doubt)
-        : { verdict: 'invalid', model, operations: facts.operations, why };
-    return { ...facts, history, model, checked, misconduct };
+    const { findings: found, ...figures } = facts;
+    const difference = misconduct && `${misconduct.node} ${misconduct.what}`;
+    const findings = { ...found, difference };
+    const result = this.#check(history);
+    // After a protocol violation the history is cut short, so what the checker says about it is noise.
+    const { verdict, operations, evidence } = result;
+    const kept = misconduct === null ? result : { verdict, model, operations, evidence };
+    const checked = withFindings(kept, findings);
+    return { ...figures, history, model, checked, misconduct, findings };
   }
 
   /** In simulated time, many things happen in the same instant. The history keeps their order. */
@@ -186,9 +198,11 @@ export class Trial {
     progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const all = this.#connect();
     const clients = all.slice(0, plan.clients);
-    const [faults] = await Promise.all([
-      playWorkload({ stage, workload, clients, plan, signal: stage.signal }),
-      this.#venue.beside?.(),
+    const { nemesis } = this.#venue;
+    const load = nemesis === undefined ? plan : { ...plan, faults: [] };
+    const [played, faults = played.faults] = await Promise.all([
+      playWorkload({ stage, workload, clients, plan: load, signal: stage.signal }),
+      nemesis?.(),
     ]);
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
@@ -197,12 +211,21 @@ export class Trial {
     const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
     const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].trouble}`;
     progress.begin('waiting until the nodes agree');
-    const unread = await this.#settle(all.slice(0, plan.nodes));
-    const times = [...(workload.latencies?.() ?? durationsOf(this.#recorder.operations))];
+    const durations = durationsOf(this.#recorder.operations);
+    const ofNodes = all.slice(0, plan.nodes);
+    const silence = await (workload.finish === undefined
+      ? this.#probe(ofNodes, played.steps)
+      : this.#settle(ofNodes));
+    const times = [...(workload.latencies?.() ?? durations)];
     const sorted = times.map((ms) => Math.round(ms * 10) / 10).sort((a, b) => a - b);
     const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
     const isSpread = workload.latencies !== undefined;
-    return { operations, failed, messages, latencyMs, isSpread, faults, doubt: never ?? unread };
+    const findings = {
+      doubt: never ?? silence,
+      faults: { requested: plan.faults, effective: faults.effective },
+    };
+    const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
+    return { ...figures, findings, isUnresponsive: silence !== null };
   }
 
   /** At least one for each node, for the final reads. */
@@ -223,6 +246,32 @@ export class Trial {
           tally: this.#tally,
         }),
     );
+  }
+
+  /**
+   * For workloads without final reads: goes on until every node has responded and one request has
+   * succeeded. An error counts as a response, because a follower may refuse all requests. Returns what is
+   * missing when the time is over; null: nothing.
+   */
+  async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
+    const [stage, { settleMs }] = [this.stage, this.#plan];
+    const endMs = stage.nowMs() + settleMs;
+    const silent = new Set(clients);
+    let [step, hasSucceeded] = [firstStep, false];
+    const isRecovered = (client: ProgramClient) => hasSucceeded && !silent.has(client);
+    const probe = async (client: ProgramClient): Promise<void> => {
+      while (!isRecovered(client) && !stage.signal.aborted && stage.nowMs() < endMs) {
+        const { requests, responses, successes } = client.counts;
+        await this.#exercise.step(client, step++);
+        if (client.counts.responses > responses) silent.delete(client);
+        hasSucceeded ||= client.counts.successes > successes;
+        if (client.counts.requests > requests && !isRecovered(client)) await stage.sleep(retryMs);
+      }
+    };
+    await Promise.all(clients.map(probe));
+    const when = `in the ${settleMs / 1000} s after the workload and its faults had ended`;
+    if (silent.size === 0) return hasSucceeded ? null : `no request succeeded ${when}`;
+    return `${[...silent].map(({ node }) => node).join(', ')} did not respond ${when}`;
   }
 
   /**
@@ -247,7 +296,7 @@ export class Trial {
     return null;
   }
 
-  #check(history: string): CheckerResult {
+  #check(history: string): HistoryResult {
     this.#venue.onCheck?.();
     const endMs = monotonicMs() + checkMsMax;
     const budget = { memoryBytesMax: checkBytesMax, isOver: () => monotonicMs() > endMs };

@@ -21,6 +21,8 @@ export interface GuestOptions {
   readonly onRefusal: (error: DsysError) => void;
   /** Before each of its events. */
   readonly onTurn?: () => void;
+  /** Before a timer of the program fires. It may pause or kill the guest. */
+  readonly onTimer?: (ms: number) => void;
 }
 
 /** Within one event, time stands still. A program that looks this often waits for it to move. */
@@ -88,6 +90,16 @@ export class Guest {
       isCanceled = true;
       cancel();
     };
+  }
+
+  /** Like `after`, for a timer that the program itself has set. */
+  setTimer(ms: number, callback: () => void): () => void {
+    let cancel = this.after(ms, () => {
+      outside(() => this.#options.onTimer?.(ms));
+      if (this.#held === null) this.attempt(callback);
+      else cancel = this.after(0, callback);
+    });
+    return () => cancel();
   }
 
   sleep(ms: number): Promise<void> {

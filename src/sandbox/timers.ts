@@ -84,7 +84,7 @@ class Timer {
     if (this.#cancel === null) return this;
     this.#cancel();
     const fire = (): void => this.#callback(this.#repeats ? this.refresh() : this);
-    this.#cancel = this.#ms === 0 ? this.#guest.soon(fire) : this.#guest.after(this.#ms, fire);
+    this.#cancel = this.#ms === 0 ? this.#guest.soon(fire) : this.#guest.setTimer(this.#ms, fire);
     return this;
   }
 

@@ -1,14 +1,15 @@
 // Plays faults that may overlap on a simulated stage, and tells each as a step of the story.
 
+import { countsOf } from '../checkers/evidence.ts';
 import { describeEffect, type Effect, type LiveEffect } from '../faults/fault.ts';
 import type { Agenda } from '../sandbox/agenda.ts';
-import type { BareStage } from '../world/stage.ts';
+import type { FaultCounts } from '../world/random-faults.ts';
+import { type BareStage, tookEffect } from '../world/stage.ts';
 
 export type StageEffect = LiveEffect | Extract<Effect, { kind: 'kill' | 'pause' | 'restart' }>;
 
 export class Saboteur {
-  /** How often each kind has happened. */
-  readonly counts: Record<string, number> = {};
+  readonly #started: StageEffect[] = [];
   readonly #stage: BareStage;
   readonly #agenda: Agenda;
   readonly #tell: (text: string) => void;
@@ -23,6 +24,12 @@ export class Saboteur {
     this.#tell = tell;
   }
 
+  get counts(): FaultCounts {
+    const hit = this.#started.filter((each) => isOfProcess(each) || tookEffect(this.#stage, each));
+    const count = (effects: readonly StageEffect[]) => countsOf(effects.map(({ kind }) => kind));
+    return { injected: count(this.#started), effective: count(hit) };
+  }
+
   /** Returns what ends it early. `why` follows its description. */
   start(effect: StageEffect, forMs: number, why = ''): () => void {
     let end = (): void => undefined;
@@ -31,7 +38,7 @@ export class Saboteur {
       end = resolve;
     });
     this.#agenda.after(forMs, end);
-    this.counts[effect.kind] = (this.counts[effect.kind] ?? 0) + 1;
+    this.#started.push(effect);
     this.#tell(`${describeEffect(effect)}${why}`);
     this.#active.set(
       end,

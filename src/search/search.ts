@@ -3,10 +3,20 @@
 //
 //   a run without faults ─► cues ─┐
 //                         seed ───┴─► plan ─► run ─► invalid? ─► fewer faults ─► story
+//                                      ▲       │
+//                                      └───────┘ one more fault, at a cue that only this run has reached
 //
-// Cues are the moments of a program at which a fault is likely to matter.
+// Cues are the moments of a program at which a fault is likely to matter. What happens with a seed never
+// depends on other seeds, so it can be repeated alone.
 
 import { createHash } from 'node:crypto';
+import {
+  type Evidence,
+  noEvidence,
+  sumEvidence,
+  withContext,
+  withNothingChecked,
+} from '../checkers/evidence.ts';
 import { DsysError } from '../errors.ts';
 import { smallest } from '../simulation/shrink.ts';
 
@@ -28,6 +38,9 @@ export interface Played {
   /** Everything that the program has done, one step on each line. */
   readonly trace: string;
   readonly cues: Cues;
+  readonly evidence: Evidence;
+  /** The system did not recover from its faults. One such run denies the whole search a pass. */
+  readonly isUnresponsive?: boolean;
 }
 
 export interface Subject<Plan extends WorldPlan, Run extends Played> {
@@ -36,6 +49,8 @@ export interface Subject<Plan extends WorldPlan, Run extends Played> {
   /** null: a world without faults. */
   draw(seed: string, cues: Cues | null): Plan;
   play(plan: Plan): Promise<Run>;
+  /** A plan that also hits what the run has newly reached. `known`: the cues of earlier runs of its seed. */
+  followUp?(attempt: Attempt<Plan, Run>, known: Cues, round: number): Plan | null;
   /** Plans that may fail in the same way, the simplest first. */
   simpler?(failure: Attempt<Plan, Run>): readonly Plan[];
 }
@@ -53,9 +68,12 @@ export interface Finding<Plan, Run> extends Attempt<Plan, Run> {
   readonly undecided: number;
   /** Of all these runs. */
   readonly traceHash: string;
+  readonly evidence: Evidence;
 }
 
-const calmSeed = '0';
+/** It has no faults. */
+export const calmSeed = '0';
+const followUpsMax = 3;
 /** So often, a run that passes is repeated to see whether it is deterministic. */
 const repeatEvery = 25;
 const shrinkRunsMax = 100;
@@ -71,29 +89,63 @@ export async function search<Plan extends WorldPlan, Run extends Played>(
   const calm = await attempt(subject, subject.draw(calmSeed, null), true);
   const latest = { valid: calm, invalid: calm, unknown: calm };
   const hash = createHash('sha256');
-  let [played, undecided] = [0, 0];
+  let [played, undecided, evidence] = [0, 0, noEvidence];
+  let unresponsive: Attempt<Plan, Run> | undefined;
   const start = (seed: string, at: number) =>
-    attempt(
-      subject,
-      subject.draw(seed, seed === calmSeed ? null : calm.run.cues),
-      at % repeatEvery === 0,
-    );
-  for await (const each of inOrder(seeds, start, 2 * subject.lanes - 1)) {
-    const { verdict, trace } = each.run;
-    latest[verdict] = each;
+    playSeed(subject, seed, { cues: calm.run.cues, repeats: at % repeatEvery === 0 });
+  for await (const attempts of inOrder(seeds, start, 2 * subject.lanes - 1)) {
+    for (const each of attempts) {
+      latest[each.run.verdict] = each;
+      evidence = sumEvidence(evidence, evidenceOf(each.run));
+      if (each.run.isUnresponsive) unresponsive ??= each;
+      hash.update(each.run.trace);
+    }
+    const { run } = attempts.find((each) => each.run.verdict === 'invalid') ?? attempts[0];
     played += 1;
-    undecided += Number(verdict === 'unknown');
-    hash.update(trace);
-    onSeed(each.run);
-    if (verdict === 'invalid') break;
+    undecided += Number(run.verdict === 'unknown');
+    onSeed(run);
+    if (run.verdict === 'invalid') break;
   }
-  const totals = { seeds: played, undecided, traceHash: hash.digest('hex').slice(0, 16) };
+  const totals = {
+    seeds: played,
+    undecided,
+    traceHash: hash.digest('hex').slice(0, 16),
+    evidence: withContext(evidence, { faults: evidence.faults }),
+  };
   if (latest.invalid.run.verdict === 'invalid')
     return { ...totals, ...(await simplest(subject, latest.invalid)) };
-  return {
-    ...totals,
-    ...latest[played - undecided < played * decidedShareMin ? 'unknown' : 'valid'],
-  };
+  const isDecided = played - undecided >= played * decidedShareMin;
+  return { ...totals, ...(unresponsive ?? latest[isDecided ? 'valid' : 'unknown']) };
+}
+
+/** The run of the seed, and its follow-ups up to the first failure. */
+async function playSeed<Plan extends WorldPlan, Run extends Played>(
+  subject: Subject<Plan, Run>,
+  seed: string,
+  { cues, repeats }: { readonly cues: Cues; readonly repeats: boolean },
+): Promise<readonly [Attempt<Plan, Run>, ...Attempt<Plan, Run>[]]> {
+  const first = await attempt(
+    subject,
+    subject.draw(seed, seed === calmSeed ? null : cues),
+    repeats,
+  );
+  const followUps: Attempt<Plan, Run>[] = [];
+  let [last, known] = [first, cues];
+  while (last.run.verdict !== 'invalid' && followUps.length < followUpsMax) {
+    const plan = subject.followUp?.(last, known, followUps.length) ?? null;
+    if (plan === null) break;
+    known = { ...known, ...last.run.cues };
+    last = await attempt(subject, plan, false);
+    followUps.push(last);
+  }
+  return [first, ...followUps];
+}
+
+/** A run without a verdict proves nothing, neither about its operations nor about its faults. */
+function evidenceOf({ verdict, evidence }: Played): Evidence {
+  if (verdict !== 'unknown') return evidence;
+  const faults = { requested: evidence.faults?.requested ?? [], effective: {} };
+  return { ...withNothingChecked(evidence, 'in runs without a verdict'), faults };
 }
 
 export function hashOf({ trace }: Played): string {

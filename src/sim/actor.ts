@@ -1,4 +1,4 @@
-// One program of a simulation through all its starts, with the faults that hit its calls.
+// One program of a simulation through all its starts, with the faults that hit its calls and timers.
 
 import type { Db } from '../client/api.ts';
 import { type ClientPlatform, withJumps } from '../client/platform.ts';
@@ -11,9 +11,9 @@ import { placeIn, stackHere } from '../sandbox/places.ts';
 import type { Saboteur } from '../search/saboteur.ts';
 import type { Step } from '../search/story.ts';
 import type { SimulatedClients } from '../simulation/clients.ts';
-import type { Program, World } from './api.ts';
+import type { FaultName, Program, World } from './api.ts';
 import { GuestLink } from './guest-link.ts';
-import { cueOf, lockMsMax, type Mishap } from './mishaps.ts';
+import { cueOf, lockMsMax, type Mishap, timerMethod } from './mishaps.ts';
 import { type Act, narratedDb } from './narrated-db.ts';
 import { wrong } from './settings.ts';
 
@@ -28,6 +28,10 @@ export interface Scene {
   wallMs(): number;
   advance(time: string | number): Promise<void>;
   tell(step: Omit<Step, 't'>): void;
+  /** Counts a fault that has taken effect. */
+  onFault(kind: FaultName): void;
+  /** Counts a call that has ended, or a timer that has fired. */
+  onOperation(error: unknown): void;
   /** Counts a call, and returns the faults that hit it. */
   mishapsAt(cue: string): readonly Mishap[];
   onError(actor: Actor, error: unknown): void;
@@ -90,9 +94,11 @@ export class Actor {
       log: (line) => this.#tell('log', `logs: ${line}`),
       onError: (error) => scene.onError(this, error),
       onRefusal: (error) => scene.onRefusal(error),
+      onTimer: (ms) => this.#onTimer(ms, life),
     });
-    this.#life = { guest, link: new GuestLink(guest, scene.agenda), open: new Set() };
-    const world = this.#worldOf(this.#life);
+    const life: Life = { guest, link: new GuestLink(guest, scene.agenda), open: new Set() };
+    this.#life = life;
+    const world = this.#worldOf(life);
     worlds.set(guest, world);
     const run = async (): Promise<void> => {
       await this.#program.call(undefined, world);
@@ -143,7 +149,7 @@ export class Actor {
       async sleep(ms) {
         if (typeof ms !== 'number' || Number.isNaN(ms))
           throw wrong('the time to sleep', 'a number', ms);
-        await guest.sleep(Math.max(1, Math.ceil(ms)));
+        await new Promise<void>((resolve) => guest.setTimer(Math.max(1, Math.ceil(ms)), resolve));
       },
       crash: (target = this.name === 'test' ? 'leader' : this.name) =>
         ask(() => scene.crash(target)),
@@ -164,6 +170,12 @@ export class Actor {
     return narratedDb(db, (act, lockMs) => this.#perform(act, life, lockMs));
   }
 
+  #onTimer(ms: number, life: Life): void {
+    this.#scene.onOperation(null);
+    for (const mishap of this.#scene.mishapsAt(cueOf(this.name, timerMethod, false)))
+      if (life.guest.isAlive) this.#strike(mishap, life, `its timer of ${timeOf(ms)} fires`, null);
+  }
+
   async #perform<Result>(act: Act<Result>, life: Life, lockMs: number): Promise<Result> {
     const { guest, link, open } = life;
     if (!guest.isAlive) {
@@ -179,7 +191,7 @@ export class Actor {
     const ofLink = mishaps.filter(({ kind }) => kind === 'lose' || kind === 'delay');
     const strike = (some: readonly Mishap[]): void => {
       for (const mishap of some)
-        if (guest.isAlive) outside(() => this.#strike(mishap, life, act.text(), place));
+        if (guest.isAlive) outside(() => this.#strike(mishap, life, `\`${act.text()}\``, place));
     };
     const meet = (when: Mishap['when']): Promise<void> => {
       strike(mishaps.filter((mishap) => mishap.when === when && !ofLink.includes(mishap)));
@@ -192,8 +204,10 @@ export class Actor {
     try {
       const result = await act.work(() => strike(unsent.splice(0)));
       this.#tell(act.role, `${act.text()} → ${act.shown(result)}`);
+      this.#scene.onOperation(null);
       return result;
     } catch (error) {
+      this.#scene.onOperation(error);
       this.#tell(act.role, `${act.text()} → ${error instanceof DsysError ? error.code : 'throws'}`);
       throw error;
     } finally {
@@ -204,24 +218,33 @@ export class Actor {
     }
   }
 
-  #strike(mishap: Mishap, { guest, link }: Life, call: string, place: string | null): void {
+  /** `point`: the call or timer, as text. */
+  #strike(mishap: Mishap, { guest, link }: Life, point: string, place: string | null): void {
     const { kind, when, ms, effect } = mishap;
     const tell = (text: string): void => this.#tell('fault', text, place);
     if (this.#scene.isHealed) return;
     if (effect !== undefined) this.#scene.saboteur.start(effect, ms);
-    else if (kind === 'crash') this.crash(ms, ` ${when} \`${call}\``, place);
-    else if (kind === 'skew') {
-      tell(`its clock jumps by ${offsetOf(ms)} ${when} \`${call}\``);
-      this.#clockOffMs += ms;
-    } else if (kind === 'pause') {
-      tell(`is paused for ${timeOf(ms)} ${when} \`${call}\``);
-      guest.pause();
-      this.#recoverAfter(ms, () => guest.resume());
-    } else {
+    else if (kind === 'lose' || kind === 'delay') {
       const what = when === 'after' ? 'the answer of' : 'the request';
-      tell(`${what} \`${call}\` is ${kind === 'lose' ? 'lost' : `delayed by ${timeOf(ms)}`}`);
-      link.troubles.add(mishap);
+      let hasHit = false;
+      link.troubles.set(mishap, () => {
+        if (hasHit) return;
+        hasHit = true;
+        this.#scene.onFault(kind);
+        tell(`${what} ${point} is ${kind === 'lose' ? 'lost' : `delayed by ${timeOf(ms)}`}`);
+      });
       this.#scene.agenda.after(ms, () => link.troubles.delete(mishap));
+    } else {
+      this.#scene.onFault(kind);
+      if (kind === 'crash') this.crash(ms, ` ${when} ${point}`, place);
+      else if (kind === 'skew') {
+        tell(`its clock jumps by ${offsetOf(ms)} ${when} ${point}`);
+        this.#clockOffMs += ms;
+      } else {
+        tell(`is paused for ${timeOf(ms)} ${when} ${point}`);
+        guest.pause();
+        this.#recoverAfter(ms, () => guest.resume());
+      }
     }
   }
 

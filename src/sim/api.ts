@@ -1,5 +1,6 @@
-// The types of `dsys/sim`. They refer to no others than those of the client library.
+// The types of `dsys/sim`. They refer to no others than those of the client library and the evidence.
 
+import type { Evidence } from '../checkers/evidence.ts';
 import type { Db } from '../client/api.ts';
 
 export const faultNames = [
@@ -71,4 +72,6 @@ export interface SimulateResult {
   readonly undecided: number;
   /** The same whenever the programs have done the same. */
   readonly traceHash: string;
+  /** Of all runs together. Operations are the calls of clients and the timers that have fired. */
+  readonly evidence: Evidence;
 }

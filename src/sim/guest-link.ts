@@ -1,15 +1,22 @@
 // Puts the client library inside a simulated process: its timers and its answers wait while the process is
 // paused, and end when it crashes. The frames between it and the cluster can be lost or delayed.
+//
+// Before the request of a call, the client may ask for the feature level, begin a lease, or be redirected.
+// These frames always arrive. Otherwise a call would fail before it could take effect, and the lost response
+// would never happen.
 
 import type { ClientPlatform, ClientSocket, SocketOptions } from '../client/platform.ts';
+import { isOf, type Result } from '../core/model/operation.ts';
 import type { Agenda } from '../sandbox/agenda.ts';
 import { type Guest, outside } from '../sandbox/guest.ts';
+import { simulatedCluster } from '../simulation/initial-cluster.ts';
 import { trueMs } from '../simulation/machine.ts';
+import { decodeReplies, decodeRequests } from '../wire/frame.ts';
 import type { Mishap } from './mishaps.ts';
 
 export class GuestLink {
-  /** Those of the kinds `lose` and `delay` that are in effect. */
-  readonly troubles = new Set<Mishap>();
+  /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */
+  readonly troubles = new Map<Mishap, () => void>();
   readonly #guest: Guest;
   readonly #agenda: Agenda;
   readonly #sockets: ClientSocket[] = [];
@@ -40,13 +47,13 @@ export class GuestLink {
       events: {
         onUp: () => later(() => events.onUp()),
         onDown: (fault) => later(() => events.onDown(fault)),
-        onFrame: (frame) => this.#trouble('after') ?? later(() => events.onFrame(frame)),
+        onFrame: (frame) => this.#trouble('after', frame) ?? later(() => events.onFrame(frame)),
       },
     });
     this.#sockets.push(socket);
     return {
       send: async (frame) => {
-        const trouble = this.#trouble('before');
+        const trouble = this.#trouble('before', frame);
         if (trouble === undefined) await socket.send(frame);
         else if (trouble.kind === 'delay')
           this.#agenda.after(trouble.ms, () => void socket.send(frame));
@@ -58,7 +65,37 @@ export class GuestLink {
     };
   }
 
-  #trouble(when: Mishap['when']): Mishap | undefined {
-    return [...this.troubles].find((trouble) => trouble.when === when);
+  #trouble(when: Mishap['when'], frame: Uint8Array): Mishap | undefined {
+    const [trouble, onHit] = [...this.troubles].find(([each]) => each.when === when) ?? [];
+    if (trouble === undefined) return undefined;
+    if (when === 'before' ? onlyPrepares(frame) : onlyInforms(frame)) return undefined;
+    onHit?.();
+    return trouble;
   }
+}
+
+const cluster = { clusterId: simulatedCluster };
+
+function onlyPrepares(frame: Uint8Array): boolean {
+  const decoded = decodeRequests(frame, cluster);
+  return (
+    decoded.kind === 'frame' &&
+    decoded.requests.every(
+      ({ operation }) => isOf(operation, 'query') || operation.kind === 'lease-begin',
+    )
+  );
+}
+
+const information: readonly Result['kind'][] = ['status', 'topology', 'control', 'lease'];
+
+function onlyInforms(frame: Uint8Array): boolean {
+  const decoded = decodeReplies(frame, cluster);
+  return (
+    decoded.kind === 'frame' &&
+    decoded.replies.every(({ result }) =>
+      result.kind === 'refused'
+        ? result.refusal.reason === 'not-leader'
+        : information.includes(result.kind),
+    )
+  );
 }

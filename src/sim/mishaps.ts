@@ -1,5 +1,5 @@
-// Draws the faults of one world. Each is tied to a call that a program makes, because a program that
-// takes 30 ms would hardly ever meet a fault at a random time.
+// Draws the faults of one world. Each is tied to a call that a program makes, or to one of its timers,
+// because a program that takes 30 ms would hardly ever meet a fault at a random time.
 
 import { tick } from '../core/model/ids.ts';
 import { limits } from '../core/model/limits.ts';
@@ -54,6 +54,15 @@ const outlasting = {
   outlastsLock: true,
 } as const;
 
+/** Stands for all timers of a program. */
+export const timerMethod = 'timer';
+/** The others need a request to the cluster. */
+const atTimers: readonly FaultName[] = ['pause', 'crash', 'skew'];
+/** Of the runs that have faults at calls, this share also has one at a timer. */
+const timerShare = 0.3;
+
+const isTimer = (cue: string): boolean => cue.endsWith(`: ${timerMethod}`);
+
 /** For example `shop: incr`, or `shop: put with a lock`. */
 export function cueOf(program: string, method: string, hasLock: boolean): string {
   return `${program}: ${method}${hasLock ? ' with a lock' : ''}`;
@@ -68,28 +77,78 @@ export function delayOf(mishaps: readonly Mishap[]): number {
   );
 }
 
-/** `cues`: how often each call was made without faults. */
+type InjectionPoint = Pick<Mishap, 'cue' | 'call'>;
+
+/** `cues`: how often each call was made, and timers fired, without faults. */
 export function drawMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
-  const random = seededRandom(`${seed}/mishaps`);
-  const calls = Object.entries(cues ?? {});
+  const all = Object.entries(cues ?? {});
+  const calls = all.filter(([cue]) => !isTimer(cue));
+  const timers = all.filter(([cue]) => isTimer(cue) && kindsAt(cue, settings).length > 0);
+  const atCalls = drawSeveral(seededRandom(`${seed}/mishaps`), calls, settings);
+  const random = seededRandom(`${seed}/timers`);
+  const countMax = atCalls.length === 0 ? Infinity : Number(random.chance(timerShare));
+  return {
+    seed,
+    faults: [...atCalls, ...drawSeveral(random, timers, settings).slice(0, countMax)],
+  };
+}
+
+/**
+ * Error handlers and recovery after a crash make calls that the run without faults does not make. Returns
+ * the plan with one more fault, at such a call; null if there is none.
+ */
+export function withFollowUp(
+  { seed, faults }: MishapPlan,
+  { reached, known }: Readonly<Record<'reached' | 'known', Cues>>,
+  settings: Settings,
+): MishapPlan | null {
+  const random = seededRandom(`${seed}/follow-up/${faults.length}`);
+  const more = Object.entries(reached).filter(
+    ([cue, count]) => count > (known[cue] ?? 0) && kindsAt(cue, settings).length > 0,
+  );
+  const unseen = more.filter(([cue]) => known[cue] === undefined);
+  if (more.length === 0) return null;
+  const [cue, count] = pick(random, unseen.length > 0 && random.chance(0.75) ? unseen : more);
+  const call = random.between((known[cue] ?? 0) + 1, count);
+  return { seed, faults: [...faults, ...drawAt(random, { cue, call }, settings)] };
+}
+
+function drawSeveral(
+  random: Random,
+  counts: readonly (readonly [string, number])[],
+  settings: Settings,
+): readonly Mishap[] {
   const faults: Mishap[] = [];
-  for (let left = calls.length === 0 ? 0 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
-    const [cue, count] = pick(random, calls);
+  for (let left = counts.length === 0 ? 0 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
+    const [cue, count] = pick(random, counts);
     const last = faults.at(-1);
     // What a program does about one fault is rarely ready for another.
-    const call =
+    const point =
       last !== undefined && random.chance(0.3)
         ? { cue: last.cue, call: last.call + 1 }
         : { cue, call: random.between(1, count) };
-    const kinds = settings.faults
-      .filter((kind) => kind !== 'crash' || !call.cue.startsWith('test: '))
-      .flatMap((kind) => Array<FaultName>(weights[kind]).fill(kind));
-    if (kinds.includes('pause') && call.cue.endsWith(' with a lock') && random.chance(0.5))
-      faults.push({ ...call, ...outlasting });
-    else if (kinds.length > 0)
-      faults.push({ ...call, ...drawMishap(random, pick(random, kinds), settings.nodes) });
+    faults.push(...drawAt(random, point, settings));
   }
-  return { seed, faults };
+  return faults;
+}
+
+function kindsAt(cue: string, { faults }: Settings): readonly FaultName[] {
+  return faults
+    .filter((kind) => kind !== 'crash' || !cue.startsWith('test: '))
+    .filter((kind) => !isTimer(cue) || atTimers.includes(kind));
+}
+
+/** Empty if none of the wanted kinds can happen there. */
+function drawAt(random: Random, point: InjectionPoint, settings: Settings): readonly Mishap[] {
+  const { cue } = point;
+  const kinds = kindsAt(cue, settings).flatMap((kind) =>
+    Array<FaultName>(weights[kind]).fill(kind),
+  );
+  if (kinds.length === 0) return [];
+  if (kinds.includes('pause') && cue.endsWith(' with a lock') && random.chance(0.5))
+    return [{ ...point, ...outlasting }];
+  const mishap = { ...point, ...drawMishap(random, pick(random, kinds), settings.nodes) };
+  return [isTimer(cue) ? { ...mishap, when: 'before' } : mishap];
 }
 
 function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap, 'cue' | 'call'> {

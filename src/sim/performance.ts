@@ -2,6 +2,7 @@
 // returns or something fails.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
+import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
 import { lookMs } from '../client/leased-locks.ts';
 import { nodeId } from '../core/model/ids.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
@@ -11,12 +12,13 @@ import { Agenda } from '../sandbox/agenda.ts';
 import { placeIn } from '../sandbox/places.ts';
 import type { Replayed } from '../search/case-file.ts';
 import { Saboteur } from '../search/saboteur.ts';
-import type { Played } from '../search/search.ts';
+import { calmSeed, type Played } from '../search/search.ts';
 import { passagesOf, type Step, storyOf, traceOf } from '../search/story.ts';
 import type { SimulatedClients } from '../simulation/clients.ts';
 import { trueMs } from '../simulation/machine.ts';
 import { jumpOf } from '../world/time-jump.ts';
 import { Actor, type Scene } from './actor.ts';
+import type { FaultName } from './api.ts';
 import { Background } from './background.ts';
 import { delayOf, type Mishap, type MishapPlan } from './mishaps.ts';
 import { expectAmong, type Settings } from './settings.ts';
@@ -24,6 +26,8 @@ import { expectAmong, type Settings } from './settings.ts';
 export interface Performed extends Replayed {
   /** What the program has thrown. */
   readonly cause?: unknown;
+  /** True if a call has failed or a program has crashed, so that other code has run than usually. */
+  readonly hasRecovered: boolean;
 }
 
 type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
@@ -46,6 +50,8 @@ export class Performance implements Scene {
   readonly #programs: ReadonlyMap<string, Actor>;
   readonly #steps: Step[] = [];
   readonly #cues: Record<string, number> = {};
+  readonly #faults: FaultName[] = [];
+  readonly #operations = { all: 0, answered: 0, failed: 0 };
   #startMs = 0;
   #hasFaults = false;
   /** null: the run is over. */
@@ -92,6 +98,8 @@ export class Performance implements Scene {
       story: ending.verdict === 'valid' && this.#cluster.timeline === null ? [] : storyOf(steps),
       trace: traceOf(steps),
       cues: this.#cues,
+      evidence: this.#evidence(),
+      hasRecovered: this.#operations.failed > 0 || this.#faults.includes('crash'),
       events: events.sort((a, b) => a.t - b.t),
     };
   }
@@ -114,6 +122,19 @@ export class Performance implements Scene {
     if (steps === stepsMax) this.#neverEnds(`has not ended after ${stepsMax} steps`);
   }
 
+  onFault(kind: FaultName): void {
+    if (this.#resolve !== null) this.#faults.push(kind);
+  }
+
+  onOperation(error: unknown): void {
+    if (this.#resolve === null) return;
+    this.#operations.all += 1;
+    this.#operations.failed += Number(error !== null);
+    this.#operations.answered += Number(
+      !(error instanceof DsysError && error.outcome === 'unknown'),
+    );
+  }
+
   mishapsAt(cue: string): readonly Mishap[] {
     if (this.isHealed || cue.startsWith('setup: ')) return [];
     const call = (this.#cues[cue] ?? 0) + 1;
@@ -131,7 +152,7 @@ export class Performance implements Scene {
     }
     const place = placeIn(stack);
     this.tell({ who: actor.name, role: 'failure', text: why, place });
-    const symptom = cause instanceof DsysError ? cause.code : (place ?? 'error');
+    const symptom = cause instanceof DsysError ? cause.code : (place ?? withoutNumbers(why));
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
   }
 
@@ -142,7 +163,10 @@ export class Performance implements Scene {
   async crash(target: string): Promise<void> {
     const { stage } = this.#cluster;
     expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...stage.nodes]);
-    if (this.#programs.has(target)) return this.#programs.get(target)?.crash(restartMs);
+    if (this.#programs.has(target)) {
+      this.onFault('crash');
+      return this.#programs.get(target)?.crash(restartMs);
+    }
     const node = target === 'leader' ? await this.#cluster.leader() : target;
     if (node !== null) this.saboteur.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
@@ -165,6 +189,16 @@ export class Performance implements Scene {
 
   get #actors(): readonly Actor[] {
     return [this.#setup, ...this.#programs.values(), this.#test];
+  }
+
+  /** The assertions of the test are the check, so every operation counts as checked. */
+  #evidence(): Evidence {
+    const { all: operations, answered } = this.#operations;
+    const { partition: split, ...ofCluster } = this.saboteur.counts.effective;
+    const effective = { ...countsOf(this.#faults), ...ofCluster, ...(split && { split }) };
+    const requested = this.seed === calmSeed ? [] : this.#settings.faults;
+    const counts = { ...noEvidence, operations, answered, checked: operations };
+    return withContext(counts, { faults: { requested, effective } });
   }
 
   async #perform(): Promise<void> {
@@ -206,7 +240,18 @@ export class Performance implements Scene {
 /** Besides those that can be retried, or whose outcome is unknown. */
 const faultCodes: readonly ErrorCode[] = ['lock-lost', 'fenced', 'not-at-all'];
 
-function comesFromFaults(error: unknown): boolean {
-  if (!(error instanceof DsysError)) return false;
-  return error.retryable || error.outcome === 'unknown' || faultCodes.includes(error.code);
+/** Programs wrap errors in their own, and `Promise.any` collects them. */
+function comesFromFaults(error: unknown, seen = new Set<unknown>()): boolean {
+  if (typeof error !== 'object' || error === null || seen.has(error)) return false;
+  if (error instanceof DsysError)
+    return error.retryable || error.outcome === 'unknown' || faultCodes.includes(error.code);
+  const path = new Set([...seen, error]);
+  const { cause, errors } = error as Partial<AggregateError>;
+  const inner = Array.isArray(errors) && errors.length > 0 ? errors : [cause];
+  return inner.every((each) => comesFromFaults(each, path));
+}
+
+/** For an error without a place. With fewer faults, the same violation has other counts and times. */
+function withoutNumbers(message: string): string {
+  return message.split('\n')[0]?.replaceAll(/\d+/g, '#') ?? '';
 }

@@ -5,6 +5,7 @@
 //                              ▲ frames                                          ▼ calls
 //                          GuestLink ◄──────── the client library ◄───────── narratedDb
 
+import { type Evidence, missedAllFaults, noEvidence } from '../checkers/evidence.ts';
 import { detour } from '../client/platform.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { inSandbox, prepareSandbox } from '../sandbox/sandbox.ts';
@@ -13,11 +14,12 @@ import { type Finding, hashOf, search } from '../search/search.ts';
 import { runnable } from '../terminal/invocation.ts';
 import { currentWorld } from './actor.ts';
 import type { Program, SimulateOptions, SimulateResult } from './api.ts';
-import { drawMishaps, type MishapPlan } from './mishaps.ts';
+import { drawMishaps, type MishapPlan, withFollowUp } from './mishaps.ts';
 import { Performance, type Performed } from './performance.ts';
 import { type Settings, settingsOf, wrong } from './settings.ts';
 import { noteCall, replayOrder } from './test-runner.ts';
 
+export type { Evidence, FaultEvidence, Omission } from '../checkers/evidence.ts';
 export type { FaultName, Program, SimulateOptions, SimulateResult, World } from './api.ts';
 
 // Now, because the modules of the program may keep references to timers when they are loaded.
@@ -26,8 +28,8 @@ detour.connect = () => currentWorld()?.connect();
 
 /**
  * Calls `test` once or more for each seed. Rejects with `not-as-expected` if it or one of the programs
- * throws, with `not-simulated`, or with `not-deterministic`. Without `test`, a run ends when all programs
- * have returned.
+ * throws, or if the runs prove nothing; with `not-simulated`; or with `not-deterministic`. Without `test`, a
+ * run ends when all programs have returned.
  */
 export function simulate(test: Program): Promise<SimulateResult>;
 export function simulate(options: SimulateOptions, test?: Program): Promise<SimulateResult>;
@@ -50,9 +52,11 @@ export async function simulate(
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
     const found = await inSandbox(() => searchWorlds(settings));
-    const { seeds, undecided, traceHash, run } = found;
-    if (run.verdict === 'valid') return { seeds, undecided, traceHash };
-    throw failureOf(found, saveCase(found, { ...caller, args: caller.args() }, options.out));
+    const { seeds, undecided, traceHash, evidence, run } = found;
+    if (run.verdict !== 'valid')
+      throw failureOf(found, saveCase(found, { ...caller, args: caller.args() }, options.out));
+    expectEvidence(evidence, seeds);
+    return { seeds, undecided, traceHash, evidence };
   } catch (error) {
     // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
@@ -69,6 +73,12 @@ function searchWorlds(settings: Settings): Promise<Finding<MishapPlan, Performed
       lanes: 1,
       draw: (seed, cues) => drawMishaps(seed, cues, settings),
       play: (plan) => new Performance(plan, settings).play(),
+      followUp({ plan, run: { cues: reached, hasRecovered } }, known, round) {
+        // After a pause, programs also poll more often, but that is the same code as before.
+        const hasNewCalls = Object.keys(reached).some((cue) => !(cue in known));
+        if (!hasNewCalls && !(hasRecovered && round === 0)) return null;
+        return withFollowUp(plan, { reached, known }, settings);
+      },
     },
     settings.seeds,
   );
@@ -82,22 +92,45 @@ async function replay(
   const order = replayOrder();
   if (order === null) return null;
   if (order.caller.test !== test || order.caller.call !== call)
-    return { seeds: 0, undecided: 0, traceHash: '' };
+    return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence };
   if (order.port !== null) awaitDebugger(order.port);
   try {
     const { cause, ...run } = await inSandbox(() =>
       new Performance(order.plan as MishapPlan, settings, true).play(),
     );
     order.answer({ run });
-    return { seeds: 1, undecided: Number(run.verdict === 'unknown'), traceHash: hashOf(run) };
+    const undecided = Number(run.verdict === 'unknown');
+    return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
   } catch (error) {
     if (error instanceof DsysError) order.answer({ error: { ...error, message: error.message } });
     throw error;
   }
 }
 
+function expectEvidence(evidence: Evidence, seeds: number): void {
+  const unknown = (message: string, hint: string): DsysError =>
+    new DsysError({
+      code: 'not-as-expected',
+      message,
+      hint,
+      details: { seeds, verdict: 'unknown', evidence },
+    });
+  if (evidence.checked === 0)
+    throw unknown(
+      'nothing was tested: the code has made no call to the cluster, and no timer has fired',
+      'await the work in the function that you pass to simulate',
+    );
+  const requested = evidence.faults?.requested.join(', ');
+  if (missedAllFaults(evidence.faults))
+    throw unknown(
+      `none of the requested faults took effect in a run with a verdict (${requested})`,
+      'crash hits only programs, not the test; lose, delay, kill, split and slow need calls to the ' +
+        'cluster; to test without faults, pass faults: []',
+    );
+}
+
 function failureOf(
-  { plan, run, seeds, undecided }: Finding<MishapPlan, Performed>,
+  { plan, run, seeds, undecided, evidence }: Finding<MishapPlan, Performed>,
   replay: string,
 ): DsysError {
   const { verdict, why, story, cause } = run;
@@ -111,7 +144,10 @@ function failureOf(
     message: [opening, ...story].join('\n'),
     hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
     // Not enumerable, or test runners would print the story twice.
-    details: Object.defineProperty(details, 'story', { value: story }),
+    details: Object.defineProperties(details, {
+      story: { value: story },
+      evidence: { value: evidence },
+    }),
     cause,
   });
 }

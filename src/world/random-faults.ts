@@ -1,6 +1,7 @@
 // Faults at random: how one is drawn, for the simulator and for workloads, and how they disturb a stage while
 // a workload runs.
 
+import { countsOf } from '../checkers/evidence.ts';
 import { quorumOf } from '../core/model/configuration.ts';
 import { type NodeId, nodeId, type Tick, tick } from '../core/model/ids.ts';
 import { limits } from '../core/model/limits.ts';
@@ -19,7 +20,7 @@ import {
   messageKinds,
 } from '../faults/fault.ts';
 import { didYouMean } from '../home/did-you-mean.ts';
-import { type BareStage, leaderOf } from './stage.ts';
+import { type BareStage, leaderOf, tookEffect } from './stage.ts';
 
 /** Faults that happen by themselves, unlike changes by the operator. */
 export type WorldFault = Exclude<Fault, MembershipFault | Corrupt>;
@@ -225,62 +226,71 @@ const restMs = [200, 1500] as const;
 /** Before a power cut, most of the disks are busy, so that they have something to lose. */
 const busyMs = 200;
 
-/** Disturbs the stage until it is over. Returns how often each kind has happened. */
+/** How many faults of each kind were started, and how many of them took effect. */
+export type FaultCounts = Readonly<
+  Record<'injected' | 'effective', Readonly<Record<string, number>>>
+>;
+
+/** Disturbs the stage until it is over. */
 export async function disturb(options: {
   readonly stage: BareStage;
   readonly random: Random;
   readonly kinds: readonly Disturbance[];
   readonly isOver: () => boolean;
-}): Promise<Readonly<Record<string, number>>> {
+}): Promise<FaultCounts> {
   const { stage, random, kinds, isOver } = options;
-  const counts: Record<string, number> = {};
+  const [injected, effective]: [string[], string[]] = [[], []];
   while (!isOver() && kinds.length > 0) {
     const kind = pick(random, kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
     const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
-    const ends: (() => Promise<void>)[] = [];
-    for (const each of companion === undefined ? [kind] : [companion, kind]) {
-      ends.push(await begin(stage, random, each));
-      counts[each] = (counts[each] ?? 0) + 1;
-    }
+    const started = new Map<Disturbance, StartedFault>();
+    for (const each of companion === undefined ? [kind] : [companion, kind])
+      started.set(each, await begin(stage, random, each));
+    injected.push(...started.keys());
     await sleepUntil(stage, random.between(...lastsMs), isOver);
-    for (const end of ends) await end();
+    for (const [each, { end, effect }] of started) {
+      await end();
+      if (effect === undefined || tookEffect(stage, effect)) effective.push(each);
+    }
     await sleepUntil(stage, random.between(...restMs), isOver);
   }
-  return counts;
+  return { injected: countsOf(injected), effective: countsOf(effective) };
 }
 
-/** Returns the function that ends the fault. */
-async function begin(
-  stage: BareStage,
-  random: Random,
-  kind: Disturbance,
-): Promise<() => Promise<void>> {
+interface StartedFault {
+  readonly end: () => Promise<void>;
+  /** Absent for an action on a process, which always takes effect. */
+  readonly effect?: LiveEffect;
+}
+
+async function begin(stage: BareStage, random: Random, kind: Disturbance): Promise<StartedFault> {
   const victims = await drawVictims(stage, random);
   const members = stage.nodes.map(nodeId);
   const fault = drawFault(random, { kind, at: tick(0), members, victims });
   switch (fault.kind) {
     case 'kill':
       await stage.act('kill', fault.node);
-      return () => stage.act('start', fault.node);
+      return { end: () => stage.act('start', fault.node) };
     case 'pause':
       await stage.act('pause', fault.node);
-      return () => stage.act('resume', fault.node);
+      return { end: () => stage.act('resume', fault.node) };
     case 'restart':
       await stage.act('restart', fault.node);
-      return async () => undefined;
-    case 'power-cut':
-      return cutPower(
-        stage,
-        members.filter((node) => node !== fault.node),
-      );
+      return { end: async () => undefined };
+    case 'power-cut': {
+      const busy = members.filter((node) => node !== fault.node);
+      return { end: await cutPower(stage, busy) };
+    }
     default: {
-      const end = await stage.disturb(effectOf(fault) as LiveEffect, lastsMsMax);
-      return async () => {
-        await end();
+      const effect = effectOf(fault) as LiveEffect;
+      const endEffect = await stage.disturb(effect, lastsMsMax);
+      const end = async (): Promise<void> => {
+        await endEffect();
         // A full disk stops the node.
         if (fault.kind === 'disk-full') await stage.act('start', 'all');
       };
+      return { end, effect };
     }
   }
 }

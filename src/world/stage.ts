@@ -28,6 +28,17 @@ export interface BareStage {
   disturb(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
   /** Ends all faults. */
   heal(): Promise<void>;
+  /** Whether a fault that `disturb` has started changed any message. Absent if the stage cannot see that. */
+  hasHit?(effect: LiveEffect): boolean;
+}
+
+/**
+ * The nodes of a store confirm each fault, and never stop sending to each other. So a fault takes effect
+ * there unless it needs a link and there is only one node.
+ */
+export function tookEffect(stage: BareStage, effect: LiveEffect): boolean {
+  const needsLink = 'from' in effect || effect.kind === 'partition' || effect.kind === 'isolate';
+  return stage.hasHit?.(effect) ?? (!needsLink || stage.nodes.length > 1);
 }
 
 /** A stage whose nodes are a store. */

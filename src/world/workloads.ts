@@ -6,7 +6,7 @@ import { can } from '../client/abilities.ts';
 import type { Db, Transaction } from '../client/api.ts';
 import { pick, type Random, seededRandom } from '../core/model/random.ts';
 import { DsysError } from '../errors.ts';
-import { type Disturbance, disturb } from './random-faults.ts';
+import { type Disturbance, disturb, type FaultCounts } from './random-faults.ts';
 import type { Asked, Recorder } from './recorder.ts';
 import type { BareStage, Stage } from './stage.ts';
 
@@ -352,14 +352,20 @@ export async function connectClients(
   return connected;
 }
 
-/** Ends early when `signal` aborts. Returns how often each kind of fault has happened; all are over. */
+export interface PlayedWorkload {
+  readonly faults: FaultCounts;
+  /** How often `step` was called. */
+  readonly steps: number;
+}
+
+/** Ends early when `signal` aborts. All faults are over afterwards. */
 export async function playWorkload<Client extends Performer>(options: {
   readonly stage: BareStage;
   readonly workload: Workload<Client>;
   readonly clients: readonly Client[];
   readonly plan: LoadPlan;
   readonly signal: AbortSignal;
-}): Promise<Readonly<Record<string, number>>> {
+}): Promise<PlayedWorkload> {
   const { stage, workload, clients, plan, signal } = options;
   const endMs = stage.nowMs() + plan.timeMs;
   let hasFailed = false;
@@ -385,5 +391,5 @@ export async function playWorkload<Client extends Performer>(options: {
   for (const each of work) each.catch(() => (hasFailed = true));
   await Promise.allSettled(work);
   const [faults] = await Promise.all(work);
-  return faults as Readonly<Record<string, number>>;
+  return { faults: faults as FaultCounts, steps: number };
 }

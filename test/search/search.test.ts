@@ -1,6 +1,7 @@
 // The search for a failing seed, on a program that is only a function of its faults.
 
 import { expect, test } from 'vitest';
+import { noEvidence } from '../../src/checkers/evidence.ts';
 import { type Played, search, type WorldPlan } from '../../src/search/search.ts';
 import { type Step, storyOf } from '../../src/search/story.ts';
 
@@ -11,6 +12,7 @@ function searched(outcome: (faults: readonly unknown[]) => Partial<Played>, lane
   const play = async ({ faults }: WorldPlan) => ({
     ...passed,
     trace: String(faults),
+    evidence: noEvidence,
     ...outcome(faults),
   });
   return search(

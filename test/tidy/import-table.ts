@@ -242,13 +242,14 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   // Looks for a seed with which a user's program fails, and tells its story.
   search: allow(
     {
+      checkers: 'values',
       faults: 'values',
       home: 'values',
       sandbox: 'types',
       simulation: 'values',
       timeline: 'types',
       wire: 'values',
-      world: 'types',
+      world: 'values',
       errors: 'values',
     },
     [],
@@ -258,6 +259,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   sim: allow(
     {
       'core/model': 'values',
+      checkers: 'values',
       client: 'values',
       faults: 'values',
       home: 'values',
@@ -265,6 +267,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       search: 'values',
       simulation: 'values',
       terminal: 'values',
+      wire: 'values',
       world: 'values',
       errors: 'values',
     },

@@ -39,7 +39,8 @@ async function verdictOf(
     await workload.setUp?.(stage.db);
     await prepare(stage);
     const { signal } = new AbortController();
-    faults = await playWorkload({ stage, workload, clients, plan: wanted, signal });
+    const played = await playWorkload({ stage, workload, clients, plan: wanted, signal });
+    faults = played.faults.effective;
     await stage.heal();
     await stage.act('start', 'all');
     if (clients[0] !== undefined) await workload.finish?.(clients[0]);

@@ -1,0 +1,175 @@
+// The evidence behind a verdict: what was checked, what was left out, and which faults took effect.
+// Every command and function that gives a verdict returns this one type. The file imports nothing,
+// because its types are part of `dsys/testing` and `dsys/sim`.
+
+export interface Evidence {
+  /** The name of the recorded run, for `dsys check` and `dsys ui`. null if none was saved. */
+  readonly run: string | null;
+  /** All operations. Invariant: `checked` plus the operations of `omitted`. */
+  readonly operations: number;
+  /** Operations that succeeded, or failed for certain. */
+  readonly answered: number;
+  /** Operations whose result was checked. If there are none, the verdict is not `valid`. */
+  readonly checked: number;
+  readonly omitted: readonly Omission[];
+  /** null if that is not known, as for a history that another tool has written. */
+  readonly faults: FaultEvidence | null;
+  /** Why the verdict may prove less than expected, in sentences. */
+  readonly warnings: readonly string[];
+}
+
+/** Operations whose results were not checked. */
+export interface Omission {
+  readonly reason: string;
+  readonly operations: number;
+  /** Set if all operations on these keys were left out. */
+  readonly keys?: readonly string[];
+}
+
+export interface FaultEvidence {
+  /** The kinds of faults that were asked for. */
+  readonly requested: readonly string[];
+  /** How many faults of each kind took effect. */
+  readonly effective: Readonly<Record<string, number>>;
+}
+
+/** What is known about a run besides its history. */
+export interface RunContext extends Partial<Pick<Evidence, 'run' | 'faults' | 'warnings'>> {
+  /** Operations that are not in the history. */
+  readonly omitted?: readonly Omission[];
+  /** How many of them were answered. */
+  readonly answered?: number;
+}
+
+export const noEvidence: Evidence = {
+  run: null,
+  operations: 0,
+  answered: 0,
+  checked: 0,
+  omitted: [],
+  faults: null,
+  warnings: [],
+};
+
+export const omissionReasons = {
+  failed: 'failed without effect',
+  unknown: 'outcome unknown; writes count as possibly applied',
+  incomplete: 'the check could not be completed',
+} as const;
+
+/** Adds up the counts of each kind. */
+function sumCounts(
+  all: readonly Readonly<Record<string, number>>[],
+): Readonly<Record<string, number>> {
+  const sums: Record<string, number> = {};
+  for (const [kind, count] of all.flatMap((counts) => Object.entries(counts)))
+    sums[kind] = (sums[kind] ?? 0) + count;
+  return sums;
+}
+
+export function countsOf(kinds: readonly string[]): Readonly<Record<string, number>> {
+  return sumCounts(kinds.map((kind) => ({ [kind]: 1 })));
+}
+
+/** One omission for each reason. */
+function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
+  const merged = new Map<string, Omission>();
+  for (const each of all.filter(({ operations }) => operations > 0)) {
+    const before = merged.get(each.reason);
+    const keys = [...(before?.keys ?? []), ...(each.keys ?? [])];
+    merged.set(each.reason, {
+      reason: each.reason,
+      operations: (before?.operations ?? 0) + each.operations,
+      ...(keys.length > 0 && { keys }),
+    });
+  }
+  return [...merged.values()];
+}
+
+export function withContext(evidence: Evidence, context: RunContext): Evidence {
+  const { run = evidence.run, faults = evidence.faults, omitted = [], answered = 0 } = context;
+  const others = omitted.reduce((sum, { operations }) => sum + operations, 0);
+  const warnings = [...evidence.warnings, ...(context.warnings ?? [])];
+  return {
+    run,
+    operations: evidence.operations + others,
+    answered: evidence.answered + answered,
+    checked: evidence.checked,
+    omitted: mergeOmissions([...evidence.omitted, ...omitted]),
+    faults,
+    warnings: [...warnings, ...faultWarnings(context.faults ?? null)],
+  };
+}
+
+/** The same operations, none of which counts as checked. */
+export function withNothingChecked(evidence: Evidence, reason: string): Evidence {
+  const omitted = mergeOmissions([...evidence.omitted, { reason, operations: evidence.checked }]);
+  return { ...evidence, checked: 0, omitted };
+}
+
+/** The counts of several runs together. A warning about one run says little about all, so none is kept. */
+export function sumEvidence(one: Evidence, other: Evidence): Evidence {
+  const faults = [one.faults, other.faults].filter((each) => each !== null);
+  return {
+    ...noEvidence,
+    operations: one.operations + other.operations,
+    answered: one.answered + other.answered,
+    checked: one.checked + other.checked,
+    omitted: mergeOmissions([...one.omitted, ...other.omitted]),
+    faults: {
+      requested: [...new Set(faults.flatMap(({ requested }) => requested))],
+      effective: sumCounts(faults.map(({ effective }) => effective)),
+    },
+  };
+}
+
+/** True if faults were requested, and not one of them took effect. */
+export function missedAllFaults(faults: FaultEvidence | null): boolean {
+  if (faults === null || faults.requested.length === 0) return false;
+  return faults.requested.every((kind) => !(kind in faults.effective));
+}
+
+function faultWarnings(faults: FaultEvidence | null): readonly string[] {
+  if (faults === null || !missedAllFaults(faults)) return [];
+  const kinds = faults.requested.map(faultName).join(', ');
+  return [`none of the requested faults took effect (${kinds}), so they were not tested`];
+}
+
+/** In text, a partition is a share of the keys. JSON keeps the name that the fault has in `status`. */
+function faultName(kind: string): string {
+  return kind === 'partition' ? 'split' : kind;
+}
+
+/** For example `kill 2, split 1`. */
+export function countsText(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .map(([kind, count]) => `${faultName(kind)} ${count}`)
+    .join(', ');
+}
+
+/** For example `kill 2, split 1; none of pause, slow`. */
+function faultsText({ requested, effective }: FaultEvidence): string {
+  const hits = countsText(effective);
+  const missed = requested.filter((kind) => !(kind in effective)).map(faultName);
+  if (hits === '') return 'none';
+  return missed.length === 0 ? hits : `${hits}; none of ${missed.join(', ')}`;
+}
+
+const keysShownMax = 5;
+
+function omissionText({ reason, operations, keys = [] }: Omission): string {
+  const names = keys.slice(0, keysShownMax).map((key) => JSON.stringify(key));
+  const more = keys.length > names.length ? ` and ${keys.length - names.length} more` : '';
+  return `${operations} (${reason}${keys.length === 0 ? '' : `: ${names.join(', ')}${more}`})`;
+}
+
+/** The lines below a verdict. */
+export function evidenceLines(evidence: Evidence): readonly string[] {
+  const { operations, answered, checked, omitted, faults, warnings } = evidence;
+  return [
+    `checked: ${checked} of ${operations} operations; ${answered} were answered`,
+    ...omitted.map((each) => `left out: ${omissionText(each)}`),
+    ...(faults === null ? [] : [`faults that took effect: ${faultsText(faults)}`]),
+    ...warnings.map((warning) => `warning: ${warning}`),
+  ];
+}
