@@ -108,6 +108,14 @@ describe('a server with TLS and passwords', () => {
     await post('auth/user/add', { name: 'root', password: 'secret' });
     await post('auth/role/add', { name: 'root' });
     await post('auth/user/grant', { user: 'root', role: 'root' });
+    const [first, end] = ['app/', 'app0'].map(btoa);
+    await post('auth/user/add', { name: 'app', password: 'secret' });
+    await post('auth/role/add', { name: 'app' });
+    await post('auth/role/grant', {
+      name: 'app',
+      perm: { permType: 'READWRITE', key: first, range_end: end },
+    });
+    await post('auth/user/grant', { user: 'app', role: 'app' });
     await post('auth/enable');
   });
 
@@ -145,6 +153,16 @@ describe('a server with TLS and passwords', () => {
     expect((await lab.run(['reset', '--yes', '--name', 'prod'])).code).toBe(64);
     expect((await lab.run(['get', 'user:1', '--name', 'prod'])).stdout).toBe('Alice');
     expect((await lab.run(['kill', 'leader', '--name', 'prod'])).code).toBe(64);
+    expect((await lab.run(['use', 'lab'])).code).toBe(0);
+  });
+
+  test('can be used by a user who has only a prefix', async () => {
+    const url = `etcd://app:secret@${address}?ca=${file('ca.pem')}`;
+    await using db = await connect({ url });
+    await db.put('app/1', 'Alice');
+    await expect(db.put('other', 'x')).rejects.toMatchObject({ code: 'unauthorized' });
+    expect(await lab.run(['attach', 'app', url])).toMatchObject({ code: 0 });
+    expect((await lab.run(['get', 'app/1'])).stdout).toBe('Alice');
     expect((await lab.run(['use', 'lab'])).code).toBe(0);
   });
 

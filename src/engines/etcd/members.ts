@@ -14,7 +14,7 @@ import {
   RangeRequest,
   StatusRequest,
 } from './rpc.ts';
-import { hasReason } from './rpc-failures.ts';
+import { hasReason, withoutPermission } from './rpc-failures.ts';
 import { type EtcdCall, type EtcdMember, expectSupported, Servers } from './servers.ts';
 import { lockRange } from './values.ts';
 
@@ -63,11 +63,11 @@ export async function findMembers(
   const servers = serversAt(address, address.servers);
   const startedAt = monotonicMs();
   try {
-    const [{ answer }, { answer: status }] = await Promise.all([
+    const [{ answer }, status] = await Promise.all([
       servers.ask(newContact(contactMs), askMembers, isLocal),
-      servers.ask(newContact(contactMs), askStatus, isLocal),
+      servers.ask(newContact(contactMs), askStatus, isLocal).catch(withoutPermission(null)),
     ]);
-    expectSupported(status.version);
+    if (status !== null) expectSupported(status.answer.version);
     if (address.login === null) await expectNoUsers(servers);
     const { clusterId } = servers;
     const members = answer.members.filter(
@@ -118,7 +118,7 @@ function serversAt(access: Access, servers: readonly string[], clusterId: string
 async function whoAnswers(servers: Servers, timeoutMs: number): Promise<Map<string, bigint>> {
   const asked = servers.nodes.map(async (node) => {
     const how = { isLocal: true, isOptional: true };
-    const { answer } = await servers.ask(newContact(timeoutMs, node), askStatus, how);
+    const { answer } = await servers.ask(newContact(timeoutMs, node), askMembers, how);
     return [node, answer.header?.memberId ?? 0n] as const;
   });
   const answers = await Promise.allSettled(asked);

@@ -123,10 +123,10 @@ export class RpcConnection {
   async exchange<Ask, Answer>(
     method: Method<Ask, Answer>,
     request: Ask,
-    { timeoutMs, token }: CallLimits,
+    { timeoutMs, token, needsLeader }: CallLimits,
   ): Promise<Answer> {
     const { promise, resolve, reject } = withResolvers<Answer>();
-    const stream = this.open(method, token, { onAnswer: resolve, onEnd: reject });
+    const stream = this.open(method, token, { onAnswer: resolve, onEnd: reject }, needsLeader);
     const giveUp = () => reject(new RpcError('lost', 'no answer in time'));
     const timer = setTimeout(giveUp, timeoutMs);
     stream.send(request);
@@ -143,9 +143,10 @@ export class RpcConnection {
     { path, requestSerialize, responseDeserialize }: Method<Ask, Answer>,
     token: string | null,
     events: { onAnswer(answer: Answer): void; onEnd(error: unknown): void },
+    needsLeader = true,
   ): Stream<Ask> {
     this.#assertOpen();
-    const metadata = metadataOf({ token, needsLeader: true });
+    const metadata = metadataOf({ token, needsLeader });
     const call = this.#client.makeBidiStreamRequest(
       path,
       requestSerialize,

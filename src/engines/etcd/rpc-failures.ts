@@ -109,6 +109,14 @@ export function hasReason(error: unknown, reason: RegExp): boolean {
   return error instanceof DsysError && reason.test(String(error.details.reason));
 }
 
+/** Users with few permissions get this instead of what they may not read. */
+export function withoutPermission<Value>(instead: Value): (error: unknown) => Value {
+  return (error) => {
+    if (hasReason(error, /^permission denied/)) return instead;
+    throw error;
+  };
+}
+
 /** The errors that both engines share, so that programs can handle them in the same way. */
 export function refusal(
   call: Call,

@@ -19,6 +19,8 @@ import {
   MaintenanceService,
   type ResponseHeader,
   StatusRequest,
+  WatchRequest,
+  WatchService,
 } from './rpc.ts';
 import { type Method, RpcConnection, RpcError, type Stream } from './rpc-connection.ts';
 import { failureOf, isFull } from './rpc-failures.ts';
@@ -192,9 +194,9 @@ export class Servers {
   ): Promise<Answer> {
     const { call, method, request, how } = attempt;
     const { connection } = server;
-    const token = readOnly.includes(method.path)
-      ? await this.#tokenFrom(server, call)
-      : await this.#greet(server, call);
+    // The password and the token are only for servers of this cluster.
+    const isHarmless = readOnly.includes(method.path) && !this.#login.hasUser;
+    const token = isHarmless ? null : await this.#greet(server, call);
     const timeoutMs = how.isWrite ? leftMsOf(call) : this.#patienceWith(call);
     const limits = { timeoutMs, token, needsLeader: !how.isLocal };
     if (how.isWrite && call.hasEnded) throw new RpcError('unreachable', 'the operation has ended');
@@ -217,12 +219,6 @@ export class Servers {
     }
   }
 
-  /** The password is only told to servers of this cluster. */
-  async #tokenFrom(server: Server, call: EtcdCall): Promise<string | null> {
-    const mustLogIn = this.#login.hasUser && this.#login.token === null;
-    return mustLogIn ? this.#greet(server, call) : this.#login.token;
-  }
-
   /**
    * Before anything is changed through a new connection, its server must say that it belongs to this cluster:
    * another one may use the address now. Returns the token of the login.
@@ -242,17 +238,20 @@ export class Servers {
 
   async #identify(server: Server, timeoutMs: number): Promise<void> {
     const { connection } = server;
-    const ask = (token: string | null) => {
-      const limits = { timeoutMs, token, needsLeader: false };
-      return connection.call(MaintenanceService.status, StatusRequest.create(), limits);
-    };
-    const { token } = this.#login;
+    const limits = (token: string | null) => ({ timeoutMs, token, needsLeader: false });
+    const askStatus = (token: string | null) =>
+      connection.call(MaintenanceService.status, StatusRequest.create(), limits(token));
     try {
-      const answer = await ask(token).catch(async (error: unknown) => {
-        // Old servers answer everybody.
-        if (!this.#login.hasUser || !isAboutToken(error)) throw error;
-        this.#login.forget(token);
-        return ask(await this.#login.tokenFrom(connection, timeoutMs));
+      const answer = await askStatus(null).catch(async (error: unknown) => {
+        if (!isDenied(error) && !(isAboutToken(error) && this.#login.hasUser)) throw error;
+        // Newer servers want a login for this, but name their cluster even when they refuse a watch.
+        this.#expectOwn(await connection.exchange(WatchService.watch, anyWatch, limits(null)));
+        const token = await this.#login.tokenFrom(connection, timeoutMs);
+        return askStatus(token).catch((cause: unknown) => {
+          if (isDenied(cause)) return { version: firstVersionWithRootStatus, header: undefined };
+          if (isAboutToken(cause)) this.#login.forget(token);
+          throw cause;
+        });
       });
       this.#expectOwn(answer);
       expectSupported(answer.version);
@@ -322,6 +321,21 @@ const readOnly: readonly string[] = [
   MaintenanceService.status,
   MaintenanceService.hashKv,
 ].map(({ path }) => path);
+
+const anyWatch = WatchRequest.fromPartial({
+  requestUnion: { $case: 'createRequest', value: { key: Buffer.of(0) } },
+});
+
+/** Some releases tell their status only to root. They have all that this one has. */
+const firstVersionWithRootStatus = '3.4.42';
+
+function isDenied(error: unknown): boolean {
+  return (
+    error instanceof RpcError &&
+    error.kind === 'refused' &&
+    /^permission denied/.test(error.message)
+  );
+}
 
 function leftMsOf({ deadline }: Call): number {
   return Math.max(1, deadline - monotonicMs());

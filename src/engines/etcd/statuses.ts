@@ -19,6 +19,7 @@ import {
 } from '../../core/model/ids.ts';
 import type { NodeQuery } from '../../core/model/operation.ts';
 import type { GroupStatus, NodeStatus, ReplicaHash } from '../../core/model/status.ts';
+import { DsysError } from '../../errors.ts';
 import type { Locks } from './lock-keys.ts';
 import { namesOf, serversOf } from './members.ts';
 import {
@@ -30,8 +31,9 @@ import {
   MemberListRequest,
   RangeRequest,
   StatusRequest,
+  StatusResponse,
 } from './rpc.ts';
-import { hasReason } from './rpc-failures.ts';
+import { withoutPermission } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 import { lockRange, revisionIn } from './values.ts';
 
@@ -53,6 +55,8 @@ interface View {
   readonly node: NodeId;
   readonly members: readonly Member[];
   readonly group: Omit<GroupStatus, 'group' | 'keys'>;
+  /** This user may see only the members, so the group has no leader and no indexes. */
+  readonly isPartial: boolean;
 }
 
 export class Statuses {
@@ -93,10 +97,11 @@ export class Statuses {
   }
 
   async #status(call: EtcdCall): Promise<EtcdStatus> {
-    const [{ node, group }, counted] = await Promise.all([
+    const [{ node, group, isPartial }, counted] = await Promise.all([
       this.#view(call),
       this.#countKeys(call).catch(withoutPermission(null)),
     ]);
+    if (isPartial) throw statusNeedsRoot();
     const keys = counted ?? 0;
     return {
       node,
@@ -117,10 +122,14 @@ export class Statuses {
 
   /** What one server knows of itself and the others. */
   async #view(call: EtcdCall): Promise<View> {
-    const [members, { answer, via }] = await Promise.all([
-      this.#members(call),
-      this.#servers.ask(call, [MaintenanceService.status, StatusRequest.create()], isLocal),
+    const [listed, status] = await Promise.all([
+      this.#servers.ask(call, [ClusterService.memberList, MemberListRequest.create()], isLocal),
+      this.#servers
+        .ask(call, [MaintenanceService.status, StatusRequest.create()], isLocal)
+        .catch(withoutPermission(null)),
     ]);
+    const { members, header } = listed.answer;
+    const { answer, via } = status ?? { ...listed, answer: StatusResponse.fromPartial({ header }) };
     const names = namesOf(members);
     const leader = names.get(answer.leader) ?? null;
     const own = members.find(({ ID }) => ID === answer.header?.memberId);
@@ -130,6 +139,7 @@ export class Statuses {
       members.flatMap((each) => (each.isLearner === isLearner ? (names.get(each.ID) ?? []) : []));
     return {
       node,
+      isPartial: status === null,
       members: members.map((each) => memberOf(each, names.get(each.ID) ?? via)),
       group: {
         role: leader === node ? 'leader' : follows,
@@ -142,12 +152,6 @@ export class Statuses {
         learners: namesWhere(true),
       },
     };
-  }
-
-  async #members(call: EtcdCall): Promise<readonly EtcdMember[]> {
-    const request = MemberListRequest.create();
-    const { answer } = await this.#servers.ask(call, [ClusterService.memberList, request], isLocal);
-    return answer.members;
   }
 
   /** Without those that stand for locks. */
@@ -196,12 +200,14 @@ export class Statuses {
   }
 }
 
-/** Users with few permissions get this instead of what they may not read. */
-function withoutPermission<Value>(instead: Value): (error: unknown) => Value {
-  return (error) => {
-    if (hasReason(error, /^permission denied/)) return instead;
-    throw error;
-  };
+function statusNeedsRoot(): DsysError {
+  return new DsysError({
+    code: 'unauthorized',
+    message:
+      'this release of etcd shows the status of its servers only to users with the role root',
+    hint: 'use such a user, or etcd 3.5.32, 3.6.12 or newer; commands for keys work without it',
+    details: { reason: 'permission denied' },
+  });
 }
 
 function memberOf(member: EtcdMember, node: NodeId): Member {

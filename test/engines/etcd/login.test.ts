@@ -2,6 +2,7 @@
 
 import { afterEach, expect, test } from 'vitest';
 import { endAll, startFakes } from './fake-cluster.ts';
+import type { FakeEtcd } from './fake-etcd.ts';
 
 afterEach(endAll);
 
@@ -41,11 +42,35 @@ test('requests that were refused together log in only once', async () => {
   expect(first.received.filter((name) => name === 'login')).toHaveLength(2);
 });
 
+/** As etcd does without a token. */
+function refuseWatches(fake: FakeEtcd): void {
+  fake.onWatch = (_, stream) => stream.write(fake.changes({ created: true, canceled: true }));
+}
+
+test('a server that wants a login gets no password if it belongs to another cluster', async () => {
+  const { db, first } = await startFakes(1, { login, clusterId: 'def' });
+  first.on('status', 'user name is empty');
+  refuseWatches(first);
+  await expect(db.get('a', patient)).rejects.toThrow('another etcd cluster');
+  expect(first.received).not.toContain('login');
+});
+
+test('a user who may not see the status can use keys, and is told why status fails', async () => {
+  const { db, first } = await startFakes(1, { login });
+  first.on('status', 'user name is empty', 'permission denied');
+  refuseWatches(first);
+  await db.put('a', 'x', patient);
+  expect(await db.status(patient)).toMatchObject([
+    { error: { code: 'unauthorized', message: expect.stringContaining('role root') } },
+  ]);
+});
+
 test('new versions of etcd tell nothing before a login', async () => {
   const { db, first } = await startFakes(1, { login });
   first.on('status', 'user name is empty', 'ok');
+  refuseWatches(first);
   await db.get('a', patient);
-  expect(first.received).toEqual(['status', 'login', 'status', 'range']);
+  expect(first.received).toEqual(['status', 'watch', 'login', 'status', 'range']);
   const { db: anonymous, first: strict } = await startFakes(1);
   strict.on('status', 'user name is empty');
   await expect(anonymous.put('a', 'x')).rejects.toMatchObject({ code: 'unauthorized' });
