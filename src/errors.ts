@@ -188,13 +188,15 @@ export class DsysError extends Error {
   readonly #advice: Advice;
 
   constructor(options: DsysErrorOptions) {
-    super(options.message, options.cause === undefined ? {} : { cause: options.cause });
+    // Any word that a message quotes may be a URL that was given in the wrong place.
+    const message = maskPasswords(options.message);
+    super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.code = options.code;
     this.#advice = options.hint ?? '';
     this.hint = adviceText(this.#advice);
     this.retryable = errorCodes[options.code].retryable;
     this.outcome = options.outcome ?? 'failed';
-    this.details = options.details ?? {};
+    this.details = maskDetails(options.details ?? {});
   }
 
   /** The hint as data. */
@@ -211,4 +213,22 @@ export class DsysError extends Error {
   get exitCode(): number {
     return errorCodes[this.code].exit;
   }
+}
+
+/** For a text that was meant as an address, even if it is malformed or has no scheme. */
+export function withoutPassword(url: string): string {
+  return url.replace(/^((?:[^:@]*:\/+)?[^:]*):(?!\/\/).*@/s, '$1:***@');
+}
+
+/** For any text. Recognizes only complete URLs. */
+export function maskPasswords(text: string): string {
+  return text.replace(/(:\/\/[^\s:/]*):\S*@/g, '$1:***@');
+}
+
+/** Programs compare keys, so these stay as they are. */
+function maskDetails(details: DsysError['details']): DsysError['details'] {
+  const masked = Object.entries(details).map(([name, value]) => {
+    return [name, typeof value === 'string' && name !== 'key' ? maskPasswords(value) : value];
+  });
+  return Object.fromEntries(masked);
 }

@@ -8,6 +8,7 @@
 // certainly had no effect), or in one with the outcome `unknown`.
 
 import { existsSync } from 'node:fs';
+import { withoutPassword } from '../errors.ts';
 import type { ConnectOptions, Db } from './api.ts';
 import { type ClusterAccess, clusterAccess } from './cluster-home.ts';
 import type { Database } from './database.ts';
@@ -80,7 +81,8 @@ async function openCluster(
 function clusterIn(url: string): Pick<ConnectOptions, 'cluster'> {
   const [, cluster] = /^dsys:\/\/([^/]+)\/?$/.exec(url) ?? [];
   if (cluster !== undefined) return { cluster };
-  throw invalid(`${JSON.stringify(url)} is not an address: use dsys://NAME or etcd://HOST:PORT`);
+  const shown = JSON.stringify(withoutPassword(url));
+  throw invalid(`${shown} is not an address: use dsys://NAME or etcd://HOST:PORT`);
 }
 
 /** Tells the recorded clients of this process apart. */

@@ -11,7 +11,7 @@ import {
   type StorageId,
   storageId,
 } from '../core/model/ids.ts';
-import { type Advice, advice, DsysError, dsys } from '../errors.ts';
+import { type Advice, advice, DsysError, dsys, maskPasswords } from '../errors.ts';
 import { checksum } from './frame.ts';
 import { isNodeName, isUuid, isZ85Key } from './schema.ts';
 
@@ -87,8 +87,9 @@ export class JsonField {
   }
 
   refuse(expected: string): never {
-    const found = this.#value === undefined ? 'nothing' : JSON.stringify(this.#value).slice(0, 80);
-    return this.fail(`expected ${expected}, found ${found}`);
+    const found =
+      this.#value === undefined ? 'nothing' : maskPasswords(JSON.stringify(this.#value));
+    return this.fail(`expected ${expected}, found ${found.slice(0, 80)}`);
   }
 
   fail(what: string): never {

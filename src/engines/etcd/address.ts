@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { DsysError } from '../../errors.ts';
+import { DsysError, withoutPassword } from '../../errors.ts';
 
 export interface EtcdAddress {
   /** `host:port` */
@@ -19,7 +19,9 @@ const files = ['ca', 'cert', 'key'] as const;
 /** Reads the named certificates. Throws `invalid-argument`. */
 export function parseEtcdUrl(url: string): EtcdAddress {
   const [, login, hosts, query = ''] = pattern.exec(url) ?? [];
-  if (hosts === undefined)
+  // An unescaped ? in the password would make its end look like options.
+  const isCutOff = login === undefined && query.includes('@') && !/^(tls|ca|cert|key)=/.test(query);
+  if (hosts === undefined || isCutOff)
     throw invalid(`${JSON.stringify(withoutPassword(url))} is not an address`);
   const options = new URLSearchParams(query);
   const known: readonly string[] = ['tls', ...files];
@@ -39,14 +41,10 @@ export function parseEtcdUrl(url: string): EtcdAddress {
   };
 }
 
-/** For messages and files that others may read. */
-export function withoutPassword(url: string): string {
-  return url.replace(/^(etcd:\/\/[^:@/]*):[^@/]*@/, '$1@');
-}
-
+/** What follows a colon and is no port may be a password without its host. */
 function serverOf(host: string): string {
   if (!/^(\[[0-9a-f:]+\]|[\w.-]+)(:\d{1,5})?$/i.test(host))
-    throw invalid(`${JSON.stringify(host)} is not a host`);
+    throw invalid(`${JSON.stringify(host.replace(/:(?![\d:]*\]|\d*$).*/s, ':***'))} is not a host`);
   return /:\d+$/.test(host.replace(/^\[.*\]/, '')) ? host : `${host}:${defaultPort}`;
 }
 
