@@ -54,7 +54,11 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   override async run(): Promise<void> {
     // oclif itself does not see arguments that a command has inherited.
     const { args: expected, flags: own, baseFlags, strict } = this.ctor as unknown as Class;
-    const { flags, args } = await this.parse({ args: expected, flags: own, baseFlags, strict });
+    const { flags: known, argv } = withLiteralValues(own, this.argv);
+    const { flags, args } = await this.parse(
+      { args: expected, flags: known, baseFlags, strict },
+      argv,
+    );
     const output = standardOutput(flags as { json: boolean; quiet: boolean });
     const input = { flags, args, output } as unknown as Input<Class>;
     await output.finish(await this.execute(input));
@@ -64,4 +68,23 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   override async catch(cause: unknown): Promise<void> {
     reportFailure(cause, { argv: this.argv, command: this.ctor });
   }
+}
+
+/**
+ * oclif refuses `--prefix=--json`, because the value names a flag. So it gets such a value behind a null
+ * character, which no real argument contains, and the parser of the flag removes that again.
+ */
+function withLiteralValues(own: Interfaces.FlagInput, words: readonly string[]) {
+  const flags = { ...own };
+  const end = words.includes('--') ? words.indexOf('--') : words.length;
+  const argv = words.map((word, at) => {
+    const [, name = '', value] = /^--([^=]+)=(-.*)$/s.exec(word) ?? [];
+    const flag = own?.[name];
+    if (at >= end || flag?.type !== 'option' || flag.options !== undefined) return word;
+    const parse: typeof flag.parse = (text, ...rest) =>
+      flag.parse(text.replace(/^\0/, ''), ...rest);
+    flags[name] = { ...flag, parse };
+    return `--${name}=\0${value}`;
+  });
+  return { flags, argv };
 }

@@ -1,11 +1,21 @@
 // Makes a new cluster the default of later commands, and says so if they have used another one.
 
 import { advice, dsys } from '../../src/errors.ts';
-import { selectedInstead, useCluster } from '../../src/home/home.ts';
+import {
+  defaultBefore,
+  keepDefaultVariable,
+  selectedInstead,
+  useCluster,
+} from '../../src/home/home.ts';
 import { runnable } from '../../src/terminal/invocation.ts';
 
 /** Lines that say what later commands use now; none if nothing has changed for them. */
 export async function selectCluster(name: string): Promise<readonly string[]> {
+  if (process.env[keepDefaultVariable] !== undefined) {
+    const former = defaultBefore(name);
+    if (former !== null) useCluster(former);
+    return [];
+  }
   const before = useCluster(name);
   const instead = await selectedInstead(name);
   if (instead !== null)

@@ -156,12 +156,20 @@ async function choiceOf(name: string | undefined, home?: string): Promise<Choice
   return used === null ? null : { name: used, by: null };
 }
 
+/** Set for the commands of `dsys serve`, whose caller is not the user of the terminal. */
+export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';
+
 /** Makes this the default cluster. Returns the one that was it before, if that was another one. */
 export function useCluster(name: string): string | null {
-  const others = clusterNames().filter((other) => other !== name);
-  const before = usedCluster() ?? (others.length === 1 ? others[0] : undefined) ?? name;
+  const before = defaultBefore(name) ?? name;
   writeFileWhole(join(homeDirectory(), usedFile), `${name}\n`);
   return before === name ? null : before;
+}
+
+/** What the default was before this cluster existed. The only cluster is the default without being chosen. */
+export function defaultBefore(name: string): string | null {
+  const [only = null, ...more] = clusterNames().filter((other) => other !== name);
+  return usedCluster() ?? (more.length === 0 ? only : null);
 }
 
 /** The name of the cluster that commands use here without --name. */

@@ -86,17 +86,25 @@ function kept(fields: Record<string, Field>, withheld: readonly string[]): reado
 const value: Field = { name: 'value', required: true, description: 'text of at most 1 MiB' };
 const isValue = (verb: string, { name }: Field): boolean => verb === 'put' && name === 'value';
 
+const seeDescription = 'see /openapi.json';
+
 /** Below what every system takes. */
 const lineBytesMax = 100_000;
 
 /** Throws `usage`. The command checks the values. */
 export function commandLineOf({ verb, fields }: Offer, given: unknown = {}): CommandLine {
   const names = fields.map(({ name }) => name);
+  const listed =
+    names.length === 0 ? `${verb} has no fields` : `the fields of ${verb} are: ${names.join(', ')}`;
   if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw usage('the request must be a JSON object', `its fields are: ${names.join(', ')}`);
+    throw usage('the request must be a JSON object', listed);
   const found = new Map(Object.entries(given).filter(([, each]) => each !== null));
   for (const name of found.keys())
-    if (!names.includes(name)) throw unknown(`${verb} has no field`, name, names);
+    if (!names.includes(name)) throw unknown(`${verb} has no field`, name, names, listed);
+  const missing = fields.find(
+    ({ name, required }) => required && [found.get(name) ?? []].flat().length === 0,
+  );
+  if (missing !== undefined) throw usage(`the field ${missing.name} is missing`, listed);
   const [flags, args]: [string[], string[]] = [[], []];
   let input = '';
   for (const field of fields) {
@@ -117,9 +125,8 @@ export function commandLineOf({ verb, fields }: Offer, given: unknown = {}): Com
   return { words, input, isStream: streams.includes(verb) || flags.includes('--follow') };
 }
 
-function textsOf({ name, required, multiple }: Field, given: unknown): readonly string[] {
+function textsOf({ name, multiple }: Field, given: unknown): readonly string[] {
   const items: readonly unknown[] = [given].flat();
-  if (required && items.length === 0) throw usage(`the field ${name} is missing`);
   if (
     items.some((item) => typeof item === 'object') ||
     (!multiple && items.length > 0 && Array.isArray(given))
@@ -135,15 +142,18 @@ function flagOf({ name, type, allowNo }: Field, text: string): readonly string[]
   throw usage(`${name} must be true or false`);
 }
 
-export function unknown(opening: string, word: string, known: readonly string[]): DsysError {
+export function unknown(
+  opening: string,
+  word: string,
+  known: readonly string[],
+  hint = seeDescription,
+): DsysError {
   const short = word.slice(0, 80);
   const similar = didYouMean(short, known);
-  return usage(
-    `${opening} ${JSON.stringify(short)}`,
-    similar === null ? undefined : `did you mean ${similar}?`,
-  );
+  const guess = similar === null ? '' : `did you mean ${similar}? `;
+  return usage(`${opening} ${JSON.stringify(short)}`, guess + hint);
 }
 
-export function usage(message: string, hint = 'see /openapi.json'): DsysError {
+export function usage(message: string, hint = seeDescription): DsysError {
   return new DsysError({ code: 'usage', message, hint });
 }

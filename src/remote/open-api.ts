@@ -42,12 +42,19 @@ const allStatuses = [
   ...Object.values(statuses),
   [401, 'The token is missing or wrong.'],
   [403, 'Host or Origin is foreign.'],
+  [405, 'The command does not take this method. The header Allow lists those that it takes.'],
 ];
+const headers = {
+  'dsys-exit-code': {
+    description: 'The exit code of the command. Absent from streams.',
+    schema: { type: 'integer' },
+  },
+};
 
 export function openApiOf(offers: readonly Offer[], version: string, url: string): object {
   const responses = allStatuses.map(([status, description]) => [
     status,
-    { description, content: { 'application/json': content } },
+    { description, headers, content: { 'application/json': content } },
   ]);
   return {
     openapi: '3.1.0',
@@ -69,17 +76,23 @@ function pathOf({ verb, summary, fields, isRead }: Offer): object {
       'One JSON value on each line, until the caller hangs up. An error is the last line.',
     content: { 'application/x-ndjson': content },
   };
+  const answerOrStream = {
+    description: `One JSON value. With follow: ${stream.description}`,
+    headers,
+    content: { 'application/json': content, ...stream.content },
+  };
   const responses = {
     ...Object.fromEntries(
       allStatuses.map(([status]) => [status, { $ref: `#/components/responses/${status}` }]),
     ),
+    ...(fields.some(({ name }) => name === 'follow') && { 200: answerOrStream }),
     ...(streams.includes(verb) && { 200: stream }),
   };
   const schema = {
     type: 'object',
     additionalProperties: false,
     required: fields.filter(({ required }) => required).map(({ name }) => name),
-    properties: Object.fromEntries(fields.map((field) => [field.name, schemaOf(field)])),
+    properties: Object.fromEntries(fields.map((field) => [field.name, bodySchemaOf(field)])),
   };
   const requestBody = {
     required: schema.required.length > 0,
@@ -97,7 +110,15 @@ function pathOf({ verb, summary, fields, isRead }: Offer): object {
   };
 }
 
+/** In a query, everything is text, and a list repeats the name. */
 function schemaOf({ type, multiple, options, description }: Field): object {
   const item = type === 'boolean' ? { type } : { ...text, enum: options };
   return { ...(multiple ? { type: 'array', items: item } : item), description };
+}
+
+/** A number stands for its text, and a single value for a list of one. */
+function bodySchemaOf({ type, multiple, options, description }: Field): object {
+  const word = options === undefined ? { type: ['string', 'number'] } : { ...text, enum: options };
+  const item = type === 'boolean' ? { type } : word;
+  return { ...(multiple ? { anyOf: [item, { type: 'array', items: item }] } : item), description };
 }

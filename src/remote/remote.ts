@@ -11,6 +11,7 @@ import { parse } from 'node:querystring';
 import { buffer } from 'node:stream/consumers';
 import { newGuard } from '../cluster/fresh.ts';
 import { DsysError, exitCodes } from '../errors.ts';
+import { keepDefaultVariable } from '../home/home.ts';
 import { ownEnvironment, packageRoot } from '../home/package.ts';
 import { asDsysError, failureJson } from '../terminal/error-text.ts';
 import {
@@ -109,7 +110,7 @@ class Remote {
       });
     if (isStream && response.destroyed) return;
     const child = spawn(process.execPath, [join(packageRoot(), 'bin/dsys.js'), ...words], {
-      env: { ...ownEnvironment(), DSYS_CLUSTER: this.#cluster },
+      env: { ...ownEnvironment(), DSYS_CLUSTER: this.#cluster, [keepDefaultVariable]: '1' },
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
     });

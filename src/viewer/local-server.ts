@@ -39,10 +39,13 @@ export async function listenLocally(
   };
 }
 
-/** Another Host means that a foreign name was made to lead to this machine (DNS rebinding). */
-export function isLocal({ headers: { host, origin }, socket }: IncomingMessage): boolean {
-  const hosts = ['127.0.0.1', 'localhost'].map((name) => `${name}:${socket.localPort}`);
-  if (host === undefined || !hosts.includes(host)) return false;
+/**
+ * Another name in Host means that a foreign name was made to lead to this machine (DNS rebinding). The port
+ * may differ, because it can be forwarded.
+ */
+export function isLocal({ headers }: IncomingMessage): boolean {
+  const [host, origin] = [headers.host?.toLowerCase() ?? '', headers.origin?.toLowerCase()];
+  if (!/^(127\.0\.0\.1|\[::1\]|localhost)(:\d+)?$/.test(host)) return false;
   return origin === undefined || origin === `http://${host}`;
 }
 

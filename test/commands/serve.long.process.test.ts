@@ -2,7 +2,8 @@
 
 import { once } from 'node:events';
 import { get } from 'node:http';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { randomBlock } from '../../src/cluster/port-blocks.ts';
 import { eventually, Lab } from './lab.ts';
 import { startServer } from './served.ts';
 
@@ -58,6 +59,8 @@ test.each([
   ['put', { key: 'a', value: 'b', ttl: 'soon' }, 400, /not a valid duration/],
   ['put', { key: 'a', value: 'b'.repeat(9 << 20) }, 400, /more than/],
   ['get', { key: '\0' }, 400, /null character/],
+  ['kill', { node: 'node1' }, 400, /the fields of kill are: target, /],
+  ['isolate', {}, 400, /node is missing.*the fields of isolate are: node, /],
   ['get', ['a'], 400, /JSON object/],
   ['reset', { yes: 'no' }, 400, /true or false/],
 ])('a wrong request for %s is refused (%#)', async (verb, fields, status, text) => {
@@ -77,6 +80,9 @@ test('a request needs the token, a local Host and Origin, and POST for a change'
   expect(await statusWith({ authorization: 'Bearer wrong' })).toBe(401);
   expect(await statusWith({ origin: 'http://other.example' })).toBe(403);
   expect(await statusWith({ host: 'other.example' })).toBe(403);
+  expect(await statusWith({ host: 'localhost.other.example' })).toBe(403);
+  expect(await statusWith({ host: 'LocalHost:1', origin: 'http://localhost:1' })).toBe(200);
+  expect(await statusWith({ origin: 'http://127.0.0.1:1' })).toBe(403);
   expect(await statusWith({}, 'heal')).toBe(405);
 });
 
@@ -87,6 +93,36 @@ test('the description has the fields of each command', async () => {
     properties: { consistency: { enum: ['one', 'quorum', 'all'] } },
   });
   expect(Object.keys(paths['/v1/status'])).toEqual(['post', 'get']);
+});
+
+test('the description allows numbers and single values, and names streams and headers', async () => {
+  const { paths, components } = JSON.parse(await (await fetch(`${url}/openapi.json`)).text());
+  const fieldsOf = (verb: string) =>
+    paths[`/v1/${verb}`].post.requestBody.content['application/json'].schema.properties;
+  expect(fieldsOf('up').nodes.type).toContain('number');
+  expect(fieldsOf('kill').target.anyOf).toMatchObject([
+    { type: ['string', 'number'] },
+    { type: 'array' },
+  ]);
+  const { responses } = paths['/v1/events'].get;
+  expect(Object.keys(responses[200].content)).toEqual(['application/json', 'application/x-ndjson']);
+  expect(responses).toHaveProperty('405');
+  expect(components.responses[422].headers).toHaveProperty('dsys-exit-code');
+});
+
+test('the value of a flag may name a flag', async () => {
+  await call('put', { key: '--json:1', value: 'x', timeout: '200s' });
+  const answer = await server.request('scan?prefix=--json&timeout=200s', { method: 'GET' });
+  expect([answer.status, await answer.text()]).toEqual([200, expect.stringContaining('--json:1')]);
+});
+
+test('up leaves the default cluster of the terminal alone', async () => {
+  const other = await startServer(lab, '--name', 'other');
+  onTestFinished(() => void other.child.kill());
+  const fields = { nodes: 1, 'base-port': await randomBlock(), timeout: '200s' };
+  expect(await other.call('up', fields)).toMatchObject({ status: 200 });
+  expect((await lab.json(['status'])).json.at('cluster', 'name')).toBe('lab');
+  await other.call('down', { timeout: '200s' });
 });
 
 test('two servers share a cluster, and a lock ends with its connection or its server', async () => {

@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import type { Lab } from './lab.ts';
 
-export async function startServer(lab: Lab) {
-  const child = lab.start(['serve', '--json']);
+export async function startServer(lab: Lab, ...flags: string[]) {
+  const child = lab.start(['serve', '--json', ...flags]);
   const { url, token } = JSON.parse((await once(child.stdout, 'data'))[0]);
   const request = (path: string, options: RequestInit = {}) =>
     fetch(`${url}/v1/${path}`, {
