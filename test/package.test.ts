@@ -36,6 +36,14 @@ it('imports only packages that are installed with it', () => {
   expect(matches(/\.d\.ts$/, / from '([^.][^']*)';/g)).toEqual([]);
 });
 
+it('has a text for every license, also for that of libsodium and inside the page', () => {
+  const [, ...notices] = read('dist/licenses.txt').split(/^={80}\n/m);
+  expect(notices.filter((notice) => !notice.trim().includes('\n'))).toEqual([]);
+  expect(notices).toContainEqual(expect.stringMatching(/^libsodium .*Permission to use/s));
+  for (const name of ['preact', 'uplot', 'murmurhash'])
+    expect(read('dist/viewer.html')).toMatch(new RegExp(`^${name} \\d[^=]+Copyright`, 'm'));
+});
+
 it('has the licenses of what the programs and the page contain', () => {
   for (const name of ['@oclif/core', 'inquirer', 'murmurhash', 'preact'])
     expect(read('dist/licenses.txt')).toMatch(new RegExp(`^${name} \\d[^=]+Copyright`, 'm'));

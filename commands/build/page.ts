@@ -1,10 +1,11 @@
 // Build step: bundles the page of the viewer into one HTML file without references to other files.
 
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { packageRoot } from '../../src/home/package.ts';
+import { licensesOf } from './licenses.ts';
 
 const root = packageRoot();
 
@@ -25,12 +26,15 @@ async function buildPage(): Promise<readonly string[]> {
   });
   const textOf = (suffix: string): string =>
     outputFiles.find(({ path }) => path.endsWith(suffix))?.text.trim() ?? '';
-  writeFileSync(join(root, 'dist', 'viewer.html'), pageOf(textOf('.js'), textOf('.css')));
-  return Object.keys(metafile.inputs);
+  const inputs = Object.keys(metafile.inputs);
+  const own = `dsys\n\n${readFileSync(join(root, 'LICENSE'), 'utf8').trim()}`;
+  const licenses = licensesOf('This page', inputs, [own]);
+  writeFileSync(join(root, 'dist', 'viewer.html'), pageOf(textOf('.js'), textOf('.css'), licenses));
+  return inputs;
 }
 
 /** The browser runs no script but this one, and the page can only reach its own server. */
-function pageOf(script: string, style: string): string {
+function pageOf(script: string, style: string, licenses: string): string {
   const hash = createHash('sha256').update(script).digest('base64');
   const policy = [
     "default-src 'none'",
@@ -54,6 +58,8 @@ function pageOf(script: string, style: string): string {
 <div id="app"></div>
 <script type="application/json" id="facts">{"facts":null}</script>
 <script>${script}</script>
+<!--
+${licenses.replaceAll('--', '- -')}-->
 </body>
 </html>
 `;
