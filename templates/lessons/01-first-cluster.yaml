@@ -18,7 +18,7 @@ questions:
       The nodes keep a list of all writes, called the log, and copy every new entry to each other.
       This is replication, and each copy of the data is a replica. All nodes carry out the same
       log in the same order, so they end up with the same data, and you can ask any of them.
-    read: Ongaro and Ousterhout, the Raft paper (2014), section 2
+    read: Ongaro and Ousterhout, the Raft paper (2014, extended version), section 2
   - before:
       - say: Now one of the three servers breaks down.
       - { kill: follower, as: dead }

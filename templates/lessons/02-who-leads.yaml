@@ -45,7 +45,7 @@ questions:
       {alone} knows, the other two have elected a new leader and sold the ticket already. So the
       smaller side of a split may neither confirm a write for the cluster nor elect a leader. It
       can ask for votes, offer its own copy as possibly old, and wait for the cable.
-    read: The Raft paper, sections 5.2 and 8
+    read: The Raft paper (extended version), sections 5.2 and 8
 task:
   before:
     - heal: all

@@ -31,7 +31,7 @@ questions:
       The cluster promises to behave like a single copy, where every read sees the latest confirmed
       write. This promise is called linearizability. To keep it, a leader asks a majority whether
       it still leads before it answers a read.
-    read: The Raft paper, section 8
+    read: The Raft paper (extended version), section 8
 task:
   do: Start as few nodes as necessary, and set seat:13 to Ben.
   tools: [dsys status, dsys start NODE, dsys put KEY VALUE]

@@ -24,7 +24,7 @@ questions:
       The first request had arrived, and only its answer was lost. To the sender, a lost request
       and a lost answer look the same. So a write has three outcomes: ok, failed, and unknown.
       Trying until you hear ok is called at-least-once delivery, and it produces duplicates.
-    read: The Raft paper, section 8
+    read: The Raft paper (extended version), section 8
   - before:
       - say: >-
           The next version of the app gives each payment a number before it sends anything, and
@@ -45,7 +45,7 @@ questions:
       request that can be repeated without harm is idempotent, and its number is an idempotency
       key. The dsys library numbers its own retries in this way. But it cannot know that two calls
       of your program mean the same payment.
-    read: The Raft paper, section 8, on serial numbers
+    read: The Raft paper (extended version), section 8, on serial numbers
 task:
   do: >-
     Refund the double charge: bring charged back to 30, and set refund:1 to done. Use one command
