@@ -1,5 +1,5 @@
 # Publishes a version when its tag is pushed: the package to npm, and the archive as a release of the repository.
-# Needs the secret NPM_TOKEN. See docs/installing.md.
+# npm must know this workflow as a trusted publisher. See docs/installing.md.
 name: release
 
 on:
@@ -19,15 +19,17 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 24
       - name: Compare the tag with package.json
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm ci
       - run: npm test
       - run: npm run bundle -- release
       - run: .ci/try-archive release/*.tar.gz
+      - name: Name this repository in package.json, as trusted publishing requires
+        run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
       - run: npm pack --pack-destination release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: release
@@ -36,25 +38,32 @@ jobs:
   npm:
     needs: build
     runs-on: ubuntu-latest
+    permissions:
+      id-token: write
     steps:
-      - uses: actions/download-artifact@v4
+      # Trusted publishing needs npm 11.5.1 or newer, which comes with Node.js 24.
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v8
         with:
           name: release
-      - name: Publish the package
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      - name: Publish the package, unless this version was published by hand
         run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          npm publish ./*.tgz
+          package=$(tar -xzOf ./*.tgz package/package.json | jq -r '.name + "@" + .version')
+          if [ -n "$(npm view "$package" version 2>/dev/null)" ]; then
+            echo "::notice::$package is already on npm"
+          else
+            npm publish ./*.tgz
+          fi
 
   archive:
-    needs: build
+    needs: npm
     runs-on: ubuntu-latest
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - name: Publish the archive
