@@ -9,6 +9,7 @@ import {
   statfsSync,
   writeSync,
 } from 'node:fs';
+import { release } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { LockInfo } from '../../src/client/api.ts';
 import { runProgram } from '../../src/cluster/child-process.ts';
@@ -28,7 +29,7 @@ import {
 } from '../../src/cluster/processes.ts';
 import type { ClusterReport } from '../../src/cluster/report.ts';
 import type { OpenTransaction } from '../../src/core/model/status.ts';
-import { type Advice, advice, dsys } from '../../src/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../src/errors.ts';
 import { clusterPaths, homeDirectory } from '../../src/home/home.ts';
 import { packageRoot } from '../../src/home/package.ts';
 import { monotonicMs } from '../../src/real-time.ts';
@@ -152,8 +153,25 @@ async function packageLoads(name: string, specifier: string): Promise<CheckResul
     name,
     fits: run.ok,
     found: run.ok ? specifier : reason.trim(),
-    fix: 'reinstall dsys: npm install',
+    fix: addonFix({ platform: process.platform, arch: process.arch, release: release() }, cwd),
   });
+}
+
+/** What to do if a native addon does not load. `release` is that of the kernel. */
+export function addonFix(
+  system: { readonly platform: string; readonly arch: string; readonly release: string },
+  root: string,
+): string {
+  const reinstall = 'install dsys again (npm install, or unpack its archive)';
+  if (system.platform !== 'darwin') return reinstall;
+  // The addons of zeromq are built for these versions. Darwin 23 is macOS 14.
+  const macOsMin = system.arch === 'arm64' ? 14 : 15;
+  if (Number.parseInt(system.release, 10) < macOsMin + 9)
+    return `update to macOS ${macOsMin} or newer, for which the addons of dsys are built`;
+  // In a project, the addons are beside the package.
+  const folder = basename(dirname(root)) === 'node_modules' ? dirname(root) : root;
+  const command = `xattr -dr com.apple.quarantine '${folder.replaceAll("'", "'\\''")}'`;
+  return `macOS blocks downloaded addons; if you trust these, run ${command}; otherwise ${reinstall}`;
 }
 
 function clusters(): CheckResult {
@@ -182,7 +200,7 @@ function clusters(): CheckResult {
 async function coordination(): Promise<CheckResult> {
   const name = 'locks and transactions';
   const running = clusterList(null).filter((cluster) => cluster.running !== 0);
-  const reports = await Promise.all(running.map((cluster) => reportOf(cluster.name)));
+  const reports = (await Promise.all(running.map((cluster) => reportsOf(cluster.name)))).flat();
   const found = reports.flatMap(({ cluster, locks, transactions }) => [
     ...locks.map((lock) => `${cluster.name}: ${lockText(lock)}`),
     ...transactions.map((open) => `${cluster.name}: ${transactionText(open)}`),
@@ -198,9 +216,14 @@ async function coordination(): Promise<CheckResult> {
   };
 }
 
-function reportOf(name: string): Promise<ClusterReport> {
-  const cluster = readCluster(clusterPaths(name));
-  return probeOnce(cluster);
+/** None if the user of an attached etcd may not see its status, which is no problem of this machine. */
+async function reportsOf(name: string): Promise<readonly ClusterReport[]> {
+  try {
+    return [await probeOnce(readCluster(clusterPaths(name)))];
+  } catch (cause) {
+    if (cause instanceof DsysError && cause.details.reason === 'permission denied') return [];
+    throw cause;
+  }
 }
 
 function lockText({ name, holder, ageMs, waiting }: LockInfo): string {

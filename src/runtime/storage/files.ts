@@ -64,6 +64,9 @@ export const realFiles: Files = {
     await syncDirectory(dirname(to));
   },
   async remove(path) {
+    // On macOS, the fsync of LevelDB leaves the state that replaces this file in the cache of the drive. The
+    // sync of Node.js (F_FULLFSYNC) flushes that cache, whichever file it is called for.
+    if (process.platform === 'darwin') await syncDirectory(dirname(path));
     await rm(path, { force: true });
     await syncDirectory(dirname(path));
   },
