@@ -2,7 +2,7 @@
 // which source file is replaced, an explanation, an example of such a bug elsewhere, and which
 // checks must find it.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DrawOptions } from '../../src/simulation/draw.ts';
 import type { InvariantName } from '../../src/simulation/outcome.ts';
@@ -29,7 +29,7 @@ export interface Bug {
   readonly source: string;
   /** The clusters in which the bug can be found. Default: Raft. */
   readonly consensus?: DrawOptions['consensus'];
-  /** The first seed to try, for a bug that needs a rare situation. Default: 1. */
+  /** The pinned seed, which finds the bug. Default: 1. */
   readonly firstSeed?: number;
   /** Relative to the root of the repository. */
   readonly file: string;
@@ -54,6 +54,14 @@ export function readBugs(root: string): readonly Bug[] {
     const [replace, by] = [file.replace.join('\n'), file.by.join('\n')];
     return { ...file, id: name.slice(0, -'.json'.length), replace, by };
   });
+}
+
+/** Edits the text of the file, so that its formatting stays as it is. */
+export function pinSeed(root: string, { id, firstSeed = 1 }: Bug, seed: number): void {
+  if (seed === firstSeed) return;
+  const path = join(root, 'test/zoo/bugs', `${id}.json`);
+  const unpinned = readFileSync(path, 'utf8').replace(/^ {2}"firstSeed": \d+,\n/m, '');
+  writeFileSync(path, unpinned.replace(/^ {2}"file":/m, `  "firstSeed": ${seed},\n$&`));
 }
 
 /** Returns how often the text to replace occurs in `source`. */

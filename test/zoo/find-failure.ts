@@ -1,12 +1,22 @@
 // Runs a build of the simulator with several seeds in a worker until the first failure. A run that
 // does not end is stopped.
 
+import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { Failure } from '../../src/simulation/outcome.ts';
 import type { SeedResult, SeedsRequest } from './simulator-worker.ts';
 
-/** A run normally takes less than a hundredth of this time. */
-const timeoutMs = 240_000;
+/**
+ * Processor time of the whole process, so that a busy machine does not count. A run normally needs
+ * less than a hundredth of it.
+ */
+const cpuMsMax = 240_000 * availableParallelism();
+const watchMs = 1000;
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
 
 export interface FoundFailure {
   /** The seed that failed or did not end. */
@@ -24,23 +34,21 @@ export async function findFailure(
   try {
     return await new Promise<FoundFailure | null>((resolve, reject) => {
       let ended = 0;
-      const wait = () => {
-        clearTimeout(watch.timer);
-        const stuck: FoundFailure = { seed: seeds[ended] ?? 0, failure: 'stuck' };
-        watch.timer = setTimeout(() => resolve(stuck), timeoutMs);
-      };
+      let begunAt = cpuMs();
+      watch.timer = setInterval(() => {
+        if (cpuMs() - begunAt > cpuMsMax) resolve({ seed: seeds[ended] ?? 0, failure: 'stuck' });
+      }, watchMs);
       worker.on('error', reject);
       worker.on('message', ({ seed, failure }: SeedResult) => {
         ended += 1;
-        wait();
+        begunAt = cpuMs();
         if (failure !== null) resolve({ seed, failure });
         else if (ended === seeds.length) resolve(null);
       });
-      wait();
       worker.postMessage({ seeds, options } satisfies SeedsRequest);
     });
   } finally {
-    clearTimeout(watch.timer);
+    clearInterval(watch.timer);
     await worker.terminate();
   }
 }

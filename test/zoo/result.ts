@@ -6,7 +6,7 @@ import type { FoundFailure } from './find-failure.ts';
 export interface BugResult {
   readonly bug: Bug;
   readonly found: FoundFailure | null;
-  /** The first of the same seeds that also fails without the bug, or null. */
+  /** The failure of the same seed without the bug, or null. */
   readonly withoutBug: FoundFailure | null;
   readonly seconds: number;
 }
@@ -36,10 +36,30 @@ export function lineOf(result: BugResult): string {
   const catcher = found !== null && found.failure !== 'stuck' ? found.failure.invariant : '-';
   const columns = [
     bug.id.padEnd(38),
-    needed.padStart(5),
+    needed.padStart(10),
     catcher.padEnd(22),
     `${seconds.toFixed(1)} s`.padStart(8),
   ];
   const problem = problemOf(result);
   return [...columns, ...(problem === null ? [] : [problem])].join('  ');
+}
+
+/** How many mutants were found from a common first seed, and how soon. Any check may find them. */
+export function detectionLines(
+  results: readonly BugResult[],
+  { start, seedCount }: { readonly start: number; readonly seedCount: number },
+): readonly string[] {
+  const seedsNeeded = ({ found, withoutBug }: BugResult): number =>
+    found === null || found.failure === 'stuck' || withoutBug !== null
+      ? Number.POSITIVE_INFINITY
+      : found.seed - start + 1;
+  const budgets = [...[1, 10, 100].filter((seeds) => seeds < seedCount), seedCount];
+  const missed = results.filter((result) => seedsNeeded(result) > seedCount);
+  return [
+    ...budgets.map((seeds) => {
+      const found = results.filter((result) => seedsNeeded(result) <= seeds);
+      return `zoo: found ${found.length} of ${results.length} mutants by seed ${seeds} of ${seedCount}`;
+    }),
+    ...missed.map(({ bug }) => `  not found: ${bug.id}`),
+  ];
 }

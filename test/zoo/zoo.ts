@@ -1,33 +1,46 @@
-// `npm run zoo [-- --seeds N BUG …]`: inserts one deliberate bug at a time and lets the simulator
-// search for it, starting with seed 1 or the one that the bug names. Prints the last seed and the check that
-// found it. It is a problem if a bug is not found within 200 seeds, is found by an unexpected check, or if
-// one of the seeds also fails without the bug. Exits with 2 for a few problems, and with 1 for many.
+// `npm run zoo [-- BUG …]`: mutation tests of the simulator. Inserts one bug at a time, and runs seeds
+// until a check fails. The same seed must pass without the bug.
 //
-//   bug (data) ─► build with the text replaced ─► worker runs seeds 1, 2, 3 … ─► first failure
-//                 build without changes ────────► worker runs the same seeds ──► no failure
+//   (no flag)       regression test: the pinned seed of every mutant must violate an expected check
+//   --pin           the same, but searches on from the pinned seed, and saves the seed that it finds
+//   --from SEED     measurement: how many seeds does it take from this one? `random` chooses one
+//   --seeds N       how many seeds to try for each mutant
 
+import { randomInt } from 'node:crypto';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { DrawOptions } from '../../src/simulation/draw.ts';
-import { type Bug, readBugs } from './bug.ts';
+import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';
-import { type BugResult, lineOf, problemOf } from './result.ts';
+import { type BugResult, detectionLines, lineOf, problemOf } from './result.ts';
 
-const { values, positionals: wanted } = parseArgs({
+const { values: flags, positionals: wanted } = parseArgs({
   allowPositionals: true,
-  options: { seeds: { type: 'string', default: '200' } },
+  options: {
+    seeds: { type: 'string' },
+    from: { type: 'string' },
+    pin: { type: 'boolean', default: false },
+  },
 });
-const seedCount = Number(values.seeds);
-if (!Number.isInteger(seedCount) || seedCount < 1) {
-  throw new Error(`--seeds must be a positive integer, not ${values.seeds}`);
+
+function positiveInteger(flag: string, text: string): number {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw new Error(`--${flag} must be a positive integer, not ${text}`);
 }
 
-function seedsFor({ firstSeed = 1 }: Bug): readonly number[] {
-  return Array.from({ length: seedCount }, (_, at) => firstSeed + at);
+/** The first seed of all mutants; null: each has its own. */
+function startOf(from: string | undefined): number | null {
+  if (from === undefined) return null;
+  return from === 'random' ? randomInt(1, 2 ** 32) : positiveInteger('from', from);
 }
+
+const start = startOf(flags.from);
+const isMeasurement = start !== null && !flags.pin;
+const usualSeeds = flags.pin ? '200' : isMeasurement ? '50' : '1';
+const seedCount = positiveInteger('seeds', flags.seeds ?? usualSeeds);
 
 /** What the simulator draws to find the bug. */
 function optionsFor({ consensus }: Bug): DrawOptions {
@@ -43,16 +56,8 @@ class RunsWithoutBug {
     this.#simulator = simulator;
   }
 
-  /** Returns the first failure, or null. */
-  async first(seeds: readonly number[], options: DrawOptions): Promise<FoundFailure | null> {
-    for (const seed of seeds) {
-      const failed = await this.#run(seed, options);
-      if (failed !== null) return failed;
-    }
-    return null;
-  }
-
-  #run(seed: number, options: DrawOptions): Promise<FoundFailure | null> {
+  /** Returns the failure of the seed, or null. */
+  run(seed: number, options: DrawOptions): Promise<FoundFailure | null> {
     const name = `${options.consensus} ${seed}`;
     const known = this.#runs.get(name);
     if (known !== undefined) return known;
@@ -64,8 +69,8 @@ class RunsWithoutBug {
 
 /** Returns the first failure that is not only a symptom, or null. */
 async function findBug(simulator: string, bug: Bug): Promise<FoundFailure | null> {
-  const { symptoms = [] } = bug;
-  let left = seedsFor(bug);
+  const { symptoms = [], firstSeed = 1 } = bug;
+  let left = Array.from({ length: seedCount }, (_, at) => (start ?? firstSeed) + at);
   while (left.length > 0) {
     const found = await findFailure(simulator, { seeds: left, options: optionsFor(bug) });
     if (found === null || found.failure === 'stuck') return found;
@@ -82,8 +87,7 @@ async function testBug(
 ): Promise<BugResult> {
   const begun = performance.now();
   const found = await findBug(await buildSimulator(paths, bug), bug);
-  const used = found === null ? [] : seedsFor(bug).filter((seed) => seed <= found.seed);
-  const withoutBug = await runsWithoutBug.first(used, optionsFor(bug));
+  const withoutBug = found && (await runsWithoutBug.run(found.seed, optionsFor(bug)));
   return { bug, found, withoutBug, seconds: (performance.now() - begun) / 1000 };
 }
 
@@ -96,6 +100,9 @@ async function findAll(paths: BuildPaths, bugs: readonly Bug[]): Promise<readonl
       const result = await testBug(bug, paths, runsWithoutBug);
       console.log(lineOf(result));
       results.push(result);
+      if (flags.pin && result.found !== null && problemOf(result) === null) {
+        pinSeed(paths.root, bug, result.found.seed);
+      }
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, lane));
@@ -117,17 +124,29 @@ async function withBuildFolder<T>(
   }
 }
 
-/** With more problems than this, the checks themselves are broken. */
-const missedShareMax = 0.1;
+function selectBugs(all: readonly Bug[]): readonly Bug[] {
+  const unknown = wanted.find((name) => !all.some(({ id }) => id === name));
+  if (unknown !== undefined) throw new Error(`there is no mutant test/zoo/bugs/${unknown}.json`);
+  if (all.length === 0) throw new Error('there are no mutants in test/zoo/bugs');
+  return all.filter(({ id }) => wanted.length === 0 || wanted.includes(id));
+}
+
+function reportProblems(results: readonly BugResult[]): void {
+  const missed = results.filter((result) => problemOf(result) !== null).map(({ bug }) => bug.id);
+  console.log(`zoo: found ${results.length - missed.length} of ${results.length} mutants`);
+  if (missed.length === 0) return;
+  const search = `--seeds ${seedCount}${start === null ? '' : ` --from ${start} --pin`}`;
+  console.log(`repeat it: npm run zoo -- ${search} ${missed.join(' ')}`);
+  if (!flags.pin) console.log(`if runs have changed: npm run zoo -- --pin ${missed.join(' ')}`);
+  process.exitCode = 1;
+}
 
 const root = process.cwd();
-const bugs = readBugs(root).filter(({ id }) => wanted.length === 0 || wanted.includes(id));
+const bugs = selectBugs(readBugs(root));
+if (isMeasurement) console.log(`zoo: --from ${start} --seeds ${seedCount}`);
 const results = await withBuildFolder(root, (paths) => findAll(paths, bugs));
-const missed = results.filter((result) => problemOf(result) !== null);
-console.log(
-  `zoo: found ${results.length - missed.length} of ${bugs.length} bugs within ${seedCount} seeds each`,
-);
-for (const { bug } of missed) console.log(`  problem: ${bug.id}`);
-// Whether a rare bug is found within its seeds depends on chance, which every change of the code shifts.
-const isBroken = bugs.length === 0 || missed.length > bugs.length * missedShareMax;
-if (missed.length > 0 || isBroken) process.exitCode = isBroken ? 1 : 2;
+if (isMeasurement) {
+  console.log(detectionLines(results, { start, seedCount }).join('\n'));
+  // A miss is part of the measurement. A failure without a mutant is not.
+  if (results.some(({ withoutBug }) => withoutBug !== null)) process.exitCode = 1;
+} else reportProblems(results);
