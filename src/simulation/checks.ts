@@ -16,7 +16,13 @@ import type { Change } from '../core/model/operation.ts';
 import { corruptions } from '../faults/fault.ts';
 import { groupOfKey } from '../wire/key-hash.ts';
 import type { ClientRecorder, Recorded, RecordedWatch } from './client-recorder.ts';
-import { type Counts, CoverageCounter, FaultCounter, MemberCoverage } from './coverage.ts';
+import {
+  type Counts,
+  CoverageCounter,
+  ElectionCoverage,
+  FaultCounter,
+  MemberCoverage,
+} from './coverage.ts';
 import { bytesOf, textOf } from './draw-operations.ts';
 import { checkCarts, checkCounters, checkKeys, checkWeakReads } from './histories.ts';
 import type { ExactlyOnce } from './invariants/answers.ts';
@@ -27,6 +33,7 @@ import { createInvariants, type Invariants } from './invariants/invariants.ts';
 import type { AddressBooks, Removals } from './invariants/member-rules.ts';
 import type { Acknowledged, MergedOnce } from './invariants/merge-rules.ts';
 import { type ReplicaView, replicasOf } from './invariants/observations.ts';
+import { JustifiedStatements, StoredBeforeSent } from './invariants/pbft-messages.ts';
 import { NewViewIsComplete, OneBatchPerPlace, PreparedIsKept } from './invariants/pbft-rules.ts';
 import type { References } from './invariants/reference.ts';
 import type { LockHolders } from './invariants/transaction-rules.ts';
@@ -57,7 +64,11 @@ export interface Checks {
 export function createChecks(plan: Plan): Checks {
   const { partitions } = plan;
   const coverage = new CoverageCounter();
-  const invariants = createInvariants(plan, [coverage, new MemberCoverage(coverage.counts)]);
+  const invariants = createInvariants(plan, (configurations) => [
+    coverage,
+    new MemberCoverage(coverage.counts),
+    new ElectionCoverage(coverage.counts, configurations),
+  ]);
   return {
     observers: [invariants.watch],
     openWork: ({ machines: all }) => {
@@ -502,6 +513,8 @@ export function createPbftChecks(): Checks {
       new OneBatchPerPlace(),
       new PreparedIsKept(),
       new NewViewIsComplete(),
+      new JustifiedStatements(),
+      new StoredBeforeSent(),
     ],
     openWork: ({ machines }) => openPbftWork(machines),
     checkEnd({ machines, workload }: Scene): void {

@@ -12,6 +12,7 @@ import type { RaftMessage } from '../core/raft/contract.ts';
 import { drawnFaultKinds } from '../faults/fault.ts';
 import { expectedUsage } from './clients.ts';
 import { storageOf } from './initial-cluster.ts';
+import { type ConfigurationRules, membersOf } from './invariants/configurations.ts';
 import type {
   Invariant,
   ObservedRequest,
@@ -98,6 +99,11 @@ export const expectedCoverage: readonly string[] = [
   'rare settings changed',
   'rare feature level raised',
   'rare removed node restarted',
+  'rare vote requested by a stale member',
+  'rare vote requested by a removed member',
+  'rare vote requested from an empty replica',
+  'rare vote requested by a stale member from an empty replaced node',
+  'rare vote requested by a removed member from an empty replaced node',
   'answer put one',
   'answer put quorum',
   'answer put all',
@@ -363,6 +369,37 @@ export class MemberCoverage implements Invariant {
         this.#counts.count('rare feature level raised');
         return;
       default:
+    }
+  }
+}
+
+/** Counts the requests for votes and pre-votes between nodes that disagree about the members. */
+export class ElectionCoverage implements Invariant {
+  readonly #counts: Counts;
+  readonly #configurations: ConfigurationRules;
+
+  constructor(counts: Counts, configurations: ConfigurationRules) {
+    this.#counts = counts;
+    this.#configurations = configurations;
+  }
+
+  onInput({ name, storageId, node }: MachineView, input: Input): void {
+    if (input.kind !== 'message' || input.message.kind !== 'group') return;
+    const { group, message } = input.message;
+    if (message.kind !== 'request-vote') return;
+    const isEmpty = node?.replica(group)?.raft.configuration.voters.length === 0;
+    if (isEmpty) this.#counts.count('rare vote requested from an empty replica');
+    const missed = this.#configurations
+      .committed(group)
+      .filter(({ index }) => index > message.lastIndex);
+    const last = missed.at(-1);
+    if (last === undefined) return;
+    const who = membersOf(last.configuration).includes(input.from) ? 'stale' : 'removed';
+    this.#counts.count(`rare vote requested by a ${who} member`);
+    // The candidate has missed the removal of the old disk, and takes the new one for it.
+    const wasRemoved = missed.some(({ configuration }) => !membersOf(configuration).includes(name));
+    if (isEmpty && wasRemoved && storageId !== storageOf(name)) {
+      this.#counts.count(`rare vote requested by a ${who} member from an empty replaced node`);
     }
   }
 }

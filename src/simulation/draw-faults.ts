@@ -9,6 +9,7 @@ import {
   type FaultKind,
   type Isolate,
   type MembershipFault,
+  type MessageKind,
   membershipFaultKinds,
 } from '../faults/fault.ts';
 import { drawFault, type WorldFault, type WorldKind, worldKinds } from '../world/random-faults.ts';
@@ -123,7 +124,7 @@ function companions(
   }
 }
 
-// Draws the changes of the cluster in a run; half of the runs have none. New members get the next
+// Draws the changes of the cluster in a run; two in five runs have none. New members get the next
 // number as name, and sometimes a name that exists. Any node may leave or be replaced.
 
 type MembershipKind = MembershipFault['kind'];
@@ -183,6 +184,10 @@ export function drawMembership(draw: MembershipDraw, mix: Mix): PlannedFault[] {
     for (const [at, fault] of [...returns, ...churn].entries()) {
       planned.push({ id: firstReturnId + at, turn: 0, fault });
     }
+  } else {
+    // Other changes would delay the replacement until the stale member has caught up.
+    const election = drawStaleElection({ ...draw, random: draw.random.stream('votes') });
+    planned.push(...election.map((fault, at) => ({ id: firstReturnId + at, turn: 0, fault })));
   }
   return planned.filter(({ fault }) => fault.at < draw.ticks);
 }
@@ -360,4 +365,47 @@ function drawChurn(draw: {
   }
   const late = { share: 0.3, windowMs: 300, ...links };
   return [...faults, { kind: 'reorder', at: tick(begin), for: at - begin, ...late }];
+}
+
+const shareOfStaleElections = 0.4;
+/** Time to give every node a replica of every group. */
+const spreadTicks = 300;
+const staleTicks = 1200;
+/** Ticks after the stale member has heard its last leader. */
+const rejoinsAfter = [150, 250, 350, 450, 550, 650];
+const silencesAfter = [550, 800, 1050];
+const silenceTicks = 150;
+
+/**
+ * A stale member campaigns while a replaced node is still empty (docs/decisions/007 and 008). One node
+ * hears no leader, so it keeps its old configurations, and may itself be removed in the meantime.
+ * Another node leaves, joins again with a new disk, and gets no snapshot. From time to time it hears no
+ * leader either, so that no lease keeps it from voting.
+ */
+function drawStaleElection({ random, members, ticks }: MembershipDraw): readonly Fault[] {
+  if (members.length < membersMin || !random.chance(shareOfStaleElections)) return [];
+  const [node, stale] = shuffled(random, members);
+  if (node === undefined || stale === undefined) return [];
+  const begin = spreadTicks + random.between(1, Math.max(1, ticks - staleTicks - spreadTicks));
+  const after = (delay: number) => tick(begin + delay);
+  const drop = (on: NodeId, delay: number, lasts: number, ...messages: MessageKind[]) => {
+    const link = { from: [on], to: [], oneWay: false, at: after(delay), for: lasts };
+    return messages.map((message): Fault => ({ kind: 'drop', message, ...link }));
+  };
+  const sometimes = (...faults: Fault[]) => (random.chance(0.5) ? faults : []);
+  const everywhere = { replicationFactor: members.length, deadNodeTimeoutMs: null };
+  return [
+    // Otherwise the replacement waits for the stale member whenever that is to take over a replica.
+    { kind: 'configure', at: after(-spreadTicks), ...everywhere },
+    // A restart ends its leaderships, and makes it campaign in idle groups too.
+    { kind: 'kill', at: after(0), node: stale, for: 10 },
+    ...drop(stale, 0, staleTicks, 'append', 'heartbeat', 'install-snapshot', 'not-a-member'),
+    ...sometimes({ kind: 'leave', at: after(random.between(20, 600)), node: stale, force: true }),
+    { kind: 'leave', at: after(20), node, force: true },
+    // The leaving node may keep its replicas for a while, and may find no successor as a leader.
+    ...sometimes(...drop(node, 0, random.between(100, 400), 'not-a-member', 'timeout-now')),
+    ...rejoinsAfter.map((delay): Fault => ({ kind: 'join', at: after(delay), node, zone: '' })),
+    ...drop(node, 0, staleTicks, 'install-snapshot'),
+    ...silencesAfter.flatMap((delay) => drop(node, delay, silenceTicks, 'append', 'heartbeat')),
+  ];
 }

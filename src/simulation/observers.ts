@@ -50,6 +50,8 @@ export interface Observer {
   onStartRefused?(machine: MachineView): void;
   /** Before node.step. */
   onInput?(machine: MachineView, input: Input): void;
+  /** After node.step. */
+  onStepped?(machine: MachineView): void;
   /** After takeReady, before any of it is carried out. */
   onReady?(machine: MachineView, ready: Ready): void;
   onFault?(fault: PlannedFault, phase: 'start' | 'end'): void;
@@ -66,6 +68,7 @@ export const observerHooks: Readonly<Record<keyof Observer, true>> = {
   onEnd: true,
   onStartRefused: true,
   onInput: true,
+  onStepped: true,
   onReady: true,
   onFault: true,
   onDrop: true,

@@ -85,6 +85,7 @@ function observed(
     step(input) {
       observer.onInput(machine, input);
       node.step(input);
+      observer.onStepped(machine);
     },
     takeReady() {
       const ready = node.takeReady();

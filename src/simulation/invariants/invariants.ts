@@ -4,7 +4,8 @@
 //   simulator ─► Watch ─► Commits, Disks, Configurations   what the cluster as a whole has done
 //                    └──► invariants                       ─► Violation
 //
-// A new invariant names its source, and has a test in which a fabricated observation violates it.
+// A new invariant names its source, and has a mutant (test/zoo) or a fabricated observation that
+// violates it.
 
 import type { GroupId } from '../../core/model/ids.ts';
 import type { Plan } from '../plan.ts';
@@ -21,6 +22,7 @@ import {
 import { Commits } from './commits.ts';
 import { ConfigurationChanges, ConfigurationRules, VoterDisks } from './configurations.ts';
 import { Disks } from './disks.ts';
+import { GrantedVotes, VoteRequests } from './election-messages.ts';
 import {
   CheckQuorum,
   ElectedByVoters,
@@ -49,6 +51,8 @@ import {
 import { checkMerges, MergedOnce } from './merge-rules.ts';
 import { type Invariant, Observations } from './observations.ts';
 import { References } from './reference.ts';
+import { Acknowledgements, LeaderMessages } from './replication-messages.ts';
+import { ChangesAreWritten, LogTakesEffect, TermsAreAdopted } from './required-steps.ts';
 import {
   checkExpirations,
   checkLockedKeys,
@@ -73,8 +77,10 @@ export interface Invariants {
   readonly outcomes: TransactionOutcomes;
 }
 
+type OtherObservers = (configurations: ConfigurationRules) => readonly Invariant[];
+
 /** `others` are called after the invariants. */
-export function createInvariants(plan: Plan, others: readonly Invariant[] = []): Invariants {
+export function createInvariants(plan: Plan, others: OtherObservers): Invariants {
   const { partitions } = plan;
   const commits = new Commits();
   const disks = new Disks();
@@ -134,11 +140,25 @@ export function createInvariants(plan: Plan, others: readonly Invariant[] = []):
     new ReadYourWrites(disks),
     new ForeignFrames(),
     new RequestLimit(plan.limits),
+    ...protocolRules(commits, configurations),
     books,
-    ...others,
+    ...others(configurations),
   ];
   const committed = (group: GroupId): number => commits.of(group).last;
   const watch = new Observations({ partitions, committed, invariants });
   const all = { commits, states, exactlyOnce, mergedOnce, removals, books, references, holders };
   return { watch, ...all, outcomes };
+}
+
+/** What a replica must do, and what it may send. */
+function protocolRules(commits: Commits, configurations: ConfigurationRules): readonly Invariant[] {
+  return [
+    new ChangesAreWritten(),
+    new TermsAreAdopted(),
+    new LogTakesEffect(),
+    new VoteRequests(configurations),
+    new GrantedVotes(configurations),
+    new LeaderMessages(commits, configurations),
+    new Acknowledgements(),
+  ];
 }

@@ -19,7 +19,7 @@ export interface ReplicaView {
   readonly group: GroupId;
   /** Applied index of the state. Raft may be ahead of it until the next Ready. */
   readonly appliedIndex: LogIndex;
-  readonly raft: Pick<Raft, 'view' | 'termAt' | 'entriesBetween'>;
+  readonly raft: Pick<Raft, 'role' | 'term' | 'view' | 'termAt' | 'entriesBetween'>;
   readonly machine:
     | {
         readonly kind: 'data';
@@ -95,6 +95,7 @@ export class Observations implements Observer {
   readonly #nodes = new Map<NodeId, Watched>();
   readonly #all: Required<Invariant>;
   readonly onStartRefused: Required<Observer>['onStartRefused'];
+  readonly onStepped: Required<Observer>['onStepped'];
   readonly onFault: Required<Observer>['onFault'];
   readonly onDrop: Required<Observer>['onDrop'];
   readonly onCalm: Required<Observer>['onCalm'];
@@ -104,6 +105,7 @@ export class Observations implements Observer {
     this.#options = options;
     this.#all = combine(options.invariants, invariantHooks);
     this.onStartRefused = this.#all.onStartRefused;
+    this.onStepped = this.#all.onStepped;
     this.onFault = this.#all.onFault;
     this.onDrop = this.#all.onDrop;
     this.onCalm = this.#all.onCalm;

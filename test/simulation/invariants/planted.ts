@@ -111,6 +111,8 @@ export function replica(
     group,
     appliedIndex: seen.appliedIndex,
     raft: {
+      role: seen.role,
+      term: seen.term,
       view: () => seen,
       termAt: (index) => (index === 0 ? term(0) : at(index)?.term),
       entriesBetween: (from, to) => entries.filter(({ index }) => index >= from && index <= to),
