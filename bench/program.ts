@@ -13,6 +13,8 @@ export interface Flags {
   readonly keys: number;
   /** The path of a program to compare with, in programs that do this. */
   readonly peer: string | undefined;
+  /** False with --no-goals: only correctness counts, and nothing that depends on speed or luck. */
+  readonly hasGoals: boolean;
 }
 
 export interface Outcome {
@@ -35,7 +37,7 @@ export interface Outcome {
 export type Cleanup = (undo: () => Promise<void>) => void;
 
 export interface Program {
-  readonly defaults: Omit<Flags, 'keys' | 'peer'>;
+  readonly defaults: Omit<Flags, 'keys' | 'peer' | 'hasGoals'>;
   run(flags: Flags, tools: { cleanup: Cleanup; say: (line: string) => void }): Promise<Outcome>;
 }
 
@@ -61,7 +63,8 @@ export async function runProgram(program: Program): Promise<void> {
   let signal: NodeJS.Signals | null = null;
   try {
     const run = program.run(flags, { cleanup, say });
-    const outcome = await Promise.race([run, interrupted]);
+    const measured = await Promise.race([run, interrupted]);
+    const outcome = flags.hasGoals ? measured : { ...measured, missed: [] };
     print(outcome, json);
     process.exitCode = outcome.broken.length > 0 ? 1 : outcome.missed.length > 0 ? 2 : 0;
   } catch (error) {
@@ -108,6 +111,7 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
       keys: { type: 'string', default: '100000' },
       peer: { type: 'string' },
       json: { type: 'boolean', default: false },
+      'no-goals': { type: 'boolean', default: false },
     },
   });
   const [seconds, rounds] = [Number(values.seconds), Number(values.rounds)];
@@ -115,7 +119,10 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
   if (!(seconds > 0) || !(rounds > 0) || !(nodes > 0) || !(keys > 0))
     throw new Error('--seconds, --rounds, --nodes and --keys must be greater than 0');
   const { seed, peer, json } = values;
-  return { flags: { seconds, rounds, seed, nodes, keys, peer }, json };
+  return {
+    flags: { seconds, rounds, seed, nodes, keys, peer, hasGoals: !values['no-goals'] },
+    json,
+  };
 }
 
 /**

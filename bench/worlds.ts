@@ -17,6 +17,8 @@ const mistakes: Record<string, (isRight: boolean) => [SimulateOptions, Program]>
   pathToFileURL(sample('mistakes.mjs')).href
 );
 const raftMistakes = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
+/** Of raft.mjs. samples.ts looks for them in real time, where finding them takes luck. */
+const splitMistakes = ['stale-cache', 'split-brain'];
 
 const seedsMax = 200;
 const secondsMax = 60;
@@ -41,10 +43,14 @@ async function ofFunction(
   }
 }
 
-async function ofRaft(flags: string, mistake: string): Promise<Searched> {
+async function ofRaft(
+  flags: string,
+  mistake: string,
+  file = 'textbook-raft.cjs',
+): Promise<Searched> {
   const { json } = await runDsys([
     ...`test lin-kv --simulate ${flags}`.split(' '),
-    sample('textbook-raft.cjs'),
+    sample(file),
     mistake,
   ]);
   const { failures = [], ...found } = json as Searched & { failures?: readonly Searched[] };
@@ -92,6 +98,10 @@ await runProgram({
     for (const mistake of raftMistakes)
       await expect(`Raft, ${mistake}`, 'invalid', () =>
         ofRaft(`${flags} --seeds ${seedsMax}`, mistake),
+      );
+    for (const mistake of splitMistakes)
+      await expect(`raft.mjs, ${mistake}`, 'invalid', () =>
+        ofRaft(`--seed ${seed} --seeds ${seedsMax} --faults split`, mistake, 'raft.mjs'),
       );
     await expect('Raft', 'valid', () => ofRaft(`${flags} --seeds ${rounds} --faults all`, 'none'));
     return { json: { lines }, text: lines.join('\n'), broken, missed };

@@ -1,0 +1,62 @@
+// `npm run bench [-- NAME …]`: runs all benchmarks, or the named ones, one after the other, and lists the
+// goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was missed.
+
+import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import type { Outcome } from './program.ts';
+
+/** The program and its flags, by the name of the benchmark. */
+const benchmarks = new Map<string, readonly [program: string, ...flags: string[]]>([
+  ['peers', ['peers']],
+  ['commands', ['commands']],
+  ['sim', ['sim']],
+  ['check', ['check']],
+  ['put', ['put']],
+  ['transactions', ['transactions']],
+  ['watching', ['watching']],
+  ['failover', ['failover']],
+  ['recovery', ['recovery']],
+  ['idle', ['idle']],
+  ['idle-9', ['idle', '--nodes', '9']],
+  ['elastic', ['elastic']],
+  ['rolling', ['rolling']],
+  ['programs', ['programs']],
+  ['worlds', ['worlds']],
+  ['samples', ['samples']],
+]);
+
+type Verdict = Pick<Outcome, 'broken' | 'missed'>;
+
+/** With --json a benchmark writes its text to stderr, where the user sees it. */
+function run([program, ...flags]: readonly string[]): Verdict {
+  const path = fileURLToPath(new URL(`${program}.js`, import.meta.url));
+  const { stdout, status, signal } = spawnSync(process.execPath, [path, ...flags, '--json'], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+    encoding: 'utf8',
+    maxBuffer: 64 << 20,
+  });
+  if (stdout !== '') return JSON.parse(stdout) as Verdict;
+  return { broken: [`ended without a result (${signal ?? `exit code ${status}`})`], missed: [] };
+}
+
+function runAll(names: readonly string[]): number {
+  const [broken, missed]: [string[], string[]] = [[], []];
+  for (const name of names) {
+    process.stdout.write(`\n== ${name}\n`);
+    const verdict = run(benchmarks.get(name) ?? []);
+    broken.push(...verdict.broken.map((what) => `BROKEN: ${name}: ${what}`));
+    missed.push(...verdict.missed.map((what) => `MISSED: ${name}: ${what}`));
+  }
+  const counts = `benchmarks: ${names.length}, errors: ${broken.length}, missed goals: ${missed.length}`;
+  process.stdout.write(`\n== summary\n${[...broken, ...missed, counts].join('\n')}\n`);
+  return broken.length > 0 ? 1 : missed.length > 0 ? 2 : 0;
+}
+
+const wanted = process.argv.slice(2);
+const known = [...benchmarks.keys()];
+const unknown = wanted.find((name) => !benchmarks.has(name));
+if (unknown === undefined) process.exitCode = runAll(wanted.length > 0 ? wanted : known);
+else {
+  process.stderr.write(`there is no benchmark ${unknown}; use one of ${known.join(', ')}\n`);
+  process.exitCode = 1;
+}
