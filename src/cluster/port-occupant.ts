@@ -37,7 +37,8 @@ export function listeningInodes(table: string, port: number): string[] {
 
 /** Without sockets that no process has open any more. */
 function socketsIn(table: string) {
-  const row = /^ *\d+: \w+:(\w+) \w+:(\w+) (\w+)(?: +\S+){5} +([1-9]\d*)/gm;
+  // Most rows can be in the state TIME_WAIT (06), so these are rejected early.
+  const row = /^ *\d+: \w+:(\w+) \w+:(\w+) (?!06)(\w+)(?: +\S+){5} +([1-9]\d*)/gm;
   return [...table.matchAll(row)].map(([, local = '', remote = '', state, inode = '']) => {
     return { local: Number.parseInt(local, 16), remote: Number.parseInt(remote, 16), state, inode };
   });

@@ -1,5 +1,5 @@
 // Tells who has opened a connection, by asking the system. That takes milliseconds, so one listing
-// serves all connections that existed at that time, including those that wait to be accepted.
+// serves all connections that were accepted before it.
 
 import type { Socket } from 'node:net';
 import type { Ends, SocketListing } from '../cluster/port-occupant.ts';
@@ -12,6 +12,8 @@ export type Caller =
   | { readonly kind: 'client' }
   | { readonly kind: 'unknown'; readonly reason: string };
 
+type Accepted = Pick<Socket, 'remotePort' | 'localPort'>;
+
 /** Later, the same ports may belong to another connection. */
 const ageMsMax = 500;
 /** The system can skip a socket if others are closed while it lists them. */
@@ -20,8 +22,7 @@ const closed = 'the caller closed it too soon';
 
 export class Callers {
   readonly #list: () => SocketListing<NodeId>;
-  /** null: it has no owner, but a node may have opened it while the listing was made. */
-  #known = new Map<Ends, Caller | null>();
+  #known = new Map<Ends, Caller>();
   #problem: string | null = null;
   #listedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -29,17 +30,15 @@ export class Callers {
     this.#list = list;
   }
 
-  /** Called once for an accepted socket. */
-  find({ remotePort, localPort }: Pick<Socket, 'remotePort' | 'localPort'>): Caller {
-    if (remotePort === undefined || localPort === undefined)
-      return { kind: 'unknown', reason: closed };
-    const ends: Ends = `${remotePort}>${localPort}`;
+  /** Called once for an accepted socket. `others` were accepted too, and may be asked for next. */
+  find(socket: Accepted, others: () => readonly Accepted[]): Caller {
+    const ends = endsOf(socket);
     if (monotonicMs() - this.#listedAtMs > ageMsMax) {
       this.#known.clear();
       this.#problem = null;
     }
-    for (let tries = 0; tries < triesMax && !this.#known.get(ends) && !this.#hasFailed; tries++)
-      this.#refresh(ends);
+    for (let tries = 0; tries < triesMax && !this.#known.has(ends) && !this.#hasFailed; tries++)
+      this.#refresh(new Set([ends, ...others().map(endsOf)]));
     const caller = this.#known.get(ends) ?? { kind: 'unknown', reason: this.#problem ?? closed };
     this.#known.delete(ends);
     return caller;
@@ -50,20 +49,24 @@ export class Callers {
     return this.#problem !== null && this.#known.size === 0;
   }
 
-  /** A socket without an owner is a client's only if it existed before the listing began. */
-  #refresh(accepted: Ends): void {
+  /** Other sockets without an owner prove nothing: a node may have opened them during the listing. */
+  #refresh(accepted: ReadonlySet<Ends>): void {
     const { sockets, problem } = this.#list();
-    const known = new Map<Ends, Caller | null>();
+    const known = new Map<Ends, Caller>();
     const outsider: Caller =
       problem === null ? { kind: 'client' } : { kind: 'unknown', reason: problem };
     for (const { local, remote, owner } of sockets) {
       const ends: Ends = `${local}>${remote}`;
       if (owner !== null) known.set(ends, { kind: 'node', node: owner });
-      else if (!known.has(ends))
-        known.set(ends, ends === accepted || this.#known.has(ends) ? outsider : null);
+      else if (accepted.has(ends) && !known.has(ends)) known.set(ends, outsider);
     }
     this.#known = known;
     this.#problem = problem;
     this.#listedAtMs = monotonicMs();
   }
+}
+
+/** As the caller sees them. A socket that was reset has no ports, and matches nothing. */
+function endsOf({ remotePort = -1, localPort = -1 }: Accepted): Ends {
+  return `${remotePort}>${localPort}`;
 }

@@ -36,6 +36,8 @@ interface Connection {
 }
 
 const connectionsMax = 4096;
+/** Connections that wait for one lookup. */
+const batchMax = 256;
 const untreated: Treatments = { forth: undisturbed, back: undisturbed };
 
 export class FaultyProxy {
@@ -44,6 +46,7 @@ export class FaultyProxy {
   readonly #listeners = new Map<Route, Server>();
   readonly #connections = new Set<Connection>();
   readonly #inspectors = new Map<Route, Server>();
+  readonly #batch: Connection[] = [];
   readonly #calls = new Map<string, Call>();
   readonly #guesses = new Map<Route, ProxyState['guesses'][number]>();
   readonly #lostRoutes = new Set<Route>();
@@ -55,7 +58,9 @@ export class FaultyProxy {
     this.#options = options;
     this.#nodes = [...new Set(routes.map(({ to }) => to))];
     for (const route of routes) {
-      const server = createServer(socketOptions, (socket) => this.#accept(route, socket));
+      const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
+        this.#accept(route, socket),
+      );
       server.on('listening', () => this.#lostRoutes.delete(route));
       server.on('error', (error) => {
         if (!this.#lostRoutes.has(route)) options.onError(error);
@@ -115,7 +120,17 @@ export class FaultyProxy {
     const connection: Connection = { route, socket, relay, isDirect: port === route.target };
     this.#connections.add(connection);
     if (this.#connections.size > connectionsMax) relay.reset();
-    else this.#treat(connection);
+    else if (this.#effects.length === 0 || typeof route.from === 'object') this.#treat(connection);
+    else if (this.#batch.push(connection) === 1) setImmediate(() => this.#treatBatch(0));
+  }
+
+  /** Each turn of the event loop accepts one connection. One lookup serves all that are waiting. */
+  #treatBatch(formerSize: number): void {
+    const size = this.#batch.length;
+    if (size > formerSize && size < batchMax) setImmediate(() => this.#treatBatch(size));
+    else
+      for (const connection of this.#batch.splice(0))
+        if (this.#connections.has(connection)) this.#treat(connection);
   }
 
   #hasRule({ from, to }: Route): boolean {
@@ -145,8 +160,12 @@ export class FaultyProxy {
 
   #identify({ route, socket }: Connection): Caller {
     const { from } = route;
+    const unidentified = () =>
+      [...this.#connections].flatMap((each) => (each.caller === undefined ? [each.socket] : []));
     const caller: Caller =
-      typeof from === 'object' ? { kind: 'node', ...from } : this.#options.callers.find(socket);
+      typeof from === 'object'
+        ? { kind: 'node', ...from }
+        : this.#options.callers.find(socket, unidentified);
     if (caller.kind !== 'unknown')
       this.#noteCall(route, caller.kind === 'node' ? { node: caller.node } : 'clients');
     else {

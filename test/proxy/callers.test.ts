@@ -7,6 +7,12 @@ import { listSockets, type SocketListing } from '../../src/cluster/port-occupant
 import { type NodeId, nodeId } from '../../src/core/model/ids.ts';
 import { Callers } from '../../src/proxy/callers.ts';
 
+// What is known must not expire on a busy machine.
+vi.mock('../../src/real-time.ts', async (original) => ({
+  ...(await original<object>()),
+  monotonicMs: () => 0,
+}));
+
 const node1 = nodeId('node1');
 
 /** `owners`: by the port of the caller. */
@@ -24,7 +30,7 @@ function finder(...listings: SocketListing<NodeId>[]) {
   const callers = new Callers(
     () => (listings.length > 1 ? listings.shift() : listings[0]) ?? listing({}),
   );
-  return (remotePort: number) => callers.find({ remotePort, localPort: 80 });
+  return (remotePort: number) => callers.find({ remotePort, localPort: 80 }, () => []);
 }
 
 test('a socket belongs to a node, to a client, or is gone', () => {
@@ -39,6 +45,14 @@ test('a socket belongs to a node, to a client, or is gone', () => {
 test('a socket that a node opens during a listing is not taken for a client', () => {
   const find = finder(listing({ 1: null, 2: null }), listing({ 2: node1 }));
   expect([find(1), find(2)]).toEqual([{ kind: 'client' }, { kind: 'node', node: node1 }]);
+});
+
+test('one listing serves all connections that were accepted before it', () => {
+  const list = vi.fn(() => listing({ 1: null, 2: null, 3: node1 }));
+  const callers = new Callers(list);
+  const sockets = [1, 2, 3].map((remotePort) => ({ remotePort, localPort: 80 }));
+  const kinds = sockets.map((socket) => callers.find(socket, () => sockets).kind);
+  expect([kinds, list.mock.calls.length]).toEqual([['client', 'client', 'node'], 1]);
 });
 
 test('nobody is a client if the listing has failed or is incomplete', () => {

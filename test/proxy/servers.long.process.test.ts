@@ -46,7 +46,8 @@ describe('a running cluster', () => {
   afterEach(() => dsys('heal'));
   afterAll(async () => {
     running.kill('SIGINT');
-    await running;
+    const { stderr } = await running;
+    for (const [kept] of stderr.matchAll(/\S+dsys-crash-\w+/g)) rmSync(kept, { recursive: true });
     await lab.close();
   });
 
