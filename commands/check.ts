@@ -41,7 +41,9 @@ export default class Check extends DsysCommand<typeof Check> {
     initial: Flags.string({ description: 'initial value of every register, as JSON' }),
     'allow-negative': Flags.boolean({ description: 'bank: allow negative balances' }),
     'allow-unwritten': Flags.boolean({
-      description: 'allow reads of values that the history never wrote',
+      allowNo: true,
+      description:
+        'allow reads of values that the history never wrote (default: only after record)',
     }),
     keyed: Flags.boolean({
       allowNo: true,
@@ -73,7 +75,7 @@ export default class Check extends DsysCommand<typeof Check> {
     const seconds = (performance.now() - startedAt) / 1000;
     const judged = withFindings(result, history);
     if (flags.html !== undefined) await writeReport(flags.html, history, judged);
-    return shown(judged, { run: history.run, html: flags.html, seconds });
+    return shown(judged, { history, html: flags.html, seconds });
   }
 }
 
@@ -95,16 +97,20 @@ async function writeReport(
 function shown(
   result: HistoryResult,
   facts: {
-    readonly run: string | null;
+    readonly history: FoundHistory;
     readonly html: string | undefined;
     readonly seconds: number;
   },
 ): Shown {
-  const { run, html } = facts;
+  const {
+    html,
+    history: { run, isOpen },
+  } = facts;
   return {
     json: {
       ...resultJson(result),
       ...(run === null ? {} : { run }),
+      ...(isOpen && { recording: true }),
       ...(html === undefined ? {} : { html }),
     },
     text: () => [...textOf(result, facts), ...(html === undefined ? [] : [`report: ${html}`])],
@@ -186,10 +192,11 @@ function parseMemory(text: string | undefined): number {
 
 function textOf(
   result: HistoryResult,
-  { run, seconds }: { readonly run: string | null; readonly seconds: number },
+  { history, seconds }: { readonly history: FoundHistory; readonly seconds: number },
 ): readonly string[] {
   const { verdict, model, operations } = result;
-  const where = run === null ? '' : `run ${run}, `;
+  const { run, isOpen, name } = history;
+  const where = isOpen ? `${name}, ` : run === null ? '' : `run ${run}, `;
   const facts = `${where}${model}, ${operations} operations, ${seconds.toFixed(1)} s`;
   return [`${verdictText(verdict)}  ${facts}`, ...resultLines(result)];
 }

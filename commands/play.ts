@@ -1,6 +1,7 @@
 // `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
-// step shows. Exit code 1 if an expectation is not met.
+// step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
+import { type Evidence, evidenceLines } from '../src/checkers/evidence.ts';
 import { expectAbility } from '../src/client/abilities.ts';
 import { type Cluster, kindOf, openCluster } from '../src/cluster/cluster.ts';
 import { withFreshCluster } from '../src/cluster/fresh.ts';
@@ -20,7 +21,7 @@ import { readScenario, type Scenario } from '../src/world/scenario.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
 import { clusterFlag } from './cli/flags.ts';
 import { withProgress } from './cli/interrupt.ts';
-import type { Output, Shown } from './cli/output.ts';
+import { type Output, type Shown, verdictCodes } from './cli/output.ts';
 import { pageFlag, pageLines, writePage } from './cli/viewer.ts';
 
 const startMsMax = 60_000;
@@ -54,31 +55,53 @@ export default class Play extends DsysCommand<typeof Play> {
     if (flags.step && !canAsk()) throw noTerminal();
     const scenario = await readScenario(args.scenario);
     const startedAt = performance.now();
-    const steps = await play(scenario, flags, output);
+    const played = await play(scenario, flags, output);
     const elapsedMs = Math.round(performance.now() - startedAt);
-    const time = durationText(elapsedMs);
-    return {
-      json: { scenario: scenario.name, passed: true, steps, elapsedMs, html: flags.html },
-      text: () => [
-        `PASSED  ${scenario.name}: ${steps.length} steps in ${time}`,
-        ...pageLines(flags.html),
-        runnable(advice`TRY     ${dsys`play ${nextTo(args.scenario ?? '')} --fresh`}`),
-      ],
-      names: [],
-    };
+    return shown(scenario, played, { elapsedMs, html: flags.html, next: nextTo(args.scenario) });
   }
 }
 
-/** Returns the texts of the steps. The page is also written if the scenario fails. */
+interface Played {
+  /** Their texts. */
+  readonly steps: readonly string[];
+  readonly evidence: Evidence;
+}
+
+/** A scenario that only injects faults has done its job, but has no verdict. */
+function shown(
+  { name }: Scenario,
+  { steps, evidence }: Played,
+  { elapsedMs, html, next }: { elapsedMs: number; html: string | undefined; next: string },
+): Shown {
+  const verdict = evidence.checked > 0 ? 'valid' : 'unknown';
+  const passed = verdict === 'valid' || Object.keys(evidence.faults?.effective ?? {}).length > 0;
+  const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
+  const why = verdict === 'valid' ? undefined : 'no step expects anything, so nothing was checked';
+  return {
+    json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
+    text: () => [
+      `${word.padEnd(7)} ${name}: ${steps.length} steps in ${durationText(elapsedMs)}`,
+      ...[...(why === undefined ? [] : [why]), ...evidenceLines(evidence)].map(
+        (line) => `        ${line}`,
+      ),
+      ...pageLines(html),
+      runnable(advice`TRY     ${dsys`play ${next} --fresh`}`),
+    ],
+    names: [],
+    exitCode: verdictCodes[passed ? 'valid' : 'unknown'],
+  };
+}
+
+/** The page is also written if the scenario fails. */
 async function play(
   scenario: Scenario,
   flags: FlagsOf<typeof Play>,
   output: Output,
-): Promise<string[]> {
+): Promise<Played> {
   const steps: string[] = [];
   const print = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
   await using film = new Film();
-  await withProgress(output, startMsMax, async (limit, progress) => {
+  const evidence = await withProgress(output, startMsMax, async (limit, progress) => {
     const tell: Tell = async (passage) => {
       assertNotInterrupted(limit);
       print(passage);
@@ -87,12 +110,17 @@ async function play(
       steps.push(passage.text);
       if (flags.step) await askText('Enter: next step', limit.signal);
     };
-    const playOn = async (cluster: Cluster): Promise<void> => {
+    const playOn = async (cluster: Cluster): Promise<Evidence> => {
       for (const needed of scenario.steps.flatMap(abilitiesFor))
         expectAbility(kindOf(cluster), needed);
       if (flags.html !== undefined) await film.begin(cluster);
       try {
-        await withBareStage(cluster, (stage) => playScenario(scenario, stage, tell), limit);
+        const options = { isFresh: flags.fresh };
+        return await withBareStage(
+          cluster,
+          (stage) => playScenario(scenario, stage, tell, options),
+          limit,
+        );
       } finally {
         if (flags.html !== undefined) await writePage(flags.html, scenario.name, film.events);
       }
@@ -101,7 +129,7 @@ async function play(
     const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
     return withFreshCluster('play', wanted, { limit, progress }, playOn);
   });
-  return steps;
+  return { steps, evidence };
 }
 
 /** The scenario after this one in the list. */

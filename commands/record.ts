@@ -1,7 +1,8 @@
 // `dsys record on|off`: records what people and programs do, for `dsys check`.
 
+import { omissionText, uncheckedEvidence } from '../src/checkers/evidence.ts';
 import { openStore } from '../src/cluster/cluster.ts';
-import { endRecording, startRecording } from '../src/cluster/runs.ts';
+import { endRecording, startRecording } from '../src/cluster/recording.ts';
 import { runnable } from '../src/terminal/invocation.ts';
 import { Args, DsysCommand, type Input } from './cli/command.ts';
 import { clusterFlag } from './cli/flags.ts';
@@ -10,7 +11,7 @@ import type { Shown } from './cli/output.ts';
 export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
   static override summary = 'record what people and programs do, for dsys check';
   static override description =
-    'Records every get, put, del and incr of commands and programs, including Redis clients.';
+    'Records the reads, writes and transactions of commands and programs, including Redis clients.';
   static override group = 'prove';
   static override args = {
     state: Args.string({
@@ -36,16 +37,24 @@ export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
         names: [],
       };
     }
-    const { run, operations, excluded } = endRecording(cluster);
-    const rest = excluded.length === 0 ? '' : `, without ${excluded.length} keys`;
-    return {
-      json: { recording: false, run: run.name, history: run.history, operations, excluded },
-      text: () => [
-        runnable(
-          `recorded ${operations} operations as run ${run.name}${rest}; judge it with: dsys check`,
-        ),
-      ],
-      names: [run.name],
-    };
+    return shownEnd(endRecording(cluster));
   }
+}
+
+function shownEnd({
+  run,
+  operations,
+  excluded,
+  context,
+  answered,
+}: ReturnType<typeof endRecording>): Shown {
+  const evidence = uncheckedEvidence({ operations, answered }, { ...context, run: run.name });
+  return {
+    json: { recording: false, run: run.name, history: run.history, operations, excluded, evidence },
+    text: () => [
+      runnable(`recorded ${operations} operations as run ${run.name}; check it: dsys check`),
+      ...(context.omitted ?? []).map((each) => `left out: ${omissionText(each)}`),
+    ],
+    names: [run.name],
+  };
 }

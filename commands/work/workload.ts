@@ -1,7 +1,7 @@
 // Runs a workload on a live cluster: clients, faults, and a calm at the end in which all replicas must
 // become equal. The history is stored with the cluster, for `dsys check`.
 
-import { type Evidence, noEvidence, withContext } from '../../src/checkers/evidence.ts';
+import { type Evidence, uncheckedEvidence } from '../../src/checkers/evidence.ts';
 import { formatHistory } from '../../src/checkers/write-history.ts';
 import { abilityFor, can, expectAbility, unsupported } from '../../src/client/abilities.ts';
 import type { Db, NodeAnswer } from '../../src/client/api.ts';
@@ -79,11 +79,15 @@ export async function runWorkload(
       const doubt = idleness(recorder.operations) ?? settled.silence;
       const context = {
         faults: { requested: plan.faults, effective: faults.effective },
-        warnings: downWarnings(cluster),
+        warnings: [...(stage.warnings?.() ?? []), ...downWarnings(cluster)],
       };
       saveSummary(run, { model, difference: settled.difference, doubt, ...context });
       const operations = tally(recorder.operations);
-      const evidence = withContext(uncheckedEvidence(run, operations), context);
+      const counts = {
+        operations: recorder.operations.length,
+        answered: operations.ok + operations.fail,
+      };
+      const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
       return { run, model, operations, faults: faults.injected, settled, doubt, evidence };
     });
   } finally {
@@ -156,14 +160,6 @@ function idleness(operations: readonly Recorded[]): string | null {
 function downWarnings(cluster: Cluster): readonly string[] {
   const down = cluster.nodes.filter((node) => hasEnded(cluster, node));
   return down.length === 0 ? [] : [`not running at the end, so not compared: ${down.join(', ')}`];
-}
-
-function uncheckedEvidence(
-  run: Run,
-  { ok, fail, unknown }: WorkloadResult['operations'],
-): Evidence {
-  const omitted = [{ reason: 'recorded, but not checked yet', operations: ok + fail + unknown }];
-  return withContext(noEvidence, { run: run.name, omitted, answered: ok + fail });
 }
 
 function tally(operations: readonly Recorded[]): WorkloadResult['operations'] {

@@ -57,7 +57,7 @@ function interval({ f, outcome, times: [call, end] }: Operation): string {
 
 export function showOperation(operation: Operation): string {
   const { f, input, output, outcome } = operation;
-  if (['read', 'write', 'cas', 'append', 'delete'].includes(f))
+  if (['read', 'write', 'cas', 'append', 'delete', 'read-one'].includes(f))
     return showRegisterOperation(operation);
   if (isMap(input) && 'Type' in input) return showRequest(operation);
   const asked = input === null ? f : `${f} ${show(input)}`;
@@ -87,13 +87,14 @@ export function resultJson(result: HistoryResult): Readonly<Record<string, unkno
 
 /** Uses dsys's own history format, so the witness can itself be checked. */
 function operationJson(operation: Operation): Readonly<Record<string, unknown>> {
-  const { id, client, f, key, outcome, output, line, times } = operation;
+  const { id, client, f, key, outcome, output, line, times, expires } = operation;
   return {
     id,
     client,
     f,
     ...(key === null ? {} : { key }),
     ...inputJson(operation),
+    ...(expires && { expires }),
     call: times[0],
     return: times[1],
     out: outcome === 'unknown' ? null : { ok: outcome === 'ok', value: output },

@@ -4,7 +4,7 @@
 import { coverageOf } from './coverage.ts';
 import { missingWrites } from './etcd-evidence.ts';
 import { etcdStore } from './etcd-store.ts';
-import { noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
+import { type Evidence, noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
 import { isolationNamed } from './findings.ts';
 import {
   type History,
@@ -31,6 +31,7 @@ import {
   validResult,
 } from './result.ts';
 import { checkTransactions } from './serializable.ts';
+import { checkStore, needsStoreCheck, storeFunctions } from './store/store.ts';
 import { findMisfit } from './transaction-steps.ts';
 import {
   checkBank,
@@ -54,8 +55,8 @@ export interface CheckOptions {
   readonly initial?: Json;
   /** Bank accounts may have a negative balance. */
   readonly allowNegative?: boolean;
-  /** Transactions may read values that no transaction of the history wrote. */
-  readonly allowUnwritten?: boolean;
+  /** Reads may return values that the history never wrote. Default: only if it says that it is partial. */
+  readonly allowUnwritten?: boolean | undefined;
   /** Values are pairs of a key and a value. Default: decided by the history. */
   readonly isKeyed?: boolean;
   readonly budget: Budget;
@@ -72,7 +73,8 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
   if (history.kind === 'replicas') return checkReplicas(history.replicas);
   const { operations, skipped = [] } = history;
   const model = options.model === undefined ? null : modelNamed(options.model);
-  const workload = model?.workload ?? workloadOf(operations);
+  const isOfStore = history.format === 'dsys' && operations.some(needsStoreCheck);
+  const workload = model?.workload ?? (isOfStore ? 'register' : workloadOf(operations));
   const strongest = history.hasNoCalls ? 'serializable' : 'strict-serializable';
   const isolation = options.isolation ?? model?.isolation ?? strongest;
   const unchecked = (name: string, why: string): HistoryResult => ({
@@ -84,14 +86,14 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
     return unchecked(options.model ?? 'none', 'the history is empty, so there is nothing to check');
   if (workload === null) return unknownWorkload(operations);
   if (history.ambiguity !== undefined) return unchecked(workload, history.ambiguity);
-  const wrong = foreignOperation(operations, workload) ?? findMisfit(operations);
+  const wrong = foreignOperation(history, workload) ?? findMisfit(operations);
   if (wrong !== null) return wrong;
   const result = checkKeys({ history, workload, isolation, options });
-  const coverage = coverageOf(history, workload);
+  const coverage = coverageOf(history, workload, result);
   const isTimed = !isTransactional(workload) || isolationNamed(isolation)?.timeMasks.length !== 1;
   return {
-    ...validOnlyWithEvidence(result, { history, isTimed }),
-    promise: promiseOf(workload, isolation),
+    ...validOnlyWithEvidence(result, { history, isTimed, coverage }),
+    promise: promiseOf(workload, isolation, operations),
     skipped,
     evidence:
       result.verdict === 'unknown'
@@ -112,7 +114,9 @@ function checkReplicas(replicas: readonly ReplicaReport[]): HistoryResult {
 const isTransactional = (workload: Workload): boolean =>
   workload === 'list-append' || workload === 'rw-register';
 
-function promiseOf(workload: Workload, isolation: string): string {
+function promiseOf(workload: Workload, isolation: string, all: readonly Operation[]): string {
+  if (workload === 'register' && all.some(({ f }) => f === 'txn'))
+    return `${promises.register}, and transactions are strict serializable`;
   return isTransactional(workload)
     ? `${promises[workload]} satisfy ${isolation}`
     : promises[workload];
@@ -121,12 +125,18 @@ function promiseOf(workload: Workload, isolation: string): string {
 /** Without evidence, a history that no operation contradicts is not valid but unknown. */
 function validOnlyWithEvidence(
   result: CheckerResult,
-  { history, isTimed }: { readonly history: OperationHistory; readonly isTimed: boolean },
+  facts: {
+    readonly history: OperationHistory;
+    readonly isTimed: boolean;
+    readonly coverage: Evidence;
+  },
 ): CheckerResult {
+  const { history, isTimed, coverage } = facts;
   if (result.verdict !== 'valid') return result;
   if (result.why !== undefined) return unknownResult(result, result.why);
   if (history.operations.every(({ outcome }) => outcome !== 'ok'))
     return unknownResult(result, 'no operation completed, so there is nothing to check');
+  if (coverage.checked === 0) return unknownResult(result, 'no result could be checked');
   if (history.hasNoCalls && isTimed)
     return unknownResult(result, 'the file has no calls (type invoke), only what they returned');
   const strange = history.skipped?.find(({ isUnderstood }) => !isUnderstood);
@@ -137,8 +147,13 @@ function validOnlyWithEvidence(
 }
 
 /** Finds the first operation that does not belong to the workload. */
-function foreignOperation(operations: readonly Operation[], workload: Workload): Malformed | null {
-  const known = functionsOf[workload];
+function foreignOperation(
+  { operations, format }: OperationHistory,
+  workload: Workload,
+): Malformed | null {
+  const isOfStore =
+    format === 'dsys' && workload === 'register' && operations.some(needsStoreCheck);
+  const known = isOfStore ? storeFunctions : functionsOf[workload];
   const wrong = operations.find(({ f }) => !known.includes(f));
   if (wrong === undefined) return null;
   return malformed(wrong.line, `${known.join(', ')} (model ${workload})`, wrong.f);
@@ -199,7 +214,7 @@ const words = { 'list-append': 'append', 'rw-register': 'w' } as const;
 
 function check({ history, workload, isolation, options }: CheckCase): CheckerResult {
   const { operations } = history;
-  const { budget, allowNegative = false, allowUnwritten = false } = options;
+  const { budget, allowNegative = false, allowUnwritten = history.isPartial ?? false } = options;
   switch (workload) {
     case 'register':
     case 'mutex':
@@ -211,6 +226,16 @@ function check({ history, workload, isolation, options }: CheckCase): CheckerRes
       const { conventions } = history;
       const initials = options.initial === undefined ? conventions.initials : [options.initial];
       const kind = objects[workload];
+      const hasAppends = () => operations.some(({ f }) => f === 'append');
+      if (
+        kind === register &&
+        ((allowUnwritten && !hasAppends()) || operations.some(needsStoreCheck))
+      )
+        return checkStore(operations, {
+          conventions: { ...conventions, initials },
+          allowUnwritten,
+          budget,
+        });
       return checkLinearizability({
         kind,
         operations,

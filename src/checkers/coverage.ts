@@ -4,24 +4,29 @@
 import { type Evidence, noEvidence, omissionReasons } from './evidence.ts';
 import type { Operation, OperationHistory } from './history.ts';
 import type { Workload } from './models.ts';
+import type { CheckerResult } from './result.ts';
 
 /** Returns why the result of the operation is not checked; null if it is. */
 type Omits = (operation: Operation) => string | null;
 
 /** `workload`: null if no model was applied. */
-export function coverageOf(history: OperationHistory, workload: Workload | null): Evidence {
+export function coverageOf(
+  history: OperationHistory,
+  workload: Workload | null,
+  { warnings = [], unchecked }: Pick<CheckerResult, 'warnings' | 'unchecked'> = {},
+): Evidence {
   const { operations } = history;
   const omits = omitsOf(history, workload);
   const reasons: Record<string, number> = {};
   let [answered, checked] = [0, 0];
   for (const operation of operations) {
-    const reason = omits(operation);
+    const reason = omits(operation) ?? unchecked?.get(operation) ?? null;
     if (reason === null) checked += 1;
     else reasons[reason] = (reasons[reason] ?? 0) + 1;
     if (operation.outcome !== 'unknown') answered += 1;
   }
   const omitted = Object.entries(reasons).map(([reason, count]) => ({ reason, operations: count }));
-  return { ...noEvidence, operations: operations.length, answered, checked, omitted };
+  return { ...noEvidence, operations: operations.length, answered, checked, omitted, warnings };
 }
 
 function omitsOf(history: OperationHistory, workload: Workload | null): Omits {

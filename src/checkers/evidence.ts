@@ -72,9 +72,9 @@ export function countsOf(kinds: readonly string[]): Readonly<Record<string, numb
 }
 
 /** One omission for each reason. */
-function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
+export function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
   const merged = new Map<string, Omission>();
-  for (const each of all.filter(({ operations }) => operations > 0)) {
+  for (const each of all) {
     const before = merged.get(each.reason);
     const keys = [...(before?.keys ?? []), ...(each.keys ?? [])];
     merged.set(each.reason, {
@@ -83,7 +83,7 @@ function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
       ...(keys.length > 0 && { keys }),
     });
   }
-  return [...merged.values()];
+  return [...merged.values()].filter(({ operations, keys }) => operations > 0 || keys);
 }
 
 export function withContext(evidence: Evidence, context: RunContext): Evidence {
@@ -99,6 +99,15 @@ export function withContext(evidence: Evidence, context: RunContext): Evidence {
     faults,
     warnings: [...warnings, ...faultWarnings(context.faults ?? null)],
   };
+}
+
+/** Of a run that is saved for `dsys check`. */
+export function uncheckedEvidence(
+  counts: Pick<Evidence, 'operations' | 'answered'>,
+  context: RunContext,
+): Evidence {
+  const omitted = [{ reason: 'recorded, but not checked yet', operations: counts.operations }];
+  return withContext({ ...noEvidence, ...counts, omitted }, context);
 }
 
 /** The same operations, none of which counts as checked. */
@@ -157,7 +166,7 @@ function faultsText({ requested, effective }: FaultEvidence): string {
 
 const keysShownMax = 5;
 
-function omissionText({ reason, operations, keys = [] }: Omission): string {
+export function omissionText({ reason, operations, keys = [] }: Omission): string {
   const names = keys.slice(0, keysShownMax).map((key) => JSON.stringify(key));
   const more = keys.length > names.length ? ` and ${keys.length - names.length} more` : '';
   return `${operations} (${reason}${keys.length === 0 ? '' : `: ${names.join(', ')}${more}`})`;

@@ -3,6 +3,7 @@
 
 import { parseEdn, type Row } from './file-rows.ts';
 import {
+  type Expiry,
   type Malformed,
   malformed,
   nemesisEvents,
@@ -12,9 +13,9 @@ import {
   type Skipped,
   skippedLines,
 } from './history.ts';
-import { Interner, isMap, type Json, type JsonMap, show } from './json.ts';
+import { Interner, isList, isMap, type Json, type JsonMap, show } from './json.ts';
 
-const functions = ['read', 'write', 'cas', 'append', 'delete'];
+const functions = ['read', 'write', 'cas', 'append', 'delete', 'incr', 'txn', 'read-one'];
 
 /** An operation whose ranks are still to be set. */
 type Unranked = Omit<Operation, 'call' | 'return'> & { call: number; return: number | null };
@@ -33,7 +34,7 @@ export function operationsOfIntervals(
     const fault = faultOf(row);
     if (fault !== null) return fault;
     // All operations on a key share one string.
-    const key = String(keys.valueOf(keys.idOf(String(row.map.key))));
+    const key = row.map.f === 'txn' ? null : String(keys.valueOf(keys.idOf(String(row.map.key))));
     timed.push(operationOfInterval(row, key, timed.length));
   }
   return repeatedId(timed, ({ client, id }) => [client, id]) ?? ranked(timed);
@@ -76,9 +77,10 @@ function faultOf({ map, line }: Row): Malformed | null {
     return malformed(line, 'an operation with "call"', 'an event; the file mixes two formats');
   if (!functions.includes(String(map.f)))
     return invalid(`"f" to be one of ${functions.join(', ')}`, map.f);
-  if (typeof map.key !== 'string') return invalid('"key" to be a string', map.key);
+  if (map.f !== 'txn' && typeof map.key !== 'string')
+    return invalid('"key" to be a string', map.key);
   if (!Number.isSafeInteger(map.call)) return invalid('"call" to be an integer', map.call);
-  return faultOfEnd(map, invalid) ?? faultOfValue(map, invalid);
+  return faultOfEnd(map, invalid) ?? faultOfValue(map, invalid) ?? faultOfExpiry(map, invalid);
 }
 
 type Invalid = (expected: string, found: Json | undefined) => Malformed;
@@ -96,7 +98,30 @@ function faultOfEnd(map: JsonMap, invalid: Invalid): Malformed | null {
   return null;
 }
 
-function faultOfValue({ f, value, old }: JsonMap, invalid: Invalid): Malformed | null {
+function faultOfExpiry({ expires }: JsonMap, invalid: Invalid): Malformed | null {
+  const isExpiry = (each: Json): boolean =>
+    each === 'keep' ||
+    (isList(each) &&
+      Number.isSafeInteger(each[0]) &&
+      (each[1] === null || (Number.isSafeInteger(each[1]) && Number(each[1]) >= Number(each[0]))));
+  if (expires === undefined || (isMap(expires) && Object.values(expires).every(isExpiry)))
+    return null;
+  return invalid('"expires" to be {KEY: [earliest, latest or null] or "keep"}', expires);
+}
+
+const isStep = (step: Json): boolean =>
+  isList(step) &&
+  step.length === 3 &&
+  (step[0] === 'r' || step[0] === 'w') &&
+  typeof step[1] === 'string';
+
+function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malformed | null {
+  if (f === 'txn' && !(isList(value) && value.every(isStep)))
+    return invalid('"value" to be a list of ["r", KEY, VALUE] and ["w", KEY, VALUE]', value);
+  if (f === 'incr' && !Number.isSafeInteger(value))
+    return invalid('"value" to be the integer to add', value);
+  if (f === 'incr' && isMap(out) && out.ok === true && !Number.isSafeInteger(out.value))
+    return invalid('the new number as "value" in "out"', out);
   if (f === 'append' && typeof value !== 'string')
     return invalid('"value" to be the string to append', value);
   if ((f === 'write' || f === 'cas') && value === undefined)
@@ -106,7 +131,7 @@ function faultOfValue({ f, value, old }: JsonMap, invalid: Invalid): Malformed |
     : null;
 }
 
-function operationOfInterval({ map, line }: Row, key: string, position: number): Unranked {
+function operationOfInterval({ map, line }: Row, key: string | null, position: number): Unranked {
   const out = isMap(map.out) ? map.out : null;
   const outcome: Outcome = out === null ? 'unknown' : out.ok === true ? 'ok' : 'fail';
   return {
@@ -121,11 +146,13 @@ function operationOfInterval({ map, line }: Row, key: string, position: number):
     return: null,
     line,
     times: [Number(map.call), map.return === null ? null : Number(map.return)],
+    ...(typeof out?.version === 'number' && { version: out.version }),
+    ...(isMap(map.expires) && { expires: map.expires as Readonly<Record<string, Expiry>> }),
   };
 }
 
 /** If a call and a return have the same time, the call comes first, so the operations overlap. */
-function ranked(timed: Unranked[]): readonly Operation[] {
+export function ranked<Timed extends Unranked>(timed: Timed[]): readonly Timed[] {
   const endOf = ({ times }: Unranked): number => times[1] ?? Number.POSITIVE_INFINITY;
   const byEnd = timed.filter(({ times }) => times[1] !== null).sort((a, b) => endOf(a) - endOf(b));
   timed.sort((a, b) => a.times[0] - b.times[0]);

@@ -32,7 +32,17 @@ export interface Operation {
   readonly times: readonly [call: number, end: number | null];
   /** Set for reads after the end of a test, when all replicas should have converged. */
   readonly isFinal?: boolean;
+  /** The version of the value that was read or written. Only a hint for the order of the operations. */
+  readonly version?: number;
+  /** For each key whose value has a TTL. */
+  readonly expires?: Readonly<Record<string, Expiry>>;
 }
+
+/**
+ * When a written value may expire and when it must have, in the time of the file. `keep`: the value has the
+ * TTL that an earlier write has set.
+ */
+export type Expiry = readonly [earliest: number, latest: number | null] | 'keep';
 
 /** How to interpret what a file leaves open. This depends on its format. */
 export interface Conventions {
@@ -85,6 +95,8 @@ export interface OperationHistory {
   readonly skipped?: readonly Skipped[];
   /** Set if the file has only the returns, so the order in time is hardly known. */
   readonly hasNoCalls?: true;
+  /** Set if the file says that keys had values before, or that it lacks some clients. */
+  readonly isPartial?: true;
   /** Why it is not known whether the values are pairs of a key and a value. */
   readonly ambiguity?: string;
 }

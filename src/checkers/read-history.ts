@@ -36,6 +36,7 @@ import {
   wholeText,
 } from './history.ts';
 import { canonical, isList, type Json, show } from './json.ts';
+import { partialMark } from './write-history.ts';
 
 const conventions: Readonly<Record<Format, Conventions>> = {
   dsys: { initials: [null], nullReads: 'exact', failedCas: 'comparison' },
@@ -55,7 +56,10 @@ export function readHistory(given: HistoryText, options: ReadingOptions = {}): H
   // The text and the rows of a long run would need more memory than its operations.
   const pieces = typeof given === 'string' ? [given] : given;
   if (hasIntervalLines(pieces))
-    return asHistory('dsys', operationsOfIntervals(eachJsonLine(pieces)));
+    return withMark(
+      asHistory('dsys', operationsOfIntervals(eachJsonLine(pieces))),
+      eachJsonLine(pieces),
+    );
   const text = plainText(wholeText(given));
   const history = isLog(text) ? historyOfLog(text) : historyOfData(text);
   if (history.kind !== 'operations') return history;
@@ -82,6 +86,14 @@ function historyOfLog(text: string): History | Malformed {
 function historyOfData(text: string): History | Malformed {
   const rows = rowsOf(text);
   return rows.kind === 'malformed' ? rows : historyOf(rows.rows);
+}
+
+function withMark(
+  history: History | Malformed,
+  [first]: Iterable<Row | Malformed>,
+): History | Malformed {
+  const isPartial = first !== undefined && 'map' in first && first.map.f === partialMark.f;
+  return isPartial && history.kind === 'operations' ? { ...history, isPartial } : history;
 }
 
 function hasIntervalLines(pieces: Iterable<string>): boolean {
@@ -116,7 +128,7 @@ function historyOf(all: readonly Row[]): History | Malformed {
   }
   if (isEtcdRow(first)) return asHistory('etcd', operationsOfEtcd(rows));
   if ('hash' in first.map) return asReplicas(rows);
-  if ('call' in first.map) return asHistory('dsys', operationsOfIntervals(rows));
+  if ('call' in first.map) return withMark(asHistory('dsys', operationsOfIntervals(rows)), all);
   if (!isEventRow(first)) {
     const expected = 'an operation (with "call"), an event (with "type") or a report (with "hash")';
     return malformed(first.line, expected, Object.keys(first.map).join(', '));

@@ -420,7 +420,10 @@ export function writtenBy({ f, input, outcome }: Operation): Json | undefined {
 }
 
 export function showRegisterOperation({ f, input, output, outcome }: Operation): string {
-  if (f === 'read') return outcome === 'ok' ? `read → ${show(output)}` : 'read';
+  const result = outcome === 'ok' ? ` → ${show(output)}` : '';
+  if (f === 'read') return `read${result}`;
+  if (f === 'read-one') return `read at level one${result}`;
+  if (f === 'incr') return `incr ${show(input)}${result}`;
   if (f === 'delete') return 'delete';
   if (f !== 'cas') return `${f} ${show(input)}`;
   const [old, next] = pairOf(input);

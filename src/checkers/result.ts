@@ -35,6 +35,9 @@ export interface CheckerResult {
   readonly promise?: string;
   /** What the file contains besides the history. */
   readonly skipped?: readonly Skipped[];
+  /** For the evidence: what the checker has assumed, and whose results it could not check, with the reason. */
+  readonly warnings?: readonly string[];
+  readonly unchecked?: ReadonlyMap<Operation, string>;
 }
 
 /** The result of checking a whole history. */

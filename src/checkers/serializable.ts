@@ -45,6 +45,8 @@ interface TransactionOptions {
   readonly isolation: Isolation;
   /** Accept reads of values that no transaction of the history wrote. */
   readonly allowUnwritten: boolean;
+  /** Valid even if no transaction depends on another. */
+  readonly allowIndependent?: boolean;
   readonly budget: Budget;
 }
 
@@ -72,7 +74,7 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
       about,
       `the time limit was reached before the search for ${gaveUp.join(', ')} was complete`,
     );
-  if (analysis.graph.dataEdgeCount === 0)
+  if (analysis.graph.dataEdgeCount === 0 && !options.allowIndependent)
     return unknownResult(about, 'no transaction depends on another, so there is nothing to check');
   return validResult(about);
 }

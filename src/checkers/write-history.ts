@@ -10,7 +10,16 @@ export type HistoryFormat = 'intervals' | 'events';
 /** Times are microseconds since the start. */
 export type WrittenOperation = Pick<
   Operation,
-  'f' | 'key' | 'input' | 'call' | 'return' | 'outcome' | 'output' | 'isFinal'
+  | 'f'
+  | 'key'
+  | 'input'
+  | 'call'
+  | 'return'
+  | 'outcome'
+  | 'output'
+  | 'isFinal'
+  | 'expires'
+  | 'version'
 > & { readonly client: number };
 
 /** What happened to the cluster. Checkers skip it. */
@@ -25,17 +34,22 @@ interface Line {
   readonly fields: { readonly [name: string]: Json };
 }
 
+/** The first line of a history whose keys may have had values before, or whose clients are not all in it. */
+export const partialMark = { type: 'info', process: 'nemesis', f: 'partial-history' } as const;
+
 /** The text of the file, in the order of time. */
 export function formatHistory(
   format: HistoryFormat,
   operations: readonly WrittenOperation[],
   events: readonly WorldEvent[],
+  { isComplete = true } = {},
 ): string {
   const lines = operations.flatMap(format === 'intervals' ? intervalOf : eventsOf);
   const happened = events.map(({ time, f, value }): Line => {
     return { time, fields: { time, type: 'info', process: 'nemesis', f, value } };
   });
-  return [...lines, ...happened]
+  const mark = isComplete || lines.length === 0 ? [] : [{ time: 0, fields: partialMark }];
+  return [...mark, ...lines, ...happened]
     .sort((a, b) => a.time - b.time)
     .map(({ fields }, index) => {
       const number = format === 'intervals' ? { id: index } : { index };
@@ -45,15 +59,19 @@ export function formatHistory(
 }
 
 function intervalOf(operation: WrittenOperation): Line {
-  const { client, f, input, call, outcome, output } = operation;
-  const key = operation.key ?? '';
+  const { client, f, input, call, outcome, output, expires, version } = operation;
+  const key = f === 'txn' ? {} : { key: operation.key ?? '' };
   const end = outcome === 'unknown' ? null : operation.return;
-  const out = outcome === 'unknown' ? null : { ok: outcome === 'ok', value: output };
-  return { time: call, fields: { client, f, key, ...inputOf(f, input), call, return: end, out } };
+  const out =
+    outcome === 'unknown'
+      ? null
+      : { ok: outcome === 'ok', value: output, ...(version && { version }) };
+  const asked = { client, f, ...key, ...inputOf(f, input), ...(expires && { expires }) };
+  return { time: call, fields: { ...asked, call, return: end, out } };
 }
 
 function inputOf(f: string, input: Json): { readonly [name: string]: Json } {
-  if (f === 'read') return {};
+  if (f === 'read' || f === 'read-one') return {};
   if (f !== 'cas' || !Array.isArray(input)) return { value: input };
   const [old = null, value = null] = input as readonly Json[];
   return { value, old };

@@ -1,30 +1,59 @@
-// Records what a client does to single keys, so that it can be judged: for `dsys record`, whose clients
-// append to one file, and for tests.
+// Records what a client does to keys, so that it can be checked: for `dsys record` and for the clusters of
+// tests, whose clients append to one file, and for scenarios. A write is recorded before it is sent and
+// again when it has ended, so the history also knows the writes of a program that was killed.
 
+import { createHash } from 'node:crypto';
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DsysError } from '../errors.ts';
 import { monotonicMs } from '../real-time.ts';
-import type { Db, ReadOptions, Transaction } from './api.ts';
+import type {
+  BatchOperation,
+  Db,
+  Entry,
+  PutOptions,
+  ReadOptions,
+  ReadResult,
+  ScanOptions,
+  Transaction,
+} from './api.ts';
+import { textOf } from './requests.ts';
 
-/** A line of the file. */
-export type RecordedCall =
-  /** Nothing can be said about the key, because of how it was written. */
-  | { readonly key: string; readonly excluded: true }
-  | {
-      readonly client: string;
-      readonly key: string;
-      readonly f: 'read' | 'write' | 'delete';
-      readonly value: string | null;
-      /** Microseconds of the machine's monotonic clock. */
-      readonly call: number;
-      readonly return: number;
-      /** `unknown`: it may act at any later time. */
-      readonly outcome: 'ok' | 'unknown';
-      /** As the caller has given them. */
-      readonly via?: string | undefined;
-      readonly consistency?: ReadOptions['consistency'];
-    };
+/** What a call did to one key. Values are text; see `recordedValue`. */
+export interface KeyAccess {
+  readonly key: string;
+  readonly read?: string | null;
+  /** null: a delete. */
+  readonly write?: string | null;
+  /** Of an increment, whose result is `write`. */
+  readonly delta?: number;
+  readonly ifVersion?: number | undefined;
+  /** The log index of the value that was read or written. */
+  readonly version?: number | undefined;
+  /** `keep`: the value has the TTL that an earlier write has set. */
+  readonly ttlMs?: number | 'keep' | undefined;
+  /** Why nothing about this key can be checked. */
+  readonly excluded?: string | undefined;
+}
+
+/** A line of the file. It replaces an earlier one with the same `client` and `id`. */
+export interface RecordedCall {
+  readonly client: string;
+  readonly id: string;
+  readonly f: 'read' | 'write' | 'incr' | 'txn' | 'lock' | 'watch' | 'advance';
+  readonly accesses: readonly KeyAccess[];
+  /** Microseconds of the machine's monotonic clock. */
+  readonly call: number;
+  /** null: it has not ended. */
+  readonly return: number | null;
+  /** `unknown`: it may act at any later time. `conflict`: `ifVersion` did not match. */
+  readonly outcome: 'ok' | 'failed' | 'conflict' | 'unknown';
+  /** As the caller has given them. */
+  readonly via?: string | undefined;
+  readonly consistency?: ReadOptions['consistency'];
+  /** For `advance`: how far the time has jumped. */
+  readonly byMs?: number;
+}
 
 /** Of the directory of a recording. */
 export const recordingFiles = {
@@ -36,20 +65,24 @@ export const recordingFiles = {
 /** Kept, because tests may replace it (see real-time.ts). */
 const machineTime = process.hrtime.bigint;
 
-/** Of a longer value, only the beginning and the length are compared. */
-const charsMax = 200;
-
 export type Write = (call: RecordedCall) => void;
 
-/** Appends to the recording in this directory. */
+/**
+ * Appends to the recording in this directory. Calls that begin or end together share one write. It happens
+ * before their requests are sent, and before their callers go on.
+ */
 export function recordTo(directory: string): Write {
-  return (call) => {
+  const lines: string[] = [];
+  const flush = (): void => {
     try {
-      appendFileSync(join(directory, recordingFiles.calls), `${JSON.stringify(call)}\n`);
+      appendFileSync(join(directory, recordingFiles.calls), lines.splice(0).join(''));
     } catch {
       // The program must not notice. If the recording has ended, there is no such file.
       rmSync(join(directory, recordingFiles.start), { force: true });
     }
+  };
+  return (call) => {
+    if (lines.push(`${JSON.stringify(call)}\n`) === 1) void Promise.resolve().then(flush);
   };
 }
 
@@ -62,10 +95,13 @@ interface RecorderOptions {
 }
 
 export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
-  const recorded: Partial<Db> = recordedMethods(db, { write, client });
+  const recorded = recordedMethods(
+    db,
+    (f, options) => new CallRecord({ client, write, f, options }),
+  );
   return new Proxy(db, {
     get(target, property) {
-      if (property in recorded && isOn()) return recorded[property as keyof Db];
+      if (Object.hasOwn(recorded, property) && isOn()) return recorded[property as keyof Db];
       const value: unknown = Reflect.get(target, property);
       return typeof value === 'function' ? value.bind(target) : value;
     },
@@ -91,140 +127,249 @@ export function oncePerBurst(ask: () => boolean, nowMs = monotonicMs): () => boo
   };
 }
 
-function recordedMethods(db: Db, recorder: { write: Write; client: string }): Partial<Db> {
-  const exclude = (key: string): void => recorder.write({ key, excluded: true });
-  return {
-    get: (key, options) =>
-      observe({ ...recorder, key, f: 'read', options }, () => db.get(key, options), textOf),
-    put(key, value, options) {
-      if (options?.ttlMs !== undefined) exclude(key);
-      const text = typeof value === 'string' ? value : new TextDecoder().decode(value);
-      const put = () => db.put(key, value, options);
-      return observe({ ...recorder, key, f: 'write', options, value: text }, put, () => text);
+/** Threads and copies of this module count on their own. */
+const idPrefix = nowMicros().toString(36);
+let lastId = 0;
+
+/** One call of a client, from its start to its end. */
+export class CallRecord {
+  readonly #write: Write;
+  readonly #fields: Omit<RecordedCall, 'accesses' | 'call' | 'return' | 'outcome'>;
+  #accesses: readonly KeyAccess[] = [];
+  #call = nowMicros();
+
+  constructor(
+    given: Pick<RecordedCall, 'client' | 'f' | 'byMs'> & {
+      readonly write: Write;
+      readonly options?: ReadOptions | undefined;
     },
-    del(key, options) {
-      const del = () => db.del(key, options);
-      return observe({ ...recorder, key, f: 'delete', options, value: null }, del, () => null);
-    },
-    async incr(key, delta, options) {
-      if (options?.consistency === 'one') exclude(key);
-      const increment = () => db.incr(key, delta, options);
-      try {
-        const observed = { ...recorder, key, f: 'write', options } as const;
-        return await observe(observed, increment, ({ value }) => String(value));
-      } catch (cause) {
-        // Nobody knows which number it may still write.
-        if (isUnknown(cause)) exclude(key);
-        throw cause;
-      }
-    },
-    batch(operations, options) {
-      for (const operation of operations) {
-        if ('put' in operation) exclude(operation.put);
-        if ('del' in operation) exclude(operation.del);
-      }
-      return db.batch(operations, options);
-    },
-    async transaction(callback, options) {
-      const call = nowMicros();
-      /** Of the last attempt, which is the one that counts. */
-      const reads = new Map<string, string | null>();
-      const result = await db.transaction((tx) => {
-        reads.clear();
-        return callback(observed(tx, exclude, reads));
-      }, options);
-      const times = { call, return: nowMicros() };
-      for (const [key, value] of reads)
-        recorder.write({ ...times, client: recorder.client, key, f: 'read', value, outcome: 'ok' });
+  ) {
+    const { write, options, ...fields } = given;
+    this.#write = write;
+    const id = `${idPrefix}.${++lastId}`;
+    this.#fields = { ...fields, id, via: options?.via, consistency: options?.consistency };
+  }
+
+  /** The request is about to be sent, and cannot take effect earlier. */
+  send(accesses: readonly KeyAccess[]): this {
+    this.#accesses = accesses;
+    this.#call = nowMicros();
+    this.#record(null, 'unknown');
+    return this;
+  }
+
+  /** Records a result of its own, for a call that returns one after the other. */
+  addResult(accesses: readonly KeyAccess[]): void {
+    const id = `${idPrefix}.${++lastId}`;
+    const times = { call: this.#call, return: nowMicros() };
+    this.#write({ ...this.#fields, id, accesses, ...times, outcome: 'ok' });
+  }
+
+  end(outcome: RecordedCall['outcome'], accesses = this.#accesses): void {
+    this.#accesses = accesses;
+    this.#record(nowMicros(), outcome);
+  }
+
+  /** `accessesOf`: what the call has done, once its result is known. */
+  async observe<Result>(
+    work: () => Promise<Result>,
+    accessesOf?: (result: Result) => readonly KeyAccess[],
+  ): Promise<Result> {
+    try {
+      const result = await work();
+      this.end('ok', accessesOf?.(result));
       return result;
-    },
-  };
-}
+    } catch (cause) {
+      this.end(outcomeOf(cause));
+      throw cause;
+    }
+  }
 
-/**
- * What a transaction reads is true for each key. A history of single keys cannot judge its writes; that of
- * `dsys workload append` can.
- */
-function observed(
-  tx: Transaction,
-  exclude: (key: string) => void,
-  reads: Map<string, string | null>,
-): Transaction {
-  const noted =
-    <Rest extends unknown[], Result>(write: (key: string, ...rest: Rest) => Result) =>
-    (key: string, ...rest: Rest): Result => {
-      exclude(key);
-      return write.call(tx, key, ...rest);
-    };
-  return {
-    get id() {
-      return tx.id;
-    },
-    async get(key) {
-      const read = await tx.get(key);
-      reads.set(key, shortened(textOf(read)));
-      return read;
-    },
-    put: noted(tx.put),
-    del: noted(tx.del),
-    incr: noted(tx.incr),
-  };
-}
-
-interface Observed {
-  readonly write: Write;
-  readonly client: string;
-  readonly key: string;
-  readonly f: 'read' | 'write' | 'delete';
-  readonly options: ReadOptions | undefined;
-  /** Of a write, if it is known before. */
-  readonly value?: string | null;
-}
-
-/** Runs `work` and records it, except reads that promise nothing: those at `one`, and failed ones. */
-async function observe<Result>(
-  { write, client, key, f, options, value }: Observed,
-  work: () => Promise<Result>,
-  valueIn: (result: Result) => string | null,
-): Promise<Result> {
-  const { via, consistency } = options ?? {};
-  const isWeak = consistency === 'one';
-  const call = nowMicros();
-  const record = (found: string | null, outcome: 'ok' | 'unknown'): void =>
-    write({
-      client,
-      key,
-      f,
-      value: shortened(found),
-      call,
-      return: nowMicros(),
-      outcome,
-      via,
-      consistency,
-    });
-  try {
-    const result = await work();
-    if (!isWeak) record(valueIn(result), 'ok');
-    else if (f !== 'read') record(valueIn(result), 'unknown');
-    return result;
-  } catch (cause) {
-    if (isUnknown(cause) && value !== undefined) record(value, 'unknown');
-    throw cause;
+  #record(end: number | null, outcome: RecordedCall['outcome']): void {
+    const accesses = this.#accesses;
+    this.#write({ ...this.#fields, accesses, call: this.#call, return: end, outcome });
   }
 }
 
-function isUnknown(cause: unknown): boolean {
-  return cause instanceof DsysError && cause.outcome === 'unknown';
+function outcomeOf(cause: unknown): RecordedCall['outcome'] {
+  if (!(cause instanceof DsysError)) return 'failed';
+  return cause.code === 'condition-failed' ? 'conflict' : cause.outcome;
 }
 
-function textOf({ value, text }: { value: Uint8Array | null; text: string | null }): string | null {
-  return value === null ? null : (text ?? new TextDecoder().decode(value));
+type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
+
+function recordedMethods(db: Db, begin: Begin): Partial<Db> {
+  const write = (key: string, value: string | null, options: PutOptions | undefined) => {
+    const access = { key, write: value, ifVersion: options?.ifVersion, ttlMs: options?.ttlMs };
+    return (work: () => ReturnType<Db['put']>) =>
+      begin('write', options)
+        .send([access])
+        .observe(work, ({ version }) => [{ ...access, version: version.index }]);
+  };
+  return {
+    get: (key, options) =>
+      begin('read', options).observe(
+        () => db.get(key, options),
+        (result) => [readOf(key, result)],
+      ),
+    put: (key, value, options) =>
+      write(key, recordedValue(value), options)(() => db.put(key, value, options)),
+    del: (key, options) => write(key, null, options)(() => db.del(key, options)),
+    incr: (key, delta = 1, options = {}) =>
+      begin('incr', options)
+        .send([{ key, delta }])
+        .observe(
+          () => db.incr(key, delta, options),
+          ({ value, version }) => [{ key, delta, write: String(value), version: version.index }],
+        ),
+    scan: (options) => recordedScan(db, options, begin),
+    batch(operations, options) {
+      const asked = Array.isArray(operations) ? operations.flatMap(accessOfBatch) : [];
+      return begin('txn')
+        .send(asked)
+        .observe(
+          () => db.batch(operations, options),
+          ({ values }) => [...values.map((each) => readOf(each.key, each)), ...asked],
+        );
+    },
+    transaction: (callback, options) =>
+      recordedTransaction(db, { callback, options }, begin('txn')),
+    lock: (name, options) => begin('lock').observe(() => db.lock(name, options)),
+    elect: (name, value, options) => begin('lock').observe(() => db.elect(name, value, options)),
+    watch(options) {
+      begin('watch').end('ok');
+      return db.watch(options);
+    },
+  };
 }
 
-function shortened(text: string | null): string | null {
-  return text === null || text.length <= charsMax
-    ? text
-    : `${text.slice(0, charsMax)}…${text.length}`;
+/** Each entry is a read of its key, at some time since the scan began. */
+async function* recordedScan(
+  db: Db,
+  options: ScanOptions | undefined,
+  begin: Begin,
+): AsyncGenerator<Entry> {
+  const scan = begin('read', options);
+  for await (const entry of db.scan(options)) {
+    scan.addResult([readOf(entry.key, entry)]);
+    yield entry;
+  }
+}
+
+function accessOfBatch(operation: BatchOperation): readonly KeyAccess[] {
+  if (typeof operation !== 'object' || operation === null || 'get' in operation) return [];
+  if ('check' in operation) return [{ key: operation.check, ifVersion: operation.version }];
+  if ('del' in operation) return [{ key: operation.del, write: null }];
+  return [{ key: operation.put, write: recordedValue(operation.value), ttlMs: operation.ttlMs }];
+}
+
+/** The last attempt is the one that counts. An attempt that writes is recorded before its commit is sent. */
+function recordedTransaction<Result>(
+  db: Db,
+  given: {
+    readonly callback: (tx: Transaction) => Promise<Result> | Result;
+    readonly options: Parameters<Db['transaction']>[1];
+  },
+  record: CallRecord,
+): Promise<Result> {
+  const { callback, options } = given;
+  if (typeof callback !== 'function') return db.transaction(callback, options);
+  let attempt: RecordedAttempt | undefined;
+  let isOver = false;
+  const work = () =>
+    db.transaction(async (tx) => {
+      const own = new RecordedAttempt(tx);
+      attempt = own;
+      const result = await callback(own);
+      // After a timeout, the callback goes on although nothing will be committed.
+      if (own.writesAny && !isOver) record.send(own.accesses);
+      return result;
+    }, options);
+  return record
+    .observe(work, () => attempt?.accesses ?? [])
+    .finally(() => {
+      isOver = true;
+    });
+}
+
+/** Notes what an attempt reads from the store, and what it finally writes. */
+class RecordedAttempt implements Transaction {
+  readonly #tx: Transaction;
+  readonly #reads = new Map<string, KeyAccess>();
+  readonly #writes = new Map<string, KeyAccess>();
+
+  constructor(tx: Transaction) {
+    this.#tx = tx;
+  }
+
+  get id(): string | null {
+    return this.#tx.id;
+  }
+
+  get accesses(): readonly KeyAccess[] {
+    return [...this.#reads.values(), ...this.#writes.values()];
+  }
+
+  get writesAny(): boolean {
+    return this.#writes.size > 0;
+  }
+
+  readonly get: Transaction['get'] = async (key) => {
+    const isOwnWrite = this.#writes.has(key);
+    const result = await this.#tx.get(key);
+    if (!isOwnWrite && !this.#reads.has(key)) this.#reads.set(key, readOf(key, result));
+    return result;
+  };
+
+  readonly put: Transaction['put'] = (key, value, options) => {
+    this.#tx.put(key, value, options);
+    this.#noteWrite(key, recordedValue(value), options?.ttlMs);
+  };
+
+  readonly del: Transaction['del'] = (key) => {
+    this.#tx.del(key);
+    this.#noteWrite(key, null, undefined);
+  };
+
+  readonly incr: Transaction['incr'] = async (key, delta) => {
+    // Both share one request, so the error of the read is also that of the increment.
+    this.get(key).catch(() => undefined);
+    const sum = await this.#tx.incr(key, delta);
+    this.#noteWrite(key, String(sum), 'keep');
+    return sum;
+  };
+
+  #noteWrite(key: string, write: string | null, ttlMs: KeyAccess['ttlMs']): void {
+    const before = this.#writes.get(key);
+    const isOwnTtl = ttlMs === 'keep' && before !== undefined;
+    this.#writes.set(key, { key, write, ttlMs: isOwnTtl ? before.ttlMs : ttlMs });
+  }
+}
+
+type Found = Pick<ReadResult, 'value' | 'version' | 'expiresAt' | 'siblings'>;
+
+function readOf(key: string, { value, version, expiresAt, siblings }: Found): KeyAccess {
+  return {
+    key,
+    read: recordedValue(value),
+    version: value === null ? undefined : version?.index,
+    ttlMs: expiresAt === undefined ? undefined : 'keep',
+    excluded: siblings === undefined ? undefined : 'keys with siblings',
+  };
+}
+
+const textBytesMax = 200;
+const shownBytes = 40;
+
+/** Short text as it is. Other values by their beginning, length and hash, so that all bytes count. */
+function recordedValue(value: unknown): string | null {
+  const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+  if (!(bytes instanceof Uint8Array)) return null;
+  const text = bytes.length <= textBytesMax ? textOf(bytes) : null;
+  if (text !== null) return text;
+  const start = Buffer.from(bytes.subarray(0, shownBytes)).toString();
+  const hash = createHash('sha256').update(bytes).digest('hex').slice(0, 16);
+  return `${start}… (${bytes.length} bytes, hash ${hash})`;
 }
 
 /** The same for all processes of the machine. */

@@ -3,8 +3,10 @@
 //   clock.json ─► nodes: values, leases and sessions ─► status ─► done
 //              └► clients and the Redis gateway: the time of day, and whether a lock is lost
 
+import { existsSync } from 'node:fs';
 import { expectAbility } from '../client/abilities.ts';
 import { lookMs } from '../client/leased-locks.ts';
+import { CallRecord, recordTo } from '../client/recording-client.ts';
 import { majority } from '../core/model/configuration.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { syncAll } from '../home/atomic-files.ts';
@@ -36,16 +38,22 @@ export async function advanceTime(
 ): Promise<Advanced> {
   const { paths, nodes } = cluster;
   expectAbility(kindOf(cluster), 'time jumps');
-  const { byMs, aheadMs } = await withFaultsLock(paths, async () => {
+  const { byMs, aheadMs, record } = await withFaultsLock(paths, async () => {
     const { aheadMs: beforeMs } = readJump(paths.root);
     const byMs = jumpOf(time, beforeMs);
+    // A recording must know when values with a TTL may have expired.
+    const write = existsSync(paths.recording) ? recordTo(paths.recording) : () => undefined;
+    const record = new CallRecord({ client: String(process.pid), f: 'advance', byMs, write }).send(
+      [],
+    );
     writeJump(paths.root, { atMs: wallMs() + noticeMs, beforeMs, aheadMs: beforeMs + byMs });
     await Promise.all([syncAll([clockFile(paths.root), paths.root]), pause(noticeMs + lookMs)]);
-    return { byMs, aheadMs: beforeMs + byMs };
+    return { byMs, aheadMs: beforeMs + byMs, record };
   });
   recordEvent(paths, { kind: 'advance', detail: { byMs, aheadMs } });
   const canWork = nodes.filter((node) => isRunning(paths, node)).length >= majority(nodes.length);
   const settled = canWork && (await isSettled(cluster, aheadMs, timeoutMs));
+  record.end(settled ? 'ok' : 'unknown');
   return { byMs, aheadMs, now: new Date(wallMs() + aheadMs), settled };
 }
 

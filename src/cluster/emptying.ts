@@ -16,7 +16,7 @@ export async function deleteAllKeys(db: Pick<Db, 'scan' | 'del'>): Promise<numbe
     Promise.all(keys.map((key) => db.del(key, { timeoutMs })));
   const found: string[] = [];
   let count = 0;
-  for await (const { key } of db.scan()) {
+  for await (const { key } of db.scan({ timeoutMs })) {
     count += 1;
     if (found.push(key) === deletesMax) await deleteKeys(found.splice(0));
   }

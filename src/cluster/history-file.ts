@@ -16,7 +16,8 @@ import type { HistoryText } from '../checkers/history.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { readGivenBytes } from '../home/atomic-files.ts';
 import { clusterNames, hasCluster } from '../home/home.ts';
-import { openCluster } from './cluster.ts';
+import { type Cluster, openCluster } from './cluster.ts';
+import { historyOfRecording, lastRecordedMs, readRecording } from './recording.ts';
 import { findRun, programTests, type Run, type RunSummary, readSummary } from './runs.ts';
 
 export interface FoundHistory extends Partial<RunSummary> {
@@ -27,9 +28,11 @@ export interface FoundHistory extends Partial<RunSummary> {
   readonly run: string | null;
   /** Of the run. */
   readonly directory: string | null;
+  /** Set for a recording that is still on. */
+  readonly isOpen?: true;
 }
 
-/** `word` is null for the newest run. */
+/** `word` is null for the newest run, which may be a recording that is still on. */
 export async function findHistory(
   word: string | null,
   clusterName: string | undefined,
@@ -39,19 +42,60 @@ export async function findHistory(
     return { text: decodedHistory(readFileSync(0), 'stdin'), name: 'stdin', ...file };
   if (word !== null && (existsSync(word) || /[./\\]/.test(word)))
     return { ...readHistoryFile(word), ...file };
-  const run = await findAnyRun(word, clusterName);
+  // A script or `dsys serve` that sets the variable means this cluster, as with --name.
+  const name = clusterName ?? (process.env.DSYS_CLUSTER || undefined);
+  if (word === null) return newestHistory(name);
+  // A number alone could be that of any run.
+  const run = await findAnyRun(word, /^\d+$/.test(word) ? name : clusterName);
   if (run === null) throw noRun(word);
   return historyOf(run);
 }
 
+function changedMs(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+}
+
+/**
+ * A run of `dsys test` belongs to no cluster. It is only meant if no cluster is named, and if it is newer
+ * than everything that the selected one has recorded, including its start and its faults.
+ */
+async function newestHistory(clusterName: string | undefined): Promise<FoundHistory> {
+  const test = clusterName === undefined ? findRun(programTests(), null) : null;
+  if (test !== null && !(await hasCluster())) return historyOf(test);
+  const cluster = await openCluster(clusterName);
+  const own = findRun(cluster, null);
+  const [ownMs, recordedMs] = [
+    own === null ? 0 : changedMs(own.directory),
+    lastRecordedMs(cluster),
+  ];
+  const clusterMs = Math.max(ownMs, recordedMs ?? 0, changedMs(cluster.paths.events));
+  if (test !== null && changedMs(test.directory) > clusterMs) return historyOf(test);
+  if (recordedMs !== null && recordedMs >= ownMs) return openRecording(cluster);
+  if (own === null) throw noRunOf(cluster, test);
+  return historyOf(own);
+}
+
+function openRecording(cluster: Cluster): FoundHistory {
+  const { history, context } = historyOfRecording(cluster, readRecording(cluster), {
+    isComplete: false,
+  });
+  const name = `the open recording of ${cluster.paths.name}`;
+  return {
+    text: history,
+    name,
+    run: null,
+    directory: null,
+    model: 'register',
+    ...context,
+    isOpen: true,
+  };
+}
+
 /** A run of the cluster or, unless a cluster is named, of `dsys test`: the newer one if there are both. */
-async function findAnyRun(
-  word: string | null,
-  clusterName: string | undefined,
-): Promise<Run | null> {
+async function findAnyRun(word: string, clusterName: string | undefined): Promise<Run | null> {
   const test = clusterName === undefined ? findRun(programTests(), word) : null;
   if (test !== null && (test.name === word || !(await hasCluster()))) return test;
-  if (word !== null && clusterName === undefined && clusterNames().length === 0) return null;
+  if (clusterName === undefined && clusterNames().length === 0) return null;
   const own = findRun(await openCluster(clusterName), word);
   if (own === null || test === null) return own ?? test;
   return statSync(test.directory).mtimeMs > statSync(own.directory).mtimeMs ? test : own;
@@ -68,10 +112,23 @@ export function historyOf(run: Run): FoundHistory {
   };
 }
 
-function noRun(word: string | null): DsysError {
+function noRunOf({ paths }: Cluster, test: Run | null): DsysError {
   return new DsysError({
     code: 'run-not-found',
-    message: word === null ? 'no run has been recorded' : `there is no run or file ${word}`,
+    message: `no run has been recorded on cluster ${paths.name}`,
+    hint: [
+      advice`record one: ${dsys`workload register --faults kill`}, or ${dsys`record on`}; `,
+      test === null
+        ? advice`or name a file: ${dsys`check FILE`}`
+        : advice`or name the last test of a program: ${dsys`check ${test.name}`}`,
+    ],
+  });
+}
+
+function noRun(word: string): DsysError {
+  return new DsysError({
+    code: 'run-not-found',
+    message: `there is no run or file ${word}`,
     hint: [
       advice`record one: ${dsys`workload register --faults kill`}; `,
       advice`or name a file: ${dsys`check FILE`}`,

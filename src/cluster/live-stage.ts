@@ -10,6 +10,7 @@ import { monotonicMs } from '../real-time.ts';
 import type { BareStage, Stage, StageAction } from '../world/stage.ts';
 import { type Cluster, consensusOf, kindOf, readCluster } from './cluster.ts';
 import { connectTo, withConnection } from './connection.ts';
+import { faultWarnings } from './fault-warnings.ts';
 import { endFaults, startFaults } from './faults.ts';
 import { joinNode } from './join.ts';
 import { actOnNodes } from './node-actions.ts';
@@ -75,7 +76,10 @@ class ProcessStage implements BareStage {
   readonly consensus: ConsensusName;
   cluster: Cluster;
   /** The faults that are not over, by id. */
-  readonly #faults = new Set<string>();
+  readonly #faults = new Map<string, LiveEffect>();
+  /** Faults that had met no traffic when they were last looked at. */
+  readonly #missed = new WeakSet<LiveEffect>();
+  readonly #warnings = new Set<string>();
   readonly #undo = new Map<string, StageAction>();
 
   constructor(cluster: Cluster) {
@@ -117,23 +121,45 @@ class ProcessStage implements BareStage {
     const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
     const played = isForAll ? { ...effect, first: null } : effect;
     const { started } = await startFaults(this.cluster, [played], forMs);
-    for (const { id } of started) this.#faults.add(id);
+    for (const { id } of started) this.#faults.set(id, effect);
     return async () => {
       for (const { id } of started) await this.#end(id);
     };
   }
 
+  hasHit(effect: LiveEffect): boolean {
+    return !this.#missed.has(effect);
+  }
+
+  warnings(): readonly string[] {
+    this.#review();
+    return [...this.#warnings];
+  }
+
+  /** Most warnings end with their fault, so this is also called before each end. */
+  #review(): void {
+    for (const effect of this.#faults.values()) this.#missed.delete(effect);
+    for (const { kind, faults, message } of faultWarnings(this.cluster)) {
+      this.#warnings.add(message);
+      if (kind !== 'no-links' && kind !== 'no-traffic') continue;
+      for (const effect of faults.flatMap((id) => this.#faults.get(id) ?? []))
+        this.#missed.add(effect);
+    }
+  }
+
   async heal(): Promise<void> {
+    this.#review();
     await endFaults(this.cluster, null);
     this.#faults.clear();
   }
 
   async repair(): Promise<void> {
-    for (const id of this.#faults) await this.#end(id);
+    for (const id of this.#faults.keys()) await this.#end(id);
     for (const [node, action] of [...this.#undo]) await this.act(action, node);
   }
 
   async #end(id: string): Promise<void> {
+    this.#review();
     this.#faults.delete(id);
     try {
       await endFaults(this.cluster, id);

@@ -48,7 +48,10 @@ export interface Script extends Heading, Pick<Plan, 'conflicts'> {
 }
 
 export function scriptOf(scenario: Scenario): Script {
-  return { ...scenario, play: (stage, tell) => playScenario(scenario, stage, tell) };
+  return {
+    ...scenario,
+    play: (stage, tell) => playScenario(scenario, stage, tell, { isFresh: true }),
+  };
 }
 
 /** The seed determines the delays of the network and the disks, and all randomness of the nodes. */

@@ -1,6 +1,7 @@
 // What a test can do with its cluster. Its types refer only to types that the package contains, so they
 // compile in any project.
 
+import type { Evidence } from '../checkers/evidence.ts';
 import type { ConnectOptions, Db } from '../client/api.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 
@@ -13,7 +14,7 @@ export interface TestCluster extends AsyncDisposable {
   readonly nodes: readonly string[];
   /** Where clients connect to each node, as `HOST:PORT`, in the order of `nodes`. */
   readonly addresses: readonly string[];
-  /** Another client. `check` judges what it does. */
+  /** Another client. It is closed with the cluster. */
   connect(options?: Pick<ConnectOptions, 'name'>): Promise<Db>;
 
   /**
@@ -60,13 +61,11 @@ export interface TestCluster extends AsyncDisposable {
   /** Deletes all keys. */
   reset(): Promise<void>;
   /**
-   * Judges everything that the connections of this cluster and its Redis clients have done since its start
-   * or the last reset:
-   * rejects with `not-as-expected` and the operations that are not linearizable. Before that, it saves
-   * the run as a scenario, and looks for `simulateMs` (default 3000) for a seed that fails in the same
-   * way.
+   * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
+   * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if nothing could be
+   * checked (`unknown`).
    */
-  check(options?: { readonly simulateMs?: number }): Promise<CheckedCalls>;
+  check(options?: CheckOptions): Promise<CheckedCalls>;
   /** Ends all nodes and deletes their files. */
   stop(): Promise<void>;
 }
@@ -100,8 +99,23 @@ export interface LostAnswers {
   readonly count: number;
 }
 
+export interface CheckOptions {
+  /**
+   * After a violation, the run is saved as a scenario, and the simulator looks for this long for a seed that
+   * fails in the same way. Default: 3000.
+   */
+  readonly simulateMs?: number;
+  /**
+   * True: a value that no recorded client wrote is a warning instead of a violation. Default: only on etcd,
+   * which programs may use without dsys.
+   */
+  readonly allowUnwritten?: boolean;
+}
+
 export interface CheckedCalls {
+  /** Those in the history. */
   readonly operations: number;
-  /** Keys that could not be judged, because transactions or writes with a time to live changed them. */
+  /** Keys that are no registers: they had siblings, or were incremented at level `one`. */
   readonly excluded: readonly string[];
+  readonly evidence: Evidence;
 }

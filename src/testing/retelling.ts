@@ -1,18 +1,18 @@
 // Writes what happened to a live cluster as a scenario: its faults, and the calls of some keys, one after
 // the other in the order in which they ended. What has no step becomes a remark.
 
+import type { KeyAccess, RecordedCall } from '../client/recording-client.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
-import type { RecordingStart } from '../cluster/runs.ts';
+import type { RecordingStart } from '../cluster/recording.ts';
 import type { ConsensusName } from '../core/model/configuration.ts';
 import { describeEffect, type LiveEffect } from '../faults/fault.ts';
-import type { Call } from '../world/recorded-calls.ts';
 
 export interface Happened {
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
   readonly start: RecordingStart;
   readonly events: readonly ClusterEvent[];
-  readonly calls: readonly Call[];
+  readonly calls: readonly RecordedCall[];
 }
 
 type Step = Readonly<Record<string, unknown>>;
@@ -32,9 +32,17 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: Happened)
     return step === null ? [] : [{ began: at, ended: at, step }];
   });
   const asked = calls
-    .toSorted((a, b) => a.return - b.return)
-    .slice(-callsMax)
-    .map((call) => ({ began: atOf(call.call), ended: atOf(call.return), step: stepOfCall(call) }));
+    .flatMap((call) =>
+      call.accesses
+        .flatMap((access) => stepsOf(call, access))
+        .map((step) => ({
+          began: atOf(call.call),
+          ended: atOf(call.return ?? call.call),
+          step,
+        })),
+    )
+    .sort((a, b) => a.ended - b.ended)
+    .slice(-callsMax);
   const endMs = Math.max(...asked.map(({ ended }) => ended));
   const timed = [...faults, ...asked]
     .filter(({ ended }) => ended <= endMs)
@@ -69,11 +77,15 @@ function lineOf(step: Step): string {
   return `  - { ${fields.map(([name, value]) => `${name}: ${JSON.stringify(value)}`).join(', ')} }`;
 }
 
-function stepOfCall({ f, key, value, outcome, via, consistency }: Call): Step {
+/** Conditions, TTLs and the atomicity of transactions are left out. */
+function stepsOf({ outcome, via, consistency }: RecordedCall, access: KeyAccess): readonly Step[] {
+  const { key, write, delta } = access;
   const how = { consistency, via: via && nameOf(via) };
-  if (f === 'read') return { get: key, ...how };
+  if (outcome !== 'ok' && outcome !== 'unknown') return [];
+  if (delta !== undefined) return [{ incr: key, value: delta, ...how, expect: anyOutcome }];
+  if (write === undefined) return [{ get: key, ...how }];
   const result = outcome === 'ok' ? { within: '10s' } : { expect: anyOutcome };
-  return { ...(f === 'write' ? { put: key, value } : { del: key }), ...how, ...result };
+  return [{ ...(write === null ? { del: key } : { put: key, value: write }), ...how, ...result }];
 }
 
 function stepOfEvent({ kind, node, detail }: ClusterEvent, nodes: readonly string[]): Step | null {

@@ -1,47 +1,38 @@
 // A running cluster in the hands of a test.
 
-import { existsSync, rmSync } from 'node:fs';
-import { checkText } from '../checkers/check.ts';
-import type { Operation } from '../checkers/history.ts';
-import { expectAbility } from '../client/abilities.ts';
+import { existsSync } from 'node:fs';
+import { can, expectAbility } from '../client/abilities.ts';
 import type { ConnectOptions, Db } from '../client/api.ts';
 import { connect } from '../client/connect.ts';
-import { nowMicros, type RecordedCall, recordedDb } from '../client/recording-client.ts';
 import { advanceTime } from '../cluster/advance.ts';
 import type { Guard } from '../cluster/child-process.ts';
 import { clientFaults, lossRule } from '../cluster/client-faults.ts';
-import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
+import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/emptying.ts';
-import { readEvents } from '../cluster/events.ts';
 import { faultWarnings } from '../cluster/fault-warnings.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults.ts';
 import { actOnNodes, type NodeAction } from '../cluster/node-actions.ts';
 import { type WaitGoal, waitForGoal } from '../cluster/probe.ts';
 import { gatewayOf, runningGateway } from '../cluster/redis-gateway.ts';
-import { historyOf, type RecordingStart, readRecording, startRecording } from '../cluster/runs.ts';
 import { clientAddress } from '../cluster/server-program.ts';
 import { drawNodes, linksOf, partitionOf } from '../cluster/target.ts';
 import { DsysError } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 import { clusterPaths } from '../home/home.ts';
-import { monotonicMs, wallMs } from '../real-time.ts';
-import { judgeable } from '../world/recorded-calls.ts';
 import type {
   CheckedCalls,
+  CheckOptions,
   ClientFault,
   ClientFaultOptions,
   LoseAnswerOptions,
   LostAnswers,
   TestCluster,
 } from './api.ts';
-import type { Reproduction } from './reproduction.ts';
+import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
 const waitMsDefault = 30_000;
-const simulateMsDefault = 3000;
-const checkMsMax = 30_000;
-const memoryBytesMax = 400_000_000;
 
 /** No node is down, or none is paused. */
 function noneIfUnfit(cause: unknown): readonly string[] {
@@ -55,18 +46,17 @@ export class LiveTestCluster implements TestCluster {
   readonly #name: string;
   readonly #guard: Guard;
   readonly #connections = new Set<Db>();
-  readonly #servesRedis: boolean;
   readonly #rules: (LostAnswers & { readonly summary: string })[] = [];
   readonly #warned = new Set<string>();
-  #calls: RecordedCall[] = [];
-  #start: RecordingStart = { at: wallMs(), micros: nowMicros() };
+  /** null for servers of the user, whose clients dsys does not see. */
+  readonly #history: TestHistory | null;
 
   constructor(options: { readonly home: string; readonly name: string; readonly guard: Guard }) {
     this.home = options.home;
     this.#name = options.name;
     this.#guard = options.guard;
-    this.#servesRedis = this.redisUrl !== null;
-    this.#recordRedisClients();
+    const cluster = this.#cluster;
+    this.#history = can(kindOf(cluster), 'store') ? new TestHistory(cluster) : null;
   }
 
   get redisUrl(): string | null {
@@ -86,8 +76,7 @@ export class LiveTestCluster implements TestCluster {
   async connect(options: Pick<ConnectOptions, 'name'> = {}): Promise<Db> {
     const db = await connect({ ...options, cluster: this.#name, home: this.home });
     this.#connections.add(db);
-    const client = String(this.#connections.size);
-    return recordedDb(db, { client, write: (call) => void this.#calls.push(call) });
+    return db;
   }
 
   async kill(target: string, { loseUnsynced = false } = {}): Promise<readonly string[]> {
@@ -190,70 +179,12 @@ export class LiveTestCluster implements TestCluster {
     } finally {
       await db.close();
     }
-    this.#calls = [];
-    this.#start = { at: wallMs(), micros: nowMicros() };
-    this.#recordRedisClients();
+    this.#history?.reset(this.#cluster);
   }
 
-  /** Their calls are those of the gateway. */
-  #recordRedisClients(): void {
-    const { paths } = this.#cluster;
-    if (!this.#servesRedis) return;
-    rmSync(paths.recording, { recursive: true, force: true });
-    startRecording({ paths });
-  }
-
-  #callsOfRedisClients(): readonly RecordedCall[] {
-    if (!this.#servesRedis) return [];
-    const { calls } = readRecording(this.#cluster);
-    const own = `${process.pid}/`;
-    return calls.filter((call) => 'excluded' in call || !call.client.startsWith(own));
-  }
-
-  async check({ simulateMs = simulateMsDefault } = {}): Promise<CheckedCalls> {
+  async check(options: CheckOptions = {}): Promise<CheckedCalls> {
     expectAbility(kindOf(this.#cluster), 'store');
-    const events = readEvents(this.#cluster.paths);
-    const calls = [...this.#calls, ...this.#callsOfRedisClients()];
-    const { history, ...facts } = historyOf(calls, { start: this.#start, events });
-    const endsAt = monotonicMs() + checkMsMax;
-    const budget = { memoryBytesMax, isOver: () => monotonicMs() > endsAt };
-    const result = checkText(history, { budget, model: 'register' });
-    if ('verdict' in result && result.verdict === 'valid') return facts;
-    const { why = 'the check ran out of time', ...details } = 'verdict' in result ? result : {};
-    const witness = 'verdict' in result ? (result.witness ?? []) : [];
-    const { text, ...found } = await this.#reproduce(calls, witness, simulateMs);
-    throw new DsysError({
-      code: 'not-as-expected',
-      message: `what the clients saw is not linearizable: ${why}${text === undefined ? '' : `\n${text}`}`,
-      hint: 'details has the operations',
-      details: { ...details, ...found },
-    });
-  }
-
-  /** Whatever goes wrong here must not hide the verdict. */
-  async #reproduce(
-    recorded: readonly RecordedCall[],
-    witness: readonly Operation[],
-    timeMs: number,
-  ): Promise<Partial<Reproduction>> {
-    if (witness.length === 0) return {};
-    const [cluster, start] = [this.#cluster, this.#start];
-    const end =
-      start.micros + witness.reduce((last, { times }) => Math.max(last, times[1] ?? times[0]), 0);
-    const keys = new Set(witness.map(({ key }) => key));
-    const calls = judgeable(recorded).calls.filter(({ key, call }) => keys.has(key) && call <= end);
-    const { nodes, paths } = cluster;
-    const happened = {
-      nodes,
-      consensus: consensusOf(cluster),
-      start,
-      events: readEvents(paths),
-      calls,
-    };
-    const { reproduce } = await import('./reproduction.ts');
-    return reproduce(cluster, happened, timeMs).catch((cause) => ({
-      text: `it cannot be simulated: ${cause}`,
-    }));
+    return (this.#history as TestHistory).check(this.#cluster, options);
   }
 
   async stop(): Promise<void> {

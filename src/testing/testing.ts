@@ -12,9 +12,11 @@ import type { EngineName } from '../home/settings.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
+export type { Evidence, FaultEvidence, Omission } from '../checkers/evidence.ts';
 export type { FaultWarning } from '../faults/warning.ts';
 export type {
   CheckedCalls,
+  CheckOptions,
   ClientFault,
   ClientFaultOptions,
   LoseAnswerOptions,

@@ -8,7 +8,7 @@ import { type RecordedCall, recordedDb } from '../client/recording-client.ts';
 import { assert } from '../core/model/assert.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
 import type { Cast } from './cast.ts';
-import { judgeable, operationsOf } from './recorded-calls.ts';
+import { latestCalls, operationsOf } from './recorded-calls.ts';
 import type { Finding, Step, StepOf } from './scenario.ts';
 import type { Stage } from './stage.ts';
 
@@ -45,10 +45,13 @@ export class Callers {
     this.#patienceMs = patienceMs;
   }
 
-  /** Finds the outcome of a write, or the value of a read. */
-  async call(step: StepOf<'call'>): Promise<Finding> {
+  /**
+   * Finds the outcome of a write, or the value of a read. `isComplete`: the cluster was empty, and only these
+   * clients have written.
+   */
+  async call(step: StepOf<'call'>, isComplete: boolean): Promise<Finding> {
     const { verb, options } = step;
-    if (verb === 'check') return this.#check();
+    if (verb === 'check') return this.#check(isComplete);
     const via = options.via === undefined ? null : await this.#cast.node(options.via);
     const client = via === null ? this.#stage.db : await this.#clientOf(via);
     const db = recordedDb(client, {
@@ -100,22 +103,30 @@ export class Callers {
   }
 
   /** Steps do not overlap, so their positions are their times. */
-  #check(): Finding {
-    const calls = judgeable(this.#calls).calls.map((each, at) => ({
+  #check(isComplete: boolean): Finding {
+    const calls = latestCalls(this.#calls).map((each, at) => ({
       ...each,
       call: 2 * at + 1,
       return: 2 * at + 2,
     }));
-    const history = formatHistory('intervals', operationsOf(calls, 0), []);
+    const { operations } = operationsOf(calls, { startMicros: 0, driftMs: 0 });
+    const history = formatHistory('intervals', operations, [], { isComplete });
     const result = checkText(history, { model: 'register', budget });
     assert('verdict' in result, 'dsys can read its own histories');
-    const { verdict, why } = result;
+    const { verdict, why, evidence } = result;
     const found = {
       valid: 'ok',
       invalid: `that it is not linearizable: ${why}`,
       unknown: 'unknown',
     }[verdict];
-    return { asked: 'check', found, isFailure: verdict !== 'valid' };
+    const doubt = verdict === 'unknown' ? why : undefined;
+    return {
+      asked: 'check',
+      found,
+      isFailure: verdict !== 'valid',
+      doubt,
+      warnings: evidence.warnings,
+    };
   }
 
   #note(transaction: string, operation: BatchOperation): string {

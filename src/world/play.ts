@@ -4,6 +4,7 @@
 //             ├─────► Callers (what clients do), surveys (what the cluster looks like) ─► Finding
 //             └─────► Cast (which node or client a word stands for)
 
+import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
 import { type Ability, abilityFor } from '../client/abilities.ts';
 import type { ConsensusName } from '../core/model/configuration.ts';
 import { type NodeId, nodeId } from '../core/model/ids.ts';
@@ -15,23 +16,37 @@ import { Callers } from './callers.ts';
 import { Cast, type Names, roles } from './cast.ts';
 import { Load, type LoadResult } from './load.ts';
 import { type Finding, isOf, type Scenario, type Step, type StepOf } from './scenario.ts';
-import { answering, type BareStage, isGoal, missingFor, repeatUntil, storeOf } from './stage.ts';
+import {
+  answering,
+  type BareStage,
+  isGoal,
+  missingFor,
+  repeatUntil,
+  storeOf,
+  tookEffect,
+} from './stage.ts';
 import { survey } from './surveys.ts';
 
+/** `isFresh`: the cluster is empty, and nobody else uses it. */
 export async function playScenario(
   scenario: Scenario,
   stage: BareStage,
   tell: Tell,
-): Promise<void> {
+  { isFresh = false } = {},
+): Promise<Evidence> {
   if (scenario.consensus !== null && scenario.consensus !== stage.consensus)
     throw wrongConsensus(scenario, scenario.consensus);
   if (stage.nodes.length < scenario.nodes) throw tooSmall(scenario, stage);
-  const player = new Player(stage);
+  const player = new Player(stage, { isFresh });
   const missing = await player.missingNodes();
   if (missing.length > 0) throw nodesMissing(missing);
   try {
     await tell({ kind: 'title', of: 'scenario', text: scenario.name, about: scenario.about });
     await player.play(scenario.steps, tell);
+    return player.evidence;
+  } catch (cause) {
+    if (!(cause instanceof DsysError) || cause.details.line === undefined) throw cause;
+    throw cause.with({ details: { ...cause.details, evidence: player.evidence } });
   } finally {
     await player.close();
   }
@@ -52,12 +67,14 @@ export function abilitiesFor(step: Step): readonly Ability[] {
 
 const waitMsDefault = 30_000;
 const nodeMsMax = 5000;
+const reads: readonly string[] = ['get', 'vector', 'conflicts'];
 
 interface PlayerOptions {
   /** How long a busy cluster may leave a step undecided. Default: the time limits of the library. */
   readonly patienceMs?: number;
   /** The names that an earlier player has given. */
   readonly names?: Names;
+  readonly isFresh?: boolean;
 }
 
 export class Player {
@@ -66,13 +83,44 @@ export class Player {
   readonly #patienceMs: number;
   /** Nodes that steps have ended or paused. */
   readonly #down = new Set<string>();
+  /** Actions on processes by their verbs, and the other faults. */
+  readonly #faults: (string | LiveEffect)[] = [];
+  readonly #counts = { answered: 0, checked: 0, unchecked: 0 };
+  readonly #warnings = new Set<string>();
+  /** True while the steps that `check` knows are the only writes that the cluster has ever had. */
+  #isComplete: boolean;
   #callers: Callers | null = null;
   #load: Load | null = null;
 
-  constructor(stage: BareStage, { patienceMs = 0, names = {} }: PlayerOptions = {}) {
+  constructor(
+    stage: BareStage,
+    { patienceMs = 0, names = {}, isFresh = false }: PlayerOptions = {},
+  ) {
+    this.#isComplete = isFresh;
     this.#stage = stage;
     this.#patienceMs = patienceMs;
     this.cast = new Cast(stage, names, patienceMs || waitMsDefault);
+  }
+
+  /** Operations are the steps that look at the cluster, and the requests of a load. */
+  get evidence(): Evidence {
+    const { answered, checked, unchecked } = this.#counts;
+    const warnings = [...this.#warnings, ...(this.#stage.warnings?.() ?? [])];
+    const kindOf = (fault: string | LiveEffect) => (typeof fault === 'string' ? fault : fault.kind);
+    const hits = this.#faults.filter(
+      (each) => typeof each === 'string' || tookEffect(this.#stage, each),
+    );
+    return withContext(
+      { ...noEvidence, operations: checked, answered, checked },
+      {
+        omitted: [{ reason: 'without an expectation', operations: unchecked }],
+        faults: {
+          requested: [...new Set(this.#faults.map(kindOf))],
+          effective: countsOf(hits.map(kindOf)),
+        },
+        warnings,
+      },
+    );
   }
 
   async play(steps: readonly Step[], tell: Tell): Promise<void> {
@@ -117,7 +165,7 @@ export class Player {
 
   #call(step: StepOf<'call'>): Promise<Finding> {
     this.#callers ??= new Callers(storeOf(this.#stage), this.cast, this.#patienceMs);
-    return this.#callers.call(step);
+    return this.#callers.call(step, this.#isComplete);
   }
 
   async #act(step: StepOf<'action'>): Promise<string> {
@@ -126,26 +174,41 @@ export class Player {
       await this.#stage.act(step.verb, node);
       if (['kill', 'cut-power', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
       else this.#down.delete(node);
+      if (!['start', 'resume'].includes(step.verb)) this.#faults.push(step.verb);
     }
     return `${step.verb} ${nodes.join(' ')}`;
   }
 
   async #disturb(step: StepOf<'fault'>): Promise<string> {
     const nodes = await this.cast.choose(step);
-    for (const effect of effectsOf(step, nodes.map(nodeId))) await this.#stage.disturb(effect);
+    for (const effect of effectsOf(step, nodes.map(nodeId))) {
+      await this.#stage.disturb(effect);
+      this.#faults.push(effect);
+    }
     return `${step.verb} ${nodes.join(' ')}`;
   }
 
+  #countStep(isChecked: boolean, isAnswered = true): void {
+    this.#counts[isChecked ? 'checked' : 'unchecked'] += 1;
+    this.#counts.answered += Number(isAnswered);
+  }
+
   /** Asks again until the finding is as expected, or the time is over. */
-  async #expect({ options, line }: Step, ask: () => Promise<Finding>): Promise<string> {
+  async #expect(step: Step, ask: () => Promise<Finding>): Promise<string> {
+    const { options, line } = step;
     const { expect, within = 0 } = options;
     const isExpected = ({ found, isFailure }: Finding): boolean =>
       expect === undefined ? !isFailure : expect.includes(found);
     const isFinal = (finding: Finding): boolean => isExpected(finding) || !finding.isUndecided;
     const askPatiently = () => repeatUntil(this.#stage, this.#patienceMs, ask, isFinal);
     const finding = await repeatUntil(this.#stage, within, askPatiently, isExpected);
-    const { asked, found, shown = found } = finding;
+    const { asked, found, shown = found, doubt, warnings = [] } = finding;
+    // Without `expect`, a write must succeed, but a read may return anything.
+    const isChecked = expect !== undefined || (isOf(step, 'call') && !reads.includes(step.verb));
+    this.#countStep(isChecked && doubt === undefined, found !== 'unknown');
+    for (const warning of warnings) this.#warnings.add(warning);
     if (isExpected(finding)) return `${asked}: ${shown}`;
+    if (doubt !== undefined) throw inconclusive(line, doubt);
     throw unexpected(line, `${asked}: expected ${expect?.join(' or ') ?? 'ok'}, found ${found}`);
   }
 
@@ -154,6 +217,7 @@ export class Player {
       const { within = waitMsDefault } = options;
       const look = () => missingFor(this.#stage, subject);
       const missing = await repeatUntil(this.#stage, within, look, (text) => text === '');
+      this.#countStep(true);
       if (missing !== '') throw unexpected(line, `wait ${subject}: ${missing}`);
     } else await this.#stage.sleep(parseDuration(subject));
     return `wait ${subject}`;
@@ -161,11 +225,15 @@ export class Player {
 
   async #changeLoad({ subject, options, line }: Step): Promise<string> {
     if (subject === 'start') {
+      this.#isComplete = false;
       this.#load ??= new Load(storeOf(this.#stage));
       return 'load starts';
     }
     const result = await this.#stopLoad();
     if (result === null) throw unexpected(line, 'load: there is none to stop');
+    this.#counts.checked += result.ok;
+    this.#counts.unchecked += result.failed + result.unknown;
+    this.#counts.answered += result.ok + result.failed;
     const found = `${result.ok} ok, ${result.failed} failed, ${result.unknown} unknown`;
     if (result.lost > 0)
       throw unexpected(line, `load: ${result.lost} acknowledged writes were lost`);
@@ -226,7 +294,16 @@ function unexpected(line: number, message: string): DsysError {
     code: 'not-as-expected',
     message: `line ${line}: ${message}`,
     hint: advice`${dsys`events`} and ${dsys`status`} show what happened`,
-    details: { line },
+    details: { line, verdict: 'invalid' },
+  });
+}
+
+function inconclusive(line: number, why: string): DsysError {
+  return new DsysError({
+    code: 'outcome-unknown',
+    message: `line ${line}: check has no verdict: ${why}`,
+    hint: 'put steps that write and read before it',
+    details: { line, verdict: 'unknown' },
   });
 }
 

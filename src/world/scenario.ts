@@ -73,6 +73,9 @@ export interface Finding {
   readonly isFailure?: boolean;
   /** A busy machine could be the reason, and asking again does no harm. */
   readonly isUndecided?: boolean;
+  /** Of `check`: why it has no verdict, and what it has assumed. */
+  readonly doubt?: string | undefined;
+  readonly warnings?: readonly string[];
 }
 
 /** A name in a text, such as `{old}`. */

@@ -28,17 +28,22 @@ export interface BareStage {
   disturb(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
   /** Ends all faults. */
   heal(): Promise<void>;
-  /** Whether a fault that `disturb` has started changed any message. Absent if the stage cannot see that. */
+  /** False if a fault that `disturb` has started has met no traffic so far. */
   hasHit?(effect: LiveEffect): boolean;
+  /** Why the faults so far may have missed their target, in sentences. */
+  warnings?(): readonly string[];
 }
 
 /**
  * The nodes of a store confirm each fault, and never stop sending to each other. So a fault takes effect
- * there unless it needs a link and there is only one node.
+ * unless it needs a link and there is only one node, or the stage has seen that it missed.
  */
 export function tookEffect(stage: BareStage, effect: LiveEffect): boolean {
-  const needsLink = 'from' in effect || effect.kind === 'partition' || effect.kind === 'isolate';
-  return stage.hasHit?.(effect) ?? (!needsLink || stage.nodes.length > 1);
+  return (stage.nodes.length > 1 || !needsLink(effect)) && (stage.hasHit?.(effect) ?? true);
+}
+
+export function needsLink(effect: LiveEffect): boolean {
+  return 'from' in effect || effect.kind === 'partition' || effect.kind === 'isolate';
 }
 
 /** A stage whose nodes are a store. */

@@ -1,11 +1,11 @@
-// Tests `dsys record`: the calls of clients become a history, and what cannot be judged is left out.
+// Tests `dsys record`: the calls of clients become a history, and what cannot be checked is counted.
 
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { checkText } from '../../src/checkers/check.ts';
-import type { Db, Transaction } from '../../src/client/api.ts';
+import { type HistoryResult, withFindings } from '../../src/checkers/result.ts';
 import {
   oncePerBurst,
   recordedDb,
@@ -13,135 +13,177 @@ import {
   recordTo,
   type Write,
 } from '../../src/client/recording-client.ts';
-import { endRecording, findRun, startRecording } from '../../src/cluster/runs.ts';
-import { DsysError } from '../../src/errors.ts';
+import { endRecording, startRecording } from '../../src/cluster/recording.ts';
+import { findRun } from '../../src/cluster/runs.ts';
 import { readGivenFile } from '../../src/home/atomic-files.ts';
 import { clusterPaths } from '../../src/home/home.ts';
+import { MemoryStore } from './memory-store.ts';
 
 let home: string;
-let cluster: { readonly paths: ReturnType<typeof clusterPaths> };
+let cluster: Parameters<typeof startRecording>[0];
 let write: Write;
 
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'dsys-recorder-'));
-  cluster = { paths: clusterPaths('lab', home) };
+  cluster = { paths: clusterPaths('lab', home), nodes: [] };
   mkdirSync(cluster.paths.root);
-  startRecording({ paths: cluster.paths });
+  startRecording(cluster);
   write = recordTo(cluster.paths.recording);
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
-/** A store in memory, which can lose an answer and return an old value. */
-class Store {
-  readonly values = new Map<string, string>();
-  answers = true;
-
-  readonly db = {
-    get: async (key: string) => {
-      const text = this.values.get(key) ?? null;
-      return { found: text !== null, text, value: text === null ? null : Buffer.from(text) };
-    },
-    put: async (key: string, value: string) => {
-      this.values.set(key, value);
-      if (!this.answers) throw unanswered();
-      return { acks: [] };
-    },
-    /** The first attempt reads something that was never there. */
-    transaction: async <Result>(callback: (tx: Transaction) => Promise<Result>) => {
-      const read = (text: string) => ({ get: async () => ({ text, value: Buffer.from(text) }) });
-      await callback(read('never written') as unknown as Transaction);
-      return callback(this.db as unknown as Transaction);
-    },
-    incr: async (key: string) => {
-      const value = Number(this.values.get(key) ?? 0) + 1;
-      this.values.set(key, String(value));
-      if (!this.answers) throw unanswered();
-      return { value };
-    },
-  } as unknown as Db;
-}
-
-function unanswered(): DsysError {
-  return new DsysError({
-    code: 'outcome-unknown',
-    message: 'no answer',
-    hint: '',
-    outcome: 'unknown',
-  });
-}
-
-function verdict() {
-  const { run, ...recording } = endRecording(cluster);
+function verdict(allowUnwritten?: boolean) {
+  const { run, context, ...recording } = endRecording(cluster);
   const text = readGivenFile(run.history, 'a history');
   const budget = { memoryBytesMax: 1e8, isOver: () => false };
-  return { ...recording, result: checkText(text, { budget, model: 'register' }) };
+  const result = checkText(text, { budget, allowUnwritten }) as HistoryResult;
+  return { ...recording, result: withFindings(result, context) };
 }
 
-it('judges the calls of several clients', async () => {
-  const { db, values } = new Store();
-  const first = recordedDb(db, { write, client: '1/1' });
-  const second = recordedDb(db, { write, client: '2/1' });
-  values.set('old', 'from before');
+function recordedStore() {
+  const store = new MemoryStore();
+  return { store, db: recordedDb(store.db, { write, client: '1/1' }) };
+}
+
+it('checks the calls of several clients, and reports values that are older than the recording', async () => {
+  const { store, db } = recordedStore();
+  const second = recordedDb(store.db, { write, client: '2/1' });
+  store.set('old', 'from before');
+  store.set('n', '41');
   await second.get('old');
-  await first.put('a', '1');
-  await first.put('a', '2');
+  await db.put('a', '1');
+  await db.put('a', '2');
   await second.get('a');
-  await first.incr('n');
+  await db.incr('n');
   await second.get('n');
-  expect(verdict()).toMatchObject({ operations: 6, excluded: [], result: { verdict: 'valid' } });
+  const { result, ...recording } = verdict();
+  expect(recording).toMatchObject({ operations: 6, excluded: [] });
+  expect(result).toMatchObject({ verdict: 'valid', evidence: { operations: 6, checked: 5 } });
+  expect(result.evidence.warnings.join()).toMatch(/"from before" in key "old", "41" in key "n"/);
   expect(findRun(cluster, null)?.name).toBe('1-recorded');
 });
 
-it('finds an old value', async () => {
-  const { db, values } = new Store();
-  const recorded = recordedDb(db, { write, client: '1/1' });
-  await recorded.put('a', '1');
-  await recorded.put('a', '2');
-  values.set('a', '1');
-  await recorded.get('a');
-  expect(verdict()).toMatchObject({ result: { verdict: 'invalid' } });
+it.each([
+  [
+    undefined,
+    'valid',
+    /"200" in key "a"; either a client was not recorded, or a node has invented/,
+  ],
+  [false, 'invalid', /read "200", which was never written/],
+])('with allowUnwritten %s, an invented value is %s, and named', async (allow, expected, words) => {
+  const { store, db } = recordedStore();
+  await db.put('a', '100');
+  await db.get('a');
+  store.set('a', '200');
+  await db.get('a');
+  const { result } = verdict(allow);
+  expect(result.verdict).toBe(expected);
+  expect(`${result.why} ${result.evidence.warnings}`).toMatch(words);
 });
 
-it('finds an old value in a transaction, whose last attempt counts', async () => {
-  const { db, values } = new Store();
-  const recorded = recordedDb(db, { write, client: '1/1' });
-  await recorded.put('a', '1');
-  await recorded.put('a', '2');
-  await recorded.transaction((tx) => tx.get('a'));
-  expect(verdict()).toMatchObject({ operations: 3, result: { verdict: 'valid' } });
-  startRecording(cluster);
-  await recorded.put('a', '1');
-  await recorded.put('a', '2');
-  values.set('a', '1');
-  await recorded.transaction((tx) => tx.get('a'));
+it('has no verdict if every read returned an invented value', async () => {
+  const { store, db } = recordedStore();
+  await db.put('a', '100');
+  store.set('a', '200');
+  await db.get('a');
+  expect(verdict().result.verdict).toBe('unknown');
+});
+
+it('accepts that a value from before the recording is written again', async () => {
+  const { store, db } = recordedStore();
+  store.set('a', 'x');
+  await db.get('a');
+  await db.put('a', 'y');
+  await db.put('a', 'x');
+  expect(verdict().result.verdict).toBe('valid');
+});
+
+it.each([
+  ['lost', '0'],
+  ['applied twice', '2'],
+])('finds an increment that was %s', async (_, value) => {
+  const { store, db } = recordedStore();
+  await db.incr('n');
+  store.set('n', value);
+  await db.incr('n');
+  expect(verdict().result).toMatchObject({
+    verdict: 'invalid',
+    why: expect.stringMatching(/incr 1 → [13]/),
+  });
+});
+
+it('finds an old value in a transaction', async () => {
+  const { store, db } = recordedStore();
+  await db.put('a', '1');
+  await db.put('a', '2');
+  store.set('a', '1');
+  await db.transaction((tx) => tx.get('a'));
   expect(verdict()).toMatchObject({ operations: 3, result: { verdict: 'invalid' } });
 });
 
+it('notices a change far behind the beginning of a long or binary value', async () => {
+  for (const value of [Buffer.alloc(5000, 'a'), Buffer.from([0xff, 0xfe])]) {
+    const { store, db } = recordedStore();
+    startRecording(cluster);
+    await db.put('a', value);
+    store.set('a', Buffer.from(value).fill(0xfd, value.length - 1));
+    await db.get('a');
+    expect(verdict(false).result.verdict).toBe('invalid');
+  }
+});
+
+it('knows a write that has not returned, as after its program was killed', async () => {
+  const { store, db } = recordedStore();
+  store.responds = () => new Promise(() => undefined);
+  void db.put('a', '1');
+  await store.applied;
+  store.responds = async () => undefined;
+  expect((await db.get('a')).text).toBe('1');
+  const { result } = verdict(false);
+  expect(result).toMatchObject({ verdict: 'valid', evidence: { operations: 2, answered: 1 } });
+});
+
+it('counts what it leaves out, with the reason and the keys', async () => {
+  const { db } = recordedStore();
+  await db.incr('votes', 1, { consistency: 'one' });
+  await db.get('votes');
+  await db.put('a', '1');
+  await db.put('a', '2', { ifVersion: 999 }).catch(() => undefined);
+  const { excluded, result } = verdict();
+  expect(excluded).toEqual(['votes']);
+  expect(result.evidence).toMatchObject({ operations: 4, answered: 4, checked: 1 });
+  expect(result.evidence.omitted).toEqual([
+    { reason: 'keys that were incremented at level one', operations: 2, keys: ['votes'] },
+    { reason: 'failed without effect', operations: 1 },
+  ]);
+});
+
+it('reads the lines of clients of earlier versions, and not one that is half written', () => {
+  const call = { client: '7/1', key: 'a', outcome: 'ok' };
+  const lines = [
+    { ...call, f: 'write', value: '1', call: 1, return: 2 },
+    { ...call, f: 'read', value: '1', call: 3, return: 4 },
+    { key: 'b', excluded: true },
+  ];
+  const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
+  appendFileSync(join(cluster.paths.recording, recordingFiles.calls), `${text}{"client":`);
+  expect(verdict()).toMatchObject({ operations: 2, excluded: ['b'], result: { verdict: 'valid' } });
+});
+
 it('records a program that runs already, and stops with the recording', async () => {
-  const { db } = new Store();
+  const { db } = new MemoryStore();
   let isOn = false;
   const recorded = recordedDb(db, { write, client: '1/1', isOn: () => isOn });
   await recorded.put('a', '1');
   isOn = true;
-  await recorded.get('a');
+  await recorded.put('a', '3');
   isOn = false;
   await recorded.put('a', '2');
   expect(verdict()).toMatchObject({ operations: 1, result: { verdict: 'valid' } });
 });
 
-it('accepts both outcomes of an unanswered write, and leaves out an unanswered increment', async () => {
-  const store = new Store();
-  const recorded = recordedDb(store.db, { write, client: '1/1' });
-  store.answers = false;
-  await expect(recorded.put('a', '1')).rejects.toThrow('no answer');
-  await expect(recorded.incr('n')).rejects.toThrow('no answer');
-  await recorded.get('a');
-  await recorded.get('n');
-  expect(verdict()).toMatchObject({ excluded: ['n'], result: { verdict: 'valid' } });
-});
-
 it('says that a recording has gaps if a client could not write to it', async () => {
-  const { db } = new Store();
+  const { db } = new MemoryStore();
   const { recording } = cluster.paths;
   const recorded = recordedDb(db, { write, client: '1/1' });
   rmSync(join(recording, recordingFiles.calls));

@@ -42,6 +42,28 @@ test.each([
   expect(found).toMatchObject({ undecided: 20 - decided, run: { verdict } });
 });
 
+test('one run in which nodes stay silent denies a pass, but does not hide a later failure', async () => {
+  const silent = { verdict: 'unknown', isUnresponsive: true } as const;
+  expect(await searched(({ length }) => (length === 3 ? silent : {}))).toMatchObject({
+    plan: { seed: '3' },
+    run: { verdict: 'unknown' },
+  });
+  const found = await searched(({ length }) =>
+    length === 9 ? { verdict: 'invalid' } : length === 3 ? silent : {},
+  );
+  expect(found).toMatchObject({ seeds: 9, run: { verdict: 'invalid' } });
+});
+
+test('the faults and operations of runs without a verdict are no evidence', async () => {
+  const faults = { requested: ['kill'], effective: { kill: 1 } };
+  const run = { ...noEvidence, operations: 1, checked: 1 };
+  const { evidence } = await searched(({ length }) =>
+    length > 5 ? { verdict: 'unknown', evidence: { ...run, faults } } : { evidence: run },
+  );
+  expect(evidence).toMatchObject({ operations: 20, checked: 5, omitted: [{ operations: 15 }] });
+  expect(evidence.warnings).toEqual([expect.stringMatching(/^none of the requested faults/)]);
+});
+
 test('a long story keeps its fault, what follows it, and its end', () => {
   const roles: Record<number, Step['role']> = { 300: 'fault', 999: 'failure' };
   const story = storyOf(

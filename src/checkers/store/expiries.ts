@@ -1,0 +1,54 @@
+// Values with a TTL. Their expiry is an implied operation that deletes the value. It may happen from the
+// earliest time that the history states until the value is overwritten. If the history also states a
+// latest time, and nothing else writes the key until then, it must happen.
+
+import { type Access, endOf, isWrite, overwriteTimes, valueWritten } from './accesses.ts';
+
+/** `initialExpires`: the key had a value before the history began, which may have had a TTL. */
+export function expiriesOf(
+  accesses: readonly Access[],
+  initialExpires: boolean,
+): readonly Access[] {
+  const writes = accesses.filter(isWrite);
+  const clearedAt = overwriteTimes(writes.filter((write) => !keepsTtl(write)));
+  // If a later write can inherit the TTL, it is not known which value expires.
+  const isInherited = writes.some(keepsTtl);
+  const [first] = accesses;
+  const expiries: Access[] = [];
+  if (initialExpires && first !== undefined)
+    expiries.push(
+      expiryOf(first, [first.times[0], clearedAt(Number.NEGATIVE_INFINITY)], 'unknown'),
+    );
+  let earlierEnd = Number.NEGATIVE_INFINITY;
+  for (const [at, write] of writes.entries()) {
+    const hasOverlap = earlierEnd >= write.times[0] || write.outcome !== 'ok';
+    earlierEnd = Math.max(earlierEnd, endOf(write));
+    if (typeof write.expiry !== 'object') continue;
+    const [earliest, latest] = write.expiry;
+    const nextCall = writes[at + 1]?.times[0] ?? Number.POSITIVE_INFINITY;
+    const until = clearedAt(endOf(write));
+    if (latest !== null && !hasOverlap && nextCall > latest)
+      expiries.push(expiryOf(write, [earliest, latest], 'ok'));
+    else if (earliest <= until) {
+      const expiry = expiryOf(write, [earliest, until], 'unknown');
+      const input = [valueWritten(write) ?? null, null];
+      expiries.push(isInherited ? expiry : { ...expiry, f: 'cas', input });
+    }
+  }
+  return expiries;
+}
+
+/** For a read: the value has a TTL that an earlier write has set. */
+export function keepsTtl({ f, expiry }: Access): boolean {
+  return f === 'incr' || expiry === 'keep';
+}
+
+function expiryOf(
+  write: Access,
+  [from, until]: readonly [number, number],
+  outcome: 'ok' | 'unknown',
+): Access {
+  const times = [from, Number.isFinite(until) ? until : null] as const;
+  const deletion = { f: 'delete', client: null, input: null, output: null, expiry: undefined };
+  return { ...write, ...deletion, outcome, times, isImplied: true };
+}
