@@ -225,10 +225,11 @@ export function maskPasswords(text: string): string {
   return text.replace(/(:\/\/[^\s:/]*):\S*@/g, '$1:***@');
 }
 
-/** Programs compare keys, so these stay as they are. */
+/** Programs compare keys, so these stay as they are. So do details that are not enumerable. */
 function maskDetails(details: DsysError['details']): DsysError['details'] {
-  const masked = Object.entries(details).map(([name, value]) => {
-    return [name, typeof value === 'string' && name !== 'key' ? maskPasswords(value) : value];
-  });
-  return Object.fromEntries(masked);
+  const masked = Object.defineProperties({}, Object.getOwnPropertyDescriptors(details));
+  for (const [name, value] of Object.entries(details))
+    if (typeof value === 'string' && name !== 'key')
+      Reflect.set(masked, name, maskPasswords(value));
+  return masked;
 }

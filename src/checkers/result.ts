@@ -35,7 +35,7 @@ export interface CheckerResult {
   readonly promise?: string;
   /** What the file contains besides the history. */
   readonly skipped?: readonly Skipped[];
-  /** For the evidence: what the checker has assumed, and whose results it could not check, with the reason. */
+  /** For the evidence: what the checker has assumed, and which results it could not check, and why. */
   readonly warnings?: readonly string[];
   readonly unchecked?: ReadonlyMap<Operation, string>;
 }

@@ -34,6 +34,7 @@ test.each([
   ];
   const { message, details } = await failure({ ...options, seeds: 200 }, wrong);
   expect(message).toMatch(story);
+  expect(details.story.length).toBeGreaterThan(0);
   expect((await failure({ ...options, seed: details.seed }, wrong)).details.story).toEqual(
     details.story,
   );

@@ -133,7 +133,7 @@ const ways: Readonly<Record<string, (system: System) => Promise<Verdict>>> = {
       await call('up', { nodes: 1, 'base-port': lab.basePort, timeout });
       await call('record', { state: 'on' });
       if (system !== 'idle') await call('incr', { key: 'n', timeout });
-      if (system === 'broken') await call('corrupt', { target: 'node1' });
+      if (system === 'broken') expect((await call('corrupt', { node: 'node1' })).status).toBe(200);
       if (system !== 'idle') await call('get', { key: 'n', timeout });
       const result = await call('check');
       expect(result.status === 200).toBe(system === 'correct');
