@@ -6,11 +6,11 @@
 import type { Input, Ready } from '../../core/contract.ts';
 import { type Configuration, majority } from '../../core/model/configuration.ts';
 import type { GroupId, NodeId } from '../../core/model/ids.ts';
-import type { RaftView, RequestVote } from '../../core/raft/contract.ts';
+import type { RequestVote } from '../../core/raft/contract.ts';
 import { DefaultMap, type MachineView } from '../observers.ts';
 import { Violation } from '../outcome.ts';
 import { type ConfigurationRules, membersOf, votingSets } from './configurations.ts';
-import type { Invariant, ReplicaChange, ReplicaView } from './observations.ts';
+import type { Invariant, ReplicaView } from './observations.ts';
 
 type Raft = ReplicaView['raft'];
 
@@ -124,12 +124,11 @@ export class VoteRequests implements Invariant {
     } else if (message.kind === 'vote' && message.pre && message.granted) {
       this.#nodes.get(machine).preVotes.get(`${group} ${message.term}`).add(input.from);
     }
-    const raft = machine.node?.replica(group)?.raft;
-    if (raft !== undefined && isCampaigning(raft)) this.#onCandidate(machine, group, raft);
+    this.#observe(machine, group);
   }
 
-  onView(machine: MachineView, { group, raft }: ReplicaView, { now }: ReplicaChange): void {
-    if (isCampaigning(now)) this.#onCandidate(machine, group, raft);
+  onView(machine: MachineView, { group }: ReplicaView): void {
+    this.#observe(machine, group);
   }
 
   onReady(machine: MachineView, { messages }: Ready): void {
@@ -137,6 +136,8 @@ export class VoteRequests implements Invariant {
       if (envelope.kind !== 'group') continue;
       const { group, message } = envelope;
       if (message.kind !== 'request-vote') continue;
+      // A view does not show that the last entry was replaced between two campaigns.
+      this.#observe(machine, group);
       const { objections, transfers } = this.#nodes.get(machine);
       const objection =
         message.transfer && !transfers.has(`${group} ${message.term}`)
@@ -152,7 +153,10 @@ export class VoteRequests implements Invariant {
     }
   }
 
-  #onCandidate(machine: MachineView, group: GroupId, raft: Raft): void {
+  /** If the replica is a candidate, decides whether it may send the request that it would send now. */
+  #observe(machine: MachineView, group: GroupId): void {
+    const raft = machine.node?.replica(group)?.raft;
+    if (raft?.role !== 'candidate' && raft?.role !== 'pre-candidate') return;
     const { role, term, lastIndex } = raft.view();
     const pre = role === 'pre-candidate';
     const lastTerm = raft.termAt(lastIndex) ?? 0;
@@ -184,10 +188,6 @@ function configurationsInUse(
   if (configurationIndex <= commitIndex) return [configuration];
   const before = configurations.before(group, raft, configurationIndex);
   return before === null ? [configuration] : [configuration, before.configuration];
-}
-
-function isCampaigning({ role }: Pick<RaftView, 'role'>): boolean {
-  return role === 'candidate' || role === 'pre-candidate';
 }
 
 type Election = { readonly term: number; readonly pre: boolean };

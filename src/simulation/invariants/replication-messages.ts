@@ -210,14 +210,16 @@ export class Acknowledgements implements Invariant {
   onInput(machine: MachineView, input: Input): void {
     if (input.kind !== 'message' || input.message.kind !== 'group') return;
     const { group, message } = input.message;
-    if (!isFromLeader(message)) return;
+    // Without a replica, a node may ignore one leader and then follow an earlier one.
+    const ownTerm = machine.node?.replica(group)?.raft.term ?? 0;
+    if (!isFromLeader(message) || message.term < ownTerm) return;
     const groups = this.#received.get(machine);
     let received = groups.get(group);
-    if (received === undefined || received.term < message.term) {
+    if (received?.term !== message.term) {
       received = { term: message.term, ends: new Map(), chunks: new Map(), readRound: 0 };
       groups.set(group, received);
     }
-    if (received.term === message.term) receive(received, message);
+    receive(received, message);
   }
 
   onReady(machine: MachineView, { messages }: Ready): void {

@@ -30,7 +30,7 @@ import {
 } from './planted.ts';
 
 /** node1, with a replica that the test can exchange. */
-function running(first: ReplicaView) {
+function running(first: ReplicaView | undefined) {
   const held = { replica: first };
   const node = { replica: () => held.replica } as unknown as MachineView['node'];
   return { self: machine(node1, { node }), held };
@@ -138,6 +138,15 @@ describe('acknowledgements (§5.3 and §7)', () => {
     invariant.onInput(self, from(node2, chunk));
     invariant.onReady(self, ack(1));
     expect(() => invariant.onReady(self, ack(2))).toThrow('an entry of term 1 at index 2');
+  });
+
+  test('a node may ignore a leader while it has no replica, and then follow an earlier one', () => {
+    const { self, held } = running(undefined);
+    const invariant = new Acknowledgements();
+    invariant.onInput(self, from(node2, heartbeat(3)));
+    invariant.onInput(self, from(node2, chunk));
+    held.replica = replica([1, 2], { view: view({ term: 2 }) });
+    expect(() => invariant.onReady(self, ack(2))).not.toThrow();
   });
 
   test('an acknowledgement of an earlier term is not compared with the log', () => {
