@@ -61,7 +61,10 @@ export default class Run extends DsysCommand<typeof Run> {
       const options = { servers, basePort, limit, progress };
       await runServers(name, nodes, options, {
         onReady: async (cluster, elapsedMs) => output.finish(await shownReady(cluster, elapsedMs)),
-        onCrash: (node) => output.note(crashLines(node, paletteFor(process.stderr)).join('\n')),
+        onCrash:
+          output.json || output.quiet
+            ? null
+            : (node) => output.note(crashLines(node, paletteFor(process.stderr)).join('\n')),
       });
       output.note(`cluster ${name} is stopped and deleted`);
       if (limit.signal?.aborted) process.exitCode = exitCodes.interrupted;

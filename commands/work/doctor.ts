@@ -167,7 +167,7 @@ export function addonFix(
   // The addons of zeromq are built for these versions. Darwin 23 is macOS 14.
   const macOsMin = system.arch === 'arm64' ? 14 : 15;
   if (Number.parseInt(system.release, 10) < macOsMin + 9)
-    return `update to macOS ${macOsMin} or newer, for which the addons of dsys are built`;
+    return `update to macOS ${macOsMin} or newer, for which the addons are built`;
   // In a project, the addons are beside the package.
   const folder = basename(dirname(root)) === 'node_modules' ? dirname(root) : root;
   const command = `xattr -dr com.apple.quarantine '${folder.replaceAll("'", "'\\''")}'`;

@@ -17,7 +17,8 @@ import { type ClusterPaths, clusterPaths, nodePaths } from '../../src/home/home.
 
 interface Observer {
   onReady(cluster: Cluster, elapsedMs: number): Promise<void>;
-  onCrash(node: Pick<NodeReport, 'name' | 'crash'>): void;
+  /** null: crashes are not reported, so no logs are kept. */
+  readonly onCrash: ((node: Pick<NodeReport, 'name' | 'crash'>) => void) | null;
 }
 
 const pollMs = 200;
@@ -68,10 +69,11 @@ async function watch(cluster: Cluster, observer: Observer, signal?: AbortSignal)
   }
 }
 
-async function report(cluster: Cluster, name: string, observer: Observer): Promise<void> {
+async function report(cluster: Cluster, name: string, { onCrash }: Observer): Promise<void> {
+  if (onCrash === null) return;
   await waitForExitStatus(nodePaths(cluster.paths, name));
   const crash = crashedNodes(cluster).find((node) => node.name === name)?.crash;
-  if (crash) observer.onCrash({ name, crash: { ...crash, log: keepLog(crash.log, name) } });
+  if (crash) onCrash({ name, crash: { ...crash, log: keepLog(crash.log, name) } });
 }
 
 /** Returns a copy that outlasts the cluster, or the log itself if it cannot be copied. */

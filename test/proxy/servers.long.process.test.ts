@@ -46,8 +46,7 @@ describe('a running cluster', () => {
   afterEach(() => dsys('heal'));
   afterAll(async () => {
     running.kill('SIGINT');
-    const { stderr } = await running;
-    for (const [kept] of stderr.matchAll(/\S+dsys-crash-\w+/g)) rmSync(kept, { recursive: true });
+    await running;
     await lab.close();
   });
 
