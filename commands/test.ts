@@ -14,6 +14,18 @@ import { runnable } from '../src/terminal/invocation.ts';
 import { type Disturbance, disturbances, parseDisturbances } from '../src/world/random-faults.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
 import { durationFlag, numberFlag } from './cli/flags.ts';
+import {
+  clientsOf,
+  clientsRange,
+  commandOfBin,
+  isolationOf,
+  maelstromDefaults,
+  maelstromFlags,
+  nodesRange,
+  shapeOf,
+  usesMaelstromFlags,
+  withPlainFlags,
+} from './cli/maelstrom.ts';
 import type { Shown } from './cli/output.ts';
 import { pageFlag, viewerFlags } from './cli/viewer.ts';
 
@@ -24,12 +36,14 @@ const possible = disturbances.filter((kind) => !inside.includes(kind));
 /** A program can survive these without a disk, and without looking for duplicates. */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
+const rateMax = 100_000;
 
 export default class Test extends DsysCommand<typeof Test> {
   static override summary = 'test a program of your own, in any language';
   static override description =
     'Each node is one process of PROGRAM, which reads messages from stdin and writes them to ' +
-    'stdout as JSON lines. Programs that are written for Maelstrom run unchanged.';
+    'stdout as JSON lines. Programs and command lines of Maelstrom work unchanged. Its flags select ' +
+    'its defaults: 60 s, 5 operations per second, one client for each node, a timeout of 5 s.';
   static override usage = 'test WORKLOAD [FLAGS] -- PROGRAM...';
   static override group = 'prove';
   static override args = {
@@ -45,23 +59,29 @@ export default class Test extends DsysCommand<typeof Test> {
     new: Flags.option({ options: languages })({
       description: 'write a first program into this directory',
     }),
-    nodes: numberFlag({ description: 'number of nodes', min: 1, max: 25 })({ default: 5 }),
+    nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
     time: durationFlag({ description: 'duration (default 10s)' }),
-    rate: numberFlag({ description: 'operations per second', min: 1, max: 100_000 })({
-      default: 100,
-    }),
+    rate: Flags.custom<number>({
+      description: 'operations per second (default 100)',
+      helpValue: 'N',
+      parse: async (text) => rateOf(text),
+    })(),
     clients: numberFlag({
       description: 'number of clients (default: two for each node)',
-      min: 1,
-      max: 1000,
+      ...clientsRange,
     })(),
     faults: Flags.string({
       description: `random faults: all, none, or some of ${possible.join(', ')}`,
       helpValue: 'KINDS',
     }),
-    latency: durationFlag({
+    availability: Flags.custom<number>({
+      description: 'share of requests that must succeed: total, or 0 to 1 (default: any)',
+      helpValue: 'SHARE',
+      parse: async (text) => availabilityOf(text),
+    })(),
+    latency: Flags.string({
       description: 'mean delay of messages between nodes (default: none)',
-      parse: async (text) => latencyOf(text),
+      helpValue: 'TIME',
     }),
     'latency-dist': Flags.option({ options: distributions })({
       description: 'distribution of the delays',
@@ -91,6 +111,7 @@ export default class Test extends DsysCommand<typeof Test> {
     ui: Flags.boolean({ description: 'show the test as a page while it runs, until Ctrl-C' }),
     ...viewerFlags(['ui']),
     html: pageFlag(),
+    ...maelstromFlags,
   };
   static override examples = [
     '<%= config.bin %> test --new python',
@@ -98,12 +119,17 @@ export default class Test extends DsysCommand<typeof Test> {
     '<%= config.bin %> test broadcast --nodes 25 --latency 100ms -- ./broadcast',
     '<%= config.bin %> test lin-kv --faults kill,pause,split -- node raft.js',
     '<%= config.bin %> test lin-kv --simulate --seeds 200 -- node raft.js',
+    '<%= config.bin %> test -w broadcast --bin ./broadcast --node-count 5 --time-limit 20 --rate 10',
   ];
+
+  override run(): Promise<void> {
+    this.argv = withPlainFlags(this.argv, Object.keys(Test.flags));
+    return super.run();
+  }
 
   async execute({ args, flags, output }: Input<typeof Test>): Promise<Shown> {
     if (flags.new !== undefined) return shownStarter(flags.new);
-    const [workload, ...command] = [args.workload ?? []].flat();
-    const plan = planOf(workloadOf(workload), command, flags);
+    const plan = planOf(targetOf([args.workload ?? []].flat(), flags), flags);
     if (flags.simulate) {
       const { shownSearch } = await import('./simulation/program.ts');
       return shownSearch(plan, flags.seeds ?? (flags.seed === undefined ? 100 : 1), flags, output);
@@ -129,11 +155,41 @@ function shownStarter(language: (typeof languages)[number]): Shown {
 const usage = (message: string, hint: Advice) => new DsysError({ code: 'usage', message, hint });
 
 /** A bare number means seconds in dsys, but milliseconds in Maelstrom. */
-function latencyOf(text: string): number {
+function latencyOf(text: string, isMaelstrom: boolean): number {
   if (/^0(m?s)?$/.test(text)) return 0;
-  if (/^\d+(\.\d+)?$/.test(text.trim()))
-    throw usage(`${text} has no unit`, `did you mean ${text}ms?`);
-  return parseDuration(text);
+  if (!/^\d+(\.\d+)?$/.test(text.trim())) return parseDuration(text);
+  if (isMaelstrom) return parseDuration(`${text.trim()}ms`);
+  throw usage(`--latency: ${text} has no unit`, `did you mean ${text}ms?`);
+}
+
+const decimal = /^(\d+\.?\d*|\.\d+)$/;
+
+function rateOf(text: string): number {
+  if (decimal.test(text) && Number(text) > 0 && Number(text) <= rateMax) return Number(text);
+  const message = `${JSON.stringify(text)} is not a number above 0 and up to ${rateMax}`;
+  throw usage(message, 'use a number in this range');
+}
+
+function availabilityOf(text: string): number {
+  if (text === 'total') return 1;
+  if (decimal.test(text) && Number(text) <= 1) return Number(text);
+  throw usage(`${JSON.stringify(text)} is not a share`, 'use total, or a number such as 0.95');
+}
+
+type Target = Pick<TrialPlan, 'workload' | 'command'>;
+
+/** With --bin, the words are the arguments of the program. */
+function targetOf(words: readonly string[], { workload, bin }: FlagsOf<typeof Test>): Target {
+  const isFirst =
+    workload === undefined && (bin === undefined || workloads.some((name) => name === words[0]));
+  const name = workloadOf(isFirst ? words[0] : (workload ?? maelstromDefaults.workload));
+  const rest = words.slice(isFirst ? 1 : 0);
+  if (bin !== undefined) return { workload: name, command: commandOfBin(bin, rest) };
+  if (rest.length > 0) return { workload: name, command: rest };
+  throw usage(
+    'missing argument: PROGRAM',
+    advice`for example: ${dsys`test ${name} -- python3 node.py`}`,
+  );
 }
 
 function workloadOf(word: string | undefined): ExerciseName {
@@ -148,28 +204,33 @@ function workloadOf(word: string | undefined): ExerciseName {
   );
 }
 
-function planOf(
-  workload: ExerciseName,
-  command: readonly string[],
-  flags: FlagsOf<typeof Test>,
-): TrialPlan {
-  const { nodes, rate, topology, isolation, time: timeMs = 10_000, latency: meanMs = 0 } = flags;
-  if (command.length === 0)
-    throw usage(
-      'missing argument: PROGRAM',
-      advice`for example: ${dsys`test ${workload} -- python3 node.py`}`,
-    );
+function planOf(target: Target, flags: FlagsOf<typeof Test>): TrialPlan {
+  const isMaelstrom = usesMaelstromFlags(flags);
+  const meanMs = latencyOf(flags.latency ?? '0', isMaelstrom);
+  const own = { timeMs: 10_000, rate: 100, clientsPerNode: 2, timeoutMs: 1000 + 10 * meanMs };
+  const defaults = isMaelstrom ? maelstromDefaults : own;
+  const { topology, concurrency, rate = defaults.rate, 'consistency-models': models } = flags;
+  const nodes = flags['node-count'] ?? flags.nodes;
+  const timeMs = flags.time ?? flags['time-limit'] ?? defaults.timeMs;
   if ((rate * timeMs) / 1000 > operationsMax)
     throw usage('a test has at most a million operations', 'lower --rate or --time');
   return {
-    ...{ workload, command, nodes, rate, topology, isolation, timeMs },
-    clients: flags.clients ?? 2 * nodes,
-    faults: faultsOf(flags.faults ?? (flags.simulate ? simulatedFaults : 'none')),
+    ...{ ...target, nodes, rate, topology, timeMs },
+    isolation: models === undefined ? flags.isolation : isolationOf(models),
+    clients: flags.clients ?? clientsOf(concurrency ?? `${defaults.clientsPerNode}n`, nodes),
+    faults: faultsOf(flags.faults ?? flags.nemesis ?? (flags.simulate ? simulatedFaults : 'none')),
     latency: { meanMs, distribution: flags['latency-dist'] },
-    timeoutMs: flags.timeout ?? 1000 + 10 * meanMs,
+    timeoutMs: flags.timeout ?? defaults.timeoutMs,
     startMs: flags['start-timeout'] ?? 10_000,
     settleMs: flags.settle ?? 10_000,
     seed: flags.seed ?? String(freshSeed()),
+    ...(flags.availability !== undefined && { availability: flags.availability }),
+    ...(flags['node-count'] !== undefined && { firstNode: 0 }),
+    ...(isMaelstrom && {
+      isMaelstrom,
+      shape: shapeOf(flags),
+      faultIntervalMs: flags['nemesis-interval'] ?? maelstromDefaults.faultIntervalMs,
+    }),
   };
 }
 

@@ -3,11 +3,14 @@
 import { resultJson, resultLines } from '../../src/checkers/check-report.ts';
 import { countsText } from '../../src/checkers/evidence.ts';
 import { historyOf } from '../../src/cluster/history-file.ts';
+import { Tail } from '../../src/cluster/logs.ts';
 import { followRun, recordedTimeline } from '../../src/cluster/run-timeline.ts';
 import type { Run } from '../../src/cluster/runs.ts';
 import { advice, dsys } from '../../src/errors.ts';
+import { nodeNames } from '../../src/programs/program-stage.ts';
 import {
   failureOf,
+  logOf,
   nodeOfClient,
   runTrial,
   type TrialPlan,
@@ -21,11 +24,19 @@ import { interruptible, untilAborted } from './interrupt.ts';
 import { nothing, type Output, type Shown, verdictCodes } from './output.ts';
 import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
-export function shownTrial(plan: TrialPlan, flags: PageFlags, output: Output): Promise<Shown> {
+const logEveryMs = 100;
+
+export function shownTrial(
+  plan: TrialPlan,
+  flags: PageFlags & { readonly 'log-stderr': boolean },
+  output: Output,
+): Promise<Shown> {
   return interruptible(async (signal) => {
     const progress = await output.phases();
     let viewer = null as Viewer | null;
+    let endLogs = (): void => undefined;
     const onBegin = async (run: Run): Promise<void> => {
+      if (flags['log-stderr']) endLogs = printLogs(plan, run);
       if (flags.ui)
         viewer = await showViewer(
           { run: null, events: (end) => followRun(run, end) },
@@ -34,9 +45,10 @@ export function shownTrial(plan: TrialPlan, flags: PageFlags, output: Output): P
         );
     };
     try {
-      const result = await runTrial(plan, { signal, progress, onBegin }).finally(() =>
-        progress.stop(),
-      );
+      const result = await runTrial(plan, { signal, progress, onBegin }).finally(() => {
+        progress.stop();
+        endLogs();
+      });
       const { html } = flags;
       const { name } = result.run;
       if (html !== undefined)
@@ -48,6 +60,20 @@ export function shownTrial(plan: TrialPlan, flags: PageFlags, output: Output): P
       await viewer?.close();
     }
   });
+}
+
+/** Prints what the nodes log, until the result is called. */
+function printLogs(plan: TrialPlan, run: Run): () => void {
+  const logs = nodeNames(plan).map((name) => new Tail({ name, path: logOf(run, name) }));
+  const print = (): void => {
+    for (const { name, line } of logs.flatMap((log) => [...log.newLines()]))
+      process.stderr.write(`${name}  ${oneLine(line)}\n`);
+  };
+  const timer = setInterval(print, logEveryMs);
+  return () => {
+    clearInterval(timer);
+    print();
+  };
 }
 
 export function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefined): Shown {

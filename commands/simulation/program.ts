@@ -33,9 +33,13 @@ export async function shownSearch(
   const phases = await output.phases();
   const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
   const { found, run } = await interruptible(async (signal) => {
-    const found = await searchTrials(wanted, seeds, signal, ({ verdict }) => {
-      if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
-      else progress.advance(null);
+    const found = await searchTrials(wanted, seeds, signal, {
+      onSeed({ verdict }) {
+        if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
+        else progress.advance(null);
+      },
+      onSlowRun: (seed, messages) =>
+        progress.remark(`seed ${seed} is still running, with ${messages} messages so far`),
     });
     return { found, ...(await recordPlan(found.plan, signal, null)) };
   }).finally(() => progress.end());

@@ -60,8 +60,10 @@ export function showOperation(operation: Operation): string {
   if (['read', 'write', 'cas', 'append', 'delete', 'read-one'].includes(f))
     return showRegisterOperation(operation);
   if (isMap(input) && 'Type' in input) return showRequest(operation);
-  const asked = input === null ? f : `${f} ${show(input)}`;
-  return outcome === 'ok' && output !== null ? `${asked} → ${show(output)}` : asked;
+  const name = operation.request ?? f;
+  const asked = input === null ? name : `${name} ${show(input)}`;
+  // An addition has no result; histories repeat its input.
+  return outcome === 'ok' && output !== null && f !== 'add' ? `${asked} → ${show(output)}` : asked;
 }
 
 /** The `check` object of the JSON output, without `schema`. */

@@ -74,7 +74,8 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
   const { operations, skipped = [] } = history;
   const model = options.model === undefined ? null : modelNamed(options.model);
   const isOfStore = history.format === 'dsys' && operations.some(needsStoreCheck);
-  const workload = model?.workload ?? (isOfStore ? 'register' : workloadOf(operations));
+  const workload =
+    model?.workload ?? (isOfStore && model === null ? 'register' : workloadOf(operations));
   const strongest = history.hasNoCalls ? 'serializable' : 'strict-serializable';
   const isolation = options.isolation ?? model?.isolation ?? strongest;
   const unchecked = (name: string, why: string): HistoryResult => ({

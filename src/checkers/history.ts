@@ -16,6 +16,8 @@ export interface Operation {
   readonly client: string | null;
   /** read, write, cas, append, delete, acquire, txn, add, transfer, … */
   readonly f: string;
+  /** What the file calls it, if that is another word than `f`. */
+  readonly request?: string;
   /** null if the history has only one object. */
   readonly key: string | null;
   /** The value to write, [old, new] for a cas, or the steps of a transaction. */

@@ -45,7 +45,11 @@ export function checkMessageLogs(operations: readonly Operation[]): CheckerResul
   const anomalies = [...logs.values()].flatMap((log) => log.finish());
   if (anomalies.length === 0 && !done('poll').some(({ isFinal }) => isFinal))
     return unknownResult(about, 'no poll is marked as final, so a message may be lost');
-  return resultOf(about, anomalies);
+  const lists = done('list_committed_offsets');
+  const hasListed = lists.some(({ output }) => Object.values(fieldsOf(output)).some(Boolean));
+  const isUntested = done('commit_offsets').length > 0 && !hasListed;
+  const warning = 'no committed offset was ever listed; that commits are kept is not checked';
+  return { ...resultOf(about, anomalies), warnings: isUntested ? [warning] : [] };
 }
 
 const fieldsOf = (value: Json): JsonMap => (isMap(value) ? value : {});

@@ -147,7 +147,7 @@ const names: Readonly<Record<string, string>> = { get: 'read', put: 'write', bro
 
 function renamed(operation: Operation): Operation {
   const f = names[operation.f];
-  return f === undefined ? operation : { ...operation, f };
+  return f === undefined ? operation : { ...operation, f, request: operation.f };
 }
 
 function asHistory(

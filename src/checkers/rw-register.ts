@@ -103,7 +103,8 @@ function checkRead(
   const write = writes.get(step.key)?.get(step.text);
   const seen = `${nameOf(transaction)} read ${show(step.value)} from key ${step.key}`;
   if (write === undefined) {
-    const why = `${seen}, which was never written`;
+    const isDefault = step.value === 0 || step.value === '';
+    const why = `${seen}, which was never written${isDefault ? '; a missing key reads as null' : ''}`;
     return [{ phenomenon: 'unwritten-read', why, transactions: [transaction] }];
   }
   const writer = write.transaction;
@@ -228,7 +229,7 @@ const initialVersion = 'null';
 function versionOrder(accesses: readonly Access[], isolation: Isolation): VersionOrder {
   const whole = orderOf(accesses, isolation);
   if (whole.cyclic.length === 0) return whole;
-  const withoutReads = accesses.map((access) => ({ ...access, isTimedByWrites: true }));
+  const withoutReads = accesses.map((access): Access => ({ ...access, isTimedByWriteOnly: true }));
   const { later, cyclic } = orderOf(withoutReads, isolation);
   return { later: cyclic.length === 0 ? later : new Map(), cyclic: whole.cyclic };
 }

@@ -76,7 +76,15 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     );
   if (analysis.graph.dataEdgeCount === 0 && !options.allowIndependent)
     return unknownResult(about, 'no transaction depends on another, so there is nothing to check');
-  return validResult(about);
+  return { ...validResult(about), warnings: readsNothing(transactions) ? [noValueRead] : [] };
+}
+
+const noValueRead = 'no read returned a value, so a store that forgets all writes would pass too';
+
+function readsNothing(transactions: readonly Transaction[]): boolean {
+  return transactions.every(({ steps }) =>
+    steps.every(({ kind, text }) => kind === 'write' || text === 'null' || text === '[]'),
+  );
 }
 
 function anomalyOf({ phenomenon, why, transactions }: Finding): Anomaly {

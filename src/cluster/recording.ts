@@ -132,7 +132,7 @@ function callOf(line: string, position: number): RecordedCall {
     const accesses = [call.f === 'read' ? { key, read: value } : { key, write: value }];
     return { ...call, id, f: call.f === 'read' ? 'read' : 'write', accesses };
   }
-  const accesses = [{ key, excluded: 'keys that an earlier version of dsys could not record' }];
+  const accesses = [{ key, excluded: 'keys that a client of an earlier version could not record' }];
   return { client: '', id, f: 'txn', accesses, call: 0, return: 0, outcome: 'ok' };
 }
 

@@ -415,7 +415,7 @@ export function describeEffect(effect: Effect): string {
     case 'power-cut':
       return `cut the power of ${effect.node} (${effect.tornBytes} bytes of its last write survive)`;
     case 'partition': {
-      const groups = effect.groups.map((group) => group.join(' ')).join(' | ');
+      const groups = groupsText(effect.groups);
       const way = effect.oneWay ? ', one way' : '';
       return `split ${groups}${way}${effect.breaks && !effect.oneWay ? breaks : ''}`;
     }
@@ -452,6 +452,20 @@ export function describeEffect(effect: Effect): string {
     case 'revive':
       return `start the removed ${effect.node} again`;
   }
+}
+
+/** Groups that overlap are easier to understand by the links that are cut. */
+function groupsText(groups: readonly (readonly string[])[]): string {
+  const nodes = [...new Set(groups.flat())];
+  if (nodes.length === groups.flat().length)
+    return groups.map((each) => each.join(' ')).join(' | ');
+  const isCut = (a: string, b: string) =>
+    !groups.some((each) => each.includes(a) && each.includes(b));
+  const cuts = nodes.flatMap((a, at) =>
+    nodes.slice(at + 1).flatMap((b) => (isCut(a, b) ? `${a} and ${b}` : [])),
+  );
+  const more = cuts.length > 3 ? ` and ${cuts.length - 3} more pairs` : '';
+  return `so that ${cuts.slice(0, 3).join(', ') || 'no nodes'}${more} cannot reach each other`;
 }
 
 /** Where it acts and how much, for example `node1–node2 100 ms`. */

@@ -15,7 +15,7 @@ import { isClient, type Message } from './protocol.ts';
 import type { TrialPlan } from './trial.ts';
 
 export interface Ambush {
-  /** A type of message. Its sender takes the place of n1 in the effect. null: the start of the workload. */
+  /** A type of message, whose sender replaces the first node in the effect. null: the workload's start. */
   readonly cue: string | null;
   /** True: after its cue, it also waits until a client is told of a success. */
   readonly awaitsSuccess?: boolean;
@@ -68,11 +68,12 @@ function drawPace(
   };
 }
 
-function drawStorm(random: Random, { nodes, timeMs, faults }: TrialPlan): readonly Ambush[] {
+function drawStorm(random: Random, trial: TrialPlan): readonly Ambush[] {
+  const { nodes, timeMs, faults } = trial;
   // Worlds with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
   // 2012).
   const kinds = shuffled(random, faults).slice(0, random.between(1, 3));
-  const members = nodeNames(nodes);
+  const members = nodeNames(trial);
   const everyMs = pick(random, [400, 800, 2000]);
   const storm: Ambush[] = [];
   for (
@@ -98,12 +99,13 @@ function drawStorm(random: Random, { nodes, timeMs, faults }: TrialPlan): readon
  * Two nodes that know as much as all others wake up with expired timers. Both reach the others, but not each
  * other.
  */
-function drawDuels(random: Random, { nodes, timeMs, latency }: TrialPlan): readonly Ambush[] {
+function drawDuels(random: Random, trial: TrialPlan): readonly Ambush[] {
+  const { timeMs, latency } = trial;
   const sleepMs = pick(random, [400, 400, 700, 2000]);
   const tripMs = 2 * latency.meanMs;
   const duels: Ambush[] = [];
   for (let startMs = 2 * sleepMs; startMs < timeMs; startMs += 4 * sleepMs) {
-    const members = shuffled(random, nodeNames(nodes));
+    const members = shuffled(random, nodeNames(trial));
     const rivals = members.slice(0, 2);
     const groups = rivals.map((rival) => members.filter((node) => node !== rival).sort());
     const lateMs = pick(random, [0, random.between(0, 3 * tripMs)]);
@@ -131,7 +133,7 @@ function drawDuels(random: Random, { nodes, timeMs, latency }: TrialPlan): reado
 
 /** Hits one node after the other as soon as it takes up a role. */
 function drawHunt(random: Random, trial: TrialPlan, cues: Cues): readonly Ambush[] {
-  const members = nodeNames(trial.nodes);
+  const members = nodeNames(trial);
   const types = Object.entries(cues).flatMap(([type, weight]) => Array<string>(weight).fill(type));
   const cue = pick(random, types);
   const cuts = trial.faults.filter((kind) => ['partition', 'isolate', 'kill'].includes(kind));
@@ -176,6 +178,7 @@ export class Ambusher {
   #waiting: Ambush[] = [];
   #endLast = (): void => undefined;
   #quietUntil = 0;
+  #firstNode = '';
   #isOver = false;
 
   constructor(agenda: Agenda, saboteur: Saboteur) {
@@ -199,6 +202,7 @@ export class Ambusher {
 
   /** Resolves when the time of the workload is over, and everything is healed. */
   async play({ faults, trial }: AmbushPlan): Promise<void> {
+    this.#firstNode = nodeNames(trial)[0] ?? '';
     this.#waiting = faults.filter(({ cue }) => cue !== null);
     for (const { afterMs, effect, forMs } of faults.filter(({ cue }) => cue === null))
       this.#agenda.after(afterMs, () => {
@@ -234,7 +238,7 @@ export class Ambusher {
       const sinceMs = this.#agenda.nowMs - cueMs;
       const moment = sinceMs === 0 ? `as ${node} begins` : `${sinceMs} ms after ${node} began`;
       this.#endLast = this.#saboteur.start(
-        aimedAt(node, effect),
+        withNodesSwapped(effect, this.#firstNode, node),
         forMs,
         `, ${moment} to send ${cue}`,
       );
@@ -242,8 +246,8 @@ export class Ambusher {
   }
 }
 
-function aimedAt(node: string, effect: StageEffect): StageEffect {
+function withNodesSwapped(effect: StageEffect, one: string, other: string): StageEffect {
   const swapped = (_: string, value: unknown) =>
-    value === 'n1' ? node : value === node ? 'n1' : value;
+    value === one ? other : value === other ? one : value;
   return JSON.parse(JSON.stringify(effect), swapped);
 }

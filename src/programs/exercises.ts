@@ -13,12 +13,14 @@ export interface Exercise extends Omit<Workload<ProgramClient>, 'setUp'> {
   readonly latencies?: () => readonly number[];
 }
 
-export const topologies = ['grid', 'line', 'tree', 'tree3', 'tree4', 'total'] as const;
+export const topologies = ['grid', 'line', 'tree', 'tree2', 'tree3', 'tree4', 'total'] as const;
 
 export interface Setting {
   readonly nodes: readonly string[];
   readonly topology: (typeof topologies)[number];
   readonly nowMs: () => number;
+  /** Of workloads with keys. Each has its own defaults. */
+  readonly shape?: Readonly<Record<'keys' | 'stepsMax' | 'writesPerKey', number | undefined>>;
 }
 
 export const exercises = {
@@ -30,8 +32,8 @@ export const exercises = {
   'pn-counter': () => counter(-5),
   kafka,
   'lin-kv': linKv,
-  'txn-rw-register': () => transactions('w'),
-  'txn-list-append': () => transactions('append'),
+  'txn-rw-register': (setting) => transactions('w', setting),
+  'txn-list-append': (setting) => transactions('append', setting),
 } as const satisfies Record<string, (setting: Setting) => Exercise>;
 
 export type ExerciseName = keyof typeof exercises;
@@ -81,6 +83,7 @@ export function neighborsOf({
     grid: (a: number, b: number) => b - a === side || (b - a === 1 && b % side !== 0),
     line: tree(1),
     tree: tree(2),
+    tree2: tree(2),
     tree3: tree(3),
     tree4: tree(4),
     total: () => true,
@@ -116,7 +119,7 @@ function growingSet(
     model: 'converging-set',
     step: (client, number) =>
       client.random.chance(0.5)
-        ? client.execute({ f: 'add', input: number }, () => add(client, number))
+        ? client.execute({ f: words.type, input: number }, () => add(client, number))
         : client.execute({ f: 'read', input: null }, () => count(client)),
     finish: (client) =>
       client.execute({ f: 'read', input: null, isFinal: true }, () => read(client)),
@@ -145,18 +148,27 @@ function counter(deltaMin: number): Exercise {
   };
 }
 
-const keysAtOnce = 3;
+const keysDefault = 3;
 
-/** Checking a key takes longer with every operation, so new keys replace the old ones. */
-function keyAt(number: number, random: Random, operationsPerKey: number): number {
-  return Math.floor(number / operationsPerKey) + random.below(keysAtOnce);
+/**
+ * Checking a key takes longer with every operation, so new keys replace the old ones. `stepsPerWrite`:
+ * how many steps of the workload have one write, on average.
+ */
+function keyChooser(
+  { shape }: Setting,
+  { stepsPerKey, stepsPerWrite }: Readonly<Record<'stepsPerKey' | 'stepsPerWrite', number>>,
+): (number: number, random: Random) => number {
+  const steps =
+    shape?.writesPerKey === undefined ? stepsPerKey : shape.writesPerKey * stepsPerWrite;
+  return (number, random) => Math.floor(number / steps) + random.below(shape?.keys ?? keysDefault);
 }
 
-function linKv(): Exercise {
+function linKv(setting: Setting): Exercise {
+  const keyAt = keyChooser(setting, { stepsPerKey: 100, stepsPerWrite: 2 });
   /** What a cas expects, so that many of them succeed. */
   const written = new Map<number, number>();
   const step: Exercise['step'] = async (client, value) => {
-    const key = keyAt(value, client.random, 100);
+    const key = keyAt(value, client.random);
     const from = written.get(key) ?? 0;
     const execute = (f: string, input: Json, fields: JsonMap, field?: Field) =>
       client.execute({ f, key: String(key), input }, () =>
@@ -172,9 +184,9 @@ function linKv(): Exercise {
   return { format: 'intervals', model: 'register', step };
 }
 
-const stepsMax = 4;
-
-function transactions(write: 'w' | 'append'): Exercise {
+function transactions(write: 'w' | 'append', setting: Setting): Exercise {
+  const stepsMax = setting.shape?.stepsMax ?? 4;
+  const keyAt = keyChooser(setting, { stepsPerKey: 16, stepsPerWrite: 4 / (stepsMax + 1) });
   const isValue = (value: Json) => write === 'w' || value === null || isList(value);
   const asAsked = (step: Json): Json =>
     isList(step) && step[0] === 'r' && isValue(step[2] ?? null)
@@ -183,7 +195,7 @@ function transactions(write: 'w' | 'append'): Exercise {
   const step: Exercise['step'] = (client, number) => {
     const { random } = client;
     const txn = Array.from({ length: random.between(1, stepsMax) }, (_, at) => {
-      const key = keyAt(number, random, 16);
+      const key = keyAt(number, random);
       return random.chance(0.5) ? ['r', key, null] : [write, key, number * stepsMax + at + 1];
     });
     const fits = (value: Json) => isList(value) && canonical(value.map(asAsked)) === canonical(txn);
@@ -209,32 +221,32 @@ const committed: Field = {
 };
 
 /** Every client sends messages, and is a consumer that polls, commits, and sometimes starts over. */
-function kafka(): Exercise {
-  const used = new Set<string>();
+function kafka(setting: Setting): Exercise {
+  const keyAt = keyChooser(setting, { stepsPerKey: 200, stepsPerWrite: 2 });
+  const keys = setting.shape?.keys ?? keysDefault;
+  /** The highest acknowledged offset of each key that was used; -1: none. */
+  const highest = new Map<string, number>();
   /** For each client, where it polls next. */
   const positions = new Map<ProgramClient, Offsets>();
   let sent = 0;
   const step: Exercise['step'] = async (client, msg) => {
-    const key = String(keyAt(msg, client.random, 200));
+    const key = String(keyAt(msg, client.random));
     const offsets = positions.get(client) ?? {};
     if (client.random.chance(0.5)) {
-      used.add(key);
+      highest.set(key, highest.get(key) ?? -1);
       sent += 1;
-      await client.execute({ f: 'send', input: { key, msg } }, () =>
+      const done = await client.execute({ f: 'send', input: { key, msg } }, () =>
         client.ask({ type: 'send', key, msg }, whole('offset')),
       );
+      highest.set(key, Math.max(highest.get(key) ?? -1, Number(done?.output ?? -1)));
     } else if (key in offsets)
       positions.set(client, { ...offsets, ...(await consume(client, offsets)) });
-    else
-      positions.set(
-        client,
-        await resume(client, [...Object.keys(offsets).slice(1 - keysAtOnce), key]),
-      );
+    else positions.set(client, await resume(client, [...Object.keys(offsets), key].slice(-keys)));
   };
   const finish = (client: ProgramClient) => {
-    const input = Object.fromEntries([...used].map((key) => [key, 0]));
+    const input = Object.fromEntries([...highest.keys()].map((key) => [key, 0]));
     return client.execute({ f: 'poll', input, isFinal: true }, () =>
-      pollToEnd(client, input, sent),
+      pollToEnd(client, highest, sent),
     );
   };
   return { format: 'events', model: 'kafka', step, finish };
@@ -259,17 +271,35 @@ async function consume(client: ProgramClient, from: Offsets): Promise<Offsets> {
   return lastOffsets(found?.output ?? {}, 1);
 }
 
-/** A node may return a few messages at a time. One that returns more than were sent is not asked again. */
-async function pollToEnd(client: ProgramClient, start: Offsets, sent: number): Promise<Polled> {
+const emptyPollsMax = 20;
+
+/**
+ * A node may return a few messages at a time, and sometimes none although there are more. So a key whose
+ * `highest` offset has not come yet is polled again. A node that returns more messages than were sent is
+ * not asked again.
+ */
+async function pollToEnd(
+  client: ProgramClient,
+  highest: ReadonlyMap<string, number>,
+  sent: number,
+): Promise<Polled> {
   const all = new Map<string, NonNullable<Polled[string]>>();
-  let [from, left] = [start, sent];
-  while (Object.keys(from).length > 0 && left >= 0) {
-    const found = await poll(client, from);
-    for (const [key, pairs] of Object.entries(found)) {
-      all.set(key, [...(all.get(key) ?? []), ...(pairs ?? [])]);
-      left -= pairs?.length ?? 0;
+  const open = new Map([...highest.keys()].map((key) => [key, { from: 0, emptyPolls: 0 }]));
+  for (let left = sent; open.size > 0 && left >= 0; ) {
+    const found = await poll(
+      client,
+      Object.fromEntries([...open].map(([key, { from }]) => [key, from])),
+    );
+    for (const [key, { from, emptyPolls }] of open) {
+      const pairs = found[key] ?? [];
+      const [last] = pairs.at(-1) ?? [];
+      if (last !== undefined) all.set(key, [...(all.get(key) ?? []), ...pairs]);
+      left -= pairs.length;
+      const isBehind = from <= (highest.get(key) ?? -1) && emptyPolls < emptyPollsMax;
+      if (last !== undefined) open.set(key, { from: last + 1, emptyPolls: 0 });
+      else if (isBehind) open.set(key, { from, emptyPolls: emptyPolls + 1 });
+      else open.delete(key);
     }
-    from = lastOffsets(found, 1);
   }
   return Object.fromEntries(all);
 }

@@ -1,6 +1,6 @@
 // A client of a program under test. It always talks to the same node, and checks the form of every answer.
 
-import type { Json, JsonMap } from '../checkers/json.ts';
+import { canonical, type Json, type JsonMap } from '../checkers/json.ts';
 import { DsysError } from '../errors.ts';
 import { Performer, type PerformerOptions } from '../world/workloads.ts';
 import { type ProgramStage, wrongType } from './program-stage.ts';
@@ -17,7 +17,10 @@ export interface Field {
 }
 
 /** What the clients of a test have seen, by the type of the request. */
-export type Tally = Map<string, { asked: number; answered: number; trouble: string }>;
+export type Tally = Map<
+  string,
+  { asked: number; answered: number; trouble: string; extraField?: string }
+>;
 
 interface ProgramClientOptions extends PerformerOptions {
   readonly stage: ProgramStage;
@@ -25,6 +28,8 @@ interface ProgramClientOptions extends PerformerOptions {
   readonly timeoutMs: number;
   readonly tally: Tally;
 }
+
+const envelope = ['type', 'in_reply_to', 'msg_id'];
 
 export class ProgramClient extends Performer {
   readonly node: string;
@@ -52,7 +57,7 @@ export class ProgramClient extends Performer {
     const reply = await stage.request(`c${this.process}`, this.node, body, timeoutMs);
     if (reply === 'refused') return fail(`${this.node} was down`, 'failed');
     if (reply === 'silent')
-      return fail(`${this.node} did not answer within ${timeoutMs} ms`, 'unknown');
+      return fail(`${this.node} did not answer within ${timeoutMs} ms (--timeout)`, 'unknown');
     this.counts.responses += 1;
     const { body: answer, line } = reply.message;
     const { type, code = null, text = '' } = answer;
@@ -64,7 +69,11 @@ export class ProgramClient extends Performer {
     this.counts.successes += 1;
     if (type === 'error' && body.type === 'read') return null;
     if (type === 'error') throw new DsysError({ code: 'condition-failed', message: String(text) });
-    const value = field === undefined ? null : fieldIn(answer, field);
+    const extra = Object.keys(answer).filter(
+      (name) => !envelope.includes(name) && name !== field?.name,
+    );
+    if (extra[0] !== undefined) count.extraField ??= extra[0];
+    const value = field === undefined ? null : fieldIn(answer, field, extra);
     if (type !== `${body.type}_ok`) stage.blame(wrongType(reply, body));
     else if (value !== undefined) return value;
     else {
@@ -86,8 +95,15 @@ function isFinding({ type, key }: JsonMap, code: Json): boolean {
   return type === 'read' && key !== undefined && code === errors.missingKey;
 }
 
-/** undefined: it is missing, or does not fit. */
-function fieldIn(answer: JsonMap, { name, fits, empty }: Field): Json | undefined {
-  const value = answer[name] ?? empty ?? answer[name];
+/** undefined: it is missing, or does not fit. `extra`: the names of the other fields. */
+function fieldIn(
+  answer: JsonMap,
+  { name, fits, empty }: Field,
+  extra: readonly string[],
+): Json | undefined {
+  const hasContent = (value: Json) => fits(value) && canonical(value) !== canonical(empty ?? null);
+  // If the content is there under another name, the field was not left out for being empty.
+  const isMisnamed = !(name in answer) && extra.some((other) => hasContent(answer[other] ?? null));
+  const value = answer[name] ?? (isMisnamed ? undefined : empty) ?? answer[name];
   return value !== undefined && fits(value) ? value : undefined;
 }

@@ -36,6 +36,7 @@ interface ProgramStageOptions {
   readonly random: Random;
   readonly journal: Journal | null;
   readonly signal: AbortSignal;
+  readonly isMaelstrom?: boolean;
 }
 
 /** `refused`: the request has not reached the node. `silent`: there was no answer in time. */
@@ -46,8 +47,12 @@ const usher = 'c0';
 const backlogMax = 128 << 20;
 const backlogEveryMs = 100;
 
-export function nodeNames(count: number): readonly NodeId[] {
-  return Array.from({ length: count }, (_, at) => nodeId(`n${at + 1}`));
+export function nodeNames(plan: {
+  readonly nodes: number;
+  readonly firstNode?: number;
+}): readonly NodeId[] {
+  const { nodes, firstNode = 1 } = plan;
+  return Array.from({ length: nodes }, (_, at) => nodeId(`n${firstNode + at}`));
 }
 
 export class ProgramStage implements BareStage {
@@ -81,7 +86,7 @@ export class ProgramStage implements BareStage {
     this.signal.addEventListener('abort', () => {
       for (const end of this.#open.values()) end('silent');
     });
-    this.#stores = newStores(random);
+    this.#stores = newStores(random, options);
     this.#switchboard = new Switchboard({
       nodes,
       latency,
@@ -168,7 +173,7 @@ export class ProgramStage implements BareStage {
       onLine: (line) => this.#onLine(node, line),
       onEnd: (how) => {
         this.#report(node, 'crashed');
-        this.blame(ended(node, how));
+        this.blame(ended(node, how, this.nodes));
       },
     });
     this.#processes.set(node, started);
@@ -289,13 +294,18 @@ function numbered({ line, hasId }: Message, id: number): string {
   return hasId ? line : `{"id":${id},${line.slice(1)}`;
 }
 
-function ended(node: string, how: string): Misconduct {
+const namesHint = 'with --nodes, names begin at n1; if the program expects n0, use --node-count';
+
+function ended(node: string, how: string, nodes: readonly string[]): Misconduct {
   const hints: Readonly<Record<string, string>> = {
     'exit code 0': 'a node reads lines from stdin in a loop, until stdin is closed',
     'exit code 126': 'make the program executable (chmod +x), or name its interpreter first',
     'exit code 127': 'check the command after --; a program in this directory begins with ./',
   };
-  return { node, what: `has ended (${how})`, hint: hints[how] ?? 'its log should say why' };
+  // A program that counts from n0 has no entry for the last node.
+  const mayExpectN0 = !(how in hints) && nodes[0] !== 'n0' && node === nodes.at(-1);
+  const hint = hints[how] ?? 'its log should say why';
+  return { node, what: `has ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };
 }
 
 function silent(
@@ -324,7 +334,8 @@ function unknownReceiver(
   { dest, line }: Message,
   stores: readonly string[],
 ): Misconduct {
-  const hint = `use a name from node_ids, the src of a request, or one of ${stores.join(', ')}`;
+  const known = `use a name from node_ids, the src of a request, or one of ${stores.join(', ')}`;
+  const hint = dest === 'n0' ? namesHint : known;
   return { node, what: `has sent a message to ${show(dest)}, which does not exist`, line, hint };
 }
 

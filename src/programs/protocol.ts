@@ -59,4 +59,6 @@ export interface Misconduct {
   readonly what: string;
   readonly line?: string;
   readonly hint: string;
+  /** A possible cause. Unlike the hint, it does not tell kinds of failures apart. */
+  readonly guess?: string;
 }

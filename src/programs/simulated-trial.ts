@@ -3,6 +3,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { showOperation } from '../checkers/check-report.ts';
+import { show } from '../checkers/json.ts';
 import { timelineFile } from '../cluster/run-timeline.ts';
 import type { Run } from '../cluster/runs.ts';
 import { noProgress } from '../cluster/wait-until.ts';
@@ -35,6 +36,7 @@ interface Surroundings {
   readonly run: Run | null;
   /** Before code of this node runs; null: of dsys. */
   readonly onTurn: (node: string | null) => void;
+  readonly onMessage: () => void;
 }
 
 /** Of all that the nodes print in one run. */
@@ -57,6 +59,8 @@ export class SimulatedTrial implements ProgramHost {
   >();
   readonly #steps: Step[] = [];
   readonly #trace: string[] = [];
+  /** How many messages of each type were sent. */
+  readonly #types = new Map<string, number>();
   #printed = 0;
 
   constructor(plan: AmbushPlan, around: Surroundings) {
@@ -120,6 +124,9 @@ export class SimulatedTrial implements ProgramHost {
 
   onMessage(node: string, message: Message): void {
     this.#trace.push(`${this.monotonicMs()} ms ${message.line}`);
+    const type = String(message.body.type);
+    this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
+    this.#around.onMessage();
     this.#ambusher.onMessage(node, message);
   }
 
@@ -164,8 +171,13 @@ export class SimulatedTrial implements ProgramHost {
     if (this.#refused.signal.aborted) return false;
     if (this.#printed <= printedMax && this.#trace.length < messagesMax) return true;
     const sent = `${messagesMax} messages or ${printedMax >> 20} MiB within ${this.monotonicMs()} ms`;
-    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${sent}`;
-    const hint = 'do not pass on what a node has seen before, or lower --time or --rate';
+    const [[type, count] = ['', 0]] = [...this.#types].sort(([, a], [, b]) => b - a);
+    const most = `${count} of them have the type ${show(type)}`;
+    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${sent}; ${most}`;
+    const cause = /^error$|_ok$/.test(type)
+      ? 'do not respond to a response'
+      : 'do not pass on what a node has seen before, or lower --time or --rate';
+    const hint = `${cause}; to see the messages, run it without --simulate and with --time 1s --ui`;
     this.#refused.abort(new DsysError({ code: 'program-failed', message, hint }));
     return false;
   }
@@ -185,6 +197,8 @@ export class SimulatedTrial implements ProgramHost {
         who,
         role: 'failure',
         text: `${key}${showOperation(operation)}${doubt}`,
+        // The explanation below the story refers to the lines of the history.
+        place: `line ${operation.line}`,
       };
     });
     return steps.sort((a, b) => a.t - b.t);

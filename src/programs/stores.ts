@@ -8,11 +8,14 @@ import { errors } from './protocol.ts';
 /** Returns the body of the answer. */
 export type Store = (request: JsonMap, sender: string) => JsonMap;
 
-export function newStores(random: Random): ReadonlyMap<string, Store> {
+export function newStores(
+  random: Random,
+  { isMaelstrom = false } = {},
+): ReadonlyMap<string, Store> {
   return new Map([
     ['lin-kv', linearizable()],
     ['seq-kv', sequential(random.stream('seq-kv'))],
-    ['lww-kv', lastWriteWins(random.stream('lww-kv'))],
+    ['lww-kv', lastWriteWins(random.stream('lww-kv'), isMaelstrom)],
     ['lin-tso', timestamps()],
   ]);
 }
@@ -55,7 +58,10 @@ function linearizable(): Store {
 /** How many writes a reader can be behind. */
 const behindMax = 32;
 
-/** A read sees any state between the last one that its sender has seen and the present. */
+/**
+ * A request that changes nothing in an older state may be executed there: a read, a cas that fails, or a
+ * write of the same value. That is any state between the last one that its sender has seen and the present.
+ */
 function sequential(random: Random): Store {
   const values = new Map<string, Json>();
   /** What the latest writes have replaced. */
@@ -65,16 +71,21 @@ function sequential(random: Random): Store {
   return (request, sender) => {
     const key = keyOf(request);
     const unseen = Math.min(replaced.length, writes - (seen.get(sender) ?? 0));
-    const behind = request.type === 'read' ? random.between(0, unseen) : 0;
-    const old = replaced.slice(replaced.length - behind).find((each) => each.key === key);
-    const value = old === undefined ? values.get(key) : old.value;
-    const { answer, written } = execute(request, value);
+    const drawn = random.between(0, unseen);
+    const old = replaced.slice(replaced.length - drawn).find((each) => each.key === key);
+    const value = values.get(key);
+    const stale = old === undefined ? value : old.value;
+    const early = execute(request, stale);
+    const isPure =
+      early.written === undefined ||
+      (stale !== undefined && canonical(early.written) === canonical(stale));
+    const { answer, written } = isPure ? { answer: early.answer } : execute(request, value);
     if (written !== undefined) {
       values.set(key, written);
       writes += 1;
       if (replaced.push({ key, value }) > behindMax) replaced.shift();
     }
-    seen.set(sender, writes - behind);
+    seen.set(sender, isPure ? writes - drawn : writes);
     return answer;
   };
 }
@@ -82,7 +93,7 @@ function sequential(random: Random): Store {
 const mergeShare = 0.3;
 
 /** Each request reaches one of two replicas. Now and then, both take the latest write of its key. */
-function lastWriteWins(random: Random): Store {
+function lastWriteWins(random: Random, isMaelstrom: boolean): Store {
   const replicas = [new Map<string, Json>(), new Map<string, Json>()] as const;
   const latest = new Map<string, Json>();
   return (request) => {
@@ -91,7 +102,9 @@ function lastWriteWins(random: Random): Store {
     if (winner !== undefined && random.chance(mergeShare))
       for (const each of replicas) each.set(key, winner);
     const replica = replicas[random.chance(0.5) ? 0 : 1];
-    const { answer, written } = execute(request, replica.get(key));
+    // Maelstrom's lww-kv does not know this option.
+    const known = isMaelstrom ? { ...request, create_if_not_exists: false } : request;
+    const { answer, written } = execute(known, replica.get(key));
     if (written !== undefined) for (const each of [replica, latest]) each.set(key, written);
     return answer;
   };

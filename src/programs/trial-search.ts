@@ -8,7 +8,7 @@ import { type AmbushPlan, drawAmbushes } from './ambushes.ts';
 import { scriptIn } from './script.ts';
 import type { PlayedTrial } from './simulated-trial.ts';
 import type { TrialPlan } from './trial.ts';
-import { TrialThreads } from './trial-threads.ts';
+import { type OnSlowRun, TrialThreads } from './trial-threads.ts';
 
 export type TrialFinding = Finding<AmbushPlan, PlayedTrial>;
 
@@ -16,10 +16,10 @@ export async function searchTrials(
   wanted: TrialPlan,
   seeds: readonly string[],
   signal: AbortSignal,
-  onSeed: (played: PlayedTrial) => void,
+  { onSeed, onSlowRun }: { onSeed: (played: PlayedTrial) => void; onSlowRun: OnSlowRun },
 ): Promise<TrialFinding> {
   const trial = { ...wanted, command: scriptIn(wanted.command) };
-  const threads = new TrialThreads(signal);
+  const threads = new TrialThreads(signal, onSlowRun);
   const subject: Subject<AmbushPlan, PlayedTrial> = {
     lanes: threads.lanes,
     draw: (seed, cues) => drawAmbushes(seed, cues, trial),

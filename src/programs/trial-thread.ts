@@ -6,21 +6,27 @@ import { Globals } from '../sandbox/globals.ts';
 import { inSandbox } from '../sandbox/sandbox.ts';
 import { awaitDebugger } from '../search/case-file.ts';
 import { SimulatedTrial } from './simulated-trial.ts';
-import type { Answer, Job, Pulse } from './trial-threads.ts';
+import { type Answer, type Job, noNode, type Pulse } from './trial-threads.ts';
 
-const { turns, node: lastNode }: Pulse = workerData;
+const { turns, node: lastNode, messages }: Pulse = workerData;
 const globals = new Globals();
 
 function onTurn(node: string | null): void {
   Atomics.add(turns, 0, 1);
-  Atomics.store(lastNode, 0, Number(node?.slice(1) ?? 0));
+  Atomics.store(lastNode, 0, node === null ? noNode : Number(node.slice(1)));
+}
+
+function onMessage(): void {
+  Atomics.add(messages, 0, 1);
 }
 
 async function answerTo({ plan, run, port }: Job): Promise<Answer> {
   if (port !== null) awaitDebugger(port);
   try {
     return {
-      played: await inSandbox(() => new SimulatedTrial(plan, { globals, run, onTurn }).play()),
+      played: await inSandbox(() =>
+        new SimulatedTrial(plan, { globals, run, onTurn, onMessage }).play(),
+      ),
     };
   } catch (error) {
     if (error instanceof DsysError) return { error: { ...error, message: error.message } };

@@ -25,25 +25,35 @@ export type Answer = { readonly played: PlayedTrial } | { readonly error: DsysEr
 /** Shared with a thread, which cannot send anything while it is in a loop. */
 export interface Pulse {
   readonly turns: Int32Array;
-  /** The number of the node that ran last; 0: dsys itself is at work. */
+  /** The number of the node that ran last, or `noNode` while dsys itself is at work. */
   readonly node: Int32Array;
+  /** How many the nodes have sent in this run. */
+  readonly messages: Int32Array;
 }
+
+export const noNode = -1;
+
+/** Called now and then while one run takes long. */
+export type OnSlowRun = (seed: string, messages: number) => void;
 
 const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve', '--no-warnings'];
 const lanesMax = 8;
 /** Node.js frees some modules only with their thread. */
 const jobsPerThread = 120;
 const pulseMs = 250;
+const slowRunMs = 5000;
 
 export class TrialThreads {
   readonly lanes = Math.min(lanesMax, availableParallelism());
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #all = Array.from({ length: this.lanes }, () => new Lane());
-  readonly #idle = [...this.#all];
+  readonly #all: readonly Lane[];
+  readonly #idle: Lane[];
   readonly #waiting: ((lane: Lane) => void)[] = [];
 
-  constructor(signal: AbortSignal) {
+  constructor(signal: AbortSignal, onSlowRun: OnSlowRun = () => undefined) {
+    this.#all = Array.from({ length: this.lanes }, () => new Lane(onSlowRun));
+    this.#idle = [...this.#all];
     this.#signal = AbortSignal.any([signal, this.#closed.signal]);
   }
 
@@ -68,9 +78,18 @@ export class TrialThreads {
 const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
 
 class Lane {
-  readonly #pulse: Pulse = { turns: sharedNumber(), node: sharedNumber() };
+  readonly #pulse: Pulse = {
+    turns: sharedNumber(),
+    node: sharedNumber(),
+    messages: sharedNumber(),
+  };
+  readonly #onSlowRun: OnSlowRun;
   #thread: Worker | null = null;
   #jobs = 0;
+
+  constructor(onSlowRun: OnSlowRun) {
+    this.#onSlowRun = onSlowRun;
+  }
 
   async play(job: Job, signal: AbortSignal): Promise<PlayedTrial> {
     if (++this.#jobs % jobsPerThread === 0) await this.close();
@@ -103,11 +122,14 @@ class Lane {
 
   /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
   #watch({ seed, trial }: AmbushPlan, stuck: AbortController): NodeJS.Timeout {
-    let [seen, stillMs] = [0, 0];
-    Atomics.store(this.#pulse.node, 0, 0);
+    let [seen, stillMs, runMs] = [0, 0, 0];
+    Atomics.store(this.#pulse.node, 0, noNode);
+    Atomics.store(this.#pulse.messages, 0, 0);
     return setInterval(() => {
+      runMs += pulseMs;
+      if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#pulse.messages, 0));
       const [turns, node] = [Atomics.load(this.#pulse.turns, 0), Atomics.load(this.#pulse.node, 0)];
-      [seen, stillMs] = [turns, turns === seen && node > 0 ? stillMs + pulseMs : 0];
+      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + pulseMs : 0];
       if (stillMs < trial.startMs) return;
       const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';

@@ -43,6 +43,13 @@ export interface TrialPlan extends LoadPlan {
   readonly workload: ExerciseName;
   readonly command: readonly string[];
   readonly nodes: number;
+  /** The number in the name of the first node. Default: 1. */
+  readonly firstNode?: number;
+  /** The share of requests that must succeed. */
+  readonly availability?: number;
+  readonly shape?: NonNullable<Setting['shape']>;
+  /** Services and responses are treated as in Maelstrom, where it differs. */
+  readonly isMaelstrom?: boolean;
   readonly latency: Latency;
   readonly topology: Setting['topology'];
   readonly isolation: string;
@@ -131,8 +138,8 @@ export function trialResult(judged: Omit<Judged, 'history'>, run: Run): TrialRes
 }
 
 /** The node to which the client with this number in the history has talked. */
-export function nodeOfClient(client: number, { clients, nodes }: TrialPlan): string {
-  return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + 1}`;
+export function nodeOfClient(client: number, { clients, nodes, firstNode = 1 }: TrialPlan): string {
+  return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + firstNode}`;
 }
 
 export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged): void {
@@ -155,7 +162,7 @@ export class Trial {
   #micros = 0;
 
   constructor(plan: TrialPlan, venue: Venue) {
-    const nodes = nodeNames(plan.nodes);
+    const nodes = nodeNames(plan);
     this.#plan = plan;
     this.#venue = venue;
     this.#exercise = exercises[plan.workload]({ ...plan, nodes, nowMs: () => this.stage.nowMs() });
@@ -175,9 +182,10 @@ export class Trial {
     const { model, format } = this.#exercise;
     const history = formatHistory(format, this.#recorder.operations, []);
     const { findings: found, ...figures } = facts;
-    const difference = misconduct && `${misconduct.node} ${misconduct.what}`;
-    const findings = { ...found, difference };
     const result = this.#check(history);
+    const shortfall = result.verdict === 'invalid' ? null : (found.difference ?? null);
+    const difference = misconduct === null ? shortfall : `${misconduct.node} ${misconduct.what}`;
+    const findings = { ...found, difference };
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
     const kept = misconduct === null ? result : { verdict, model, operations, evidence };
@@ -207,6 +215,7 @@ export class Trial {
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
+    const trouble = counts.find((each) => each.trouble !== '')?.trouble ?? '';
     const { messages } = stage;
     const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
     const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].trouble}`;
@@ -221,11 +230,21 @@ export class Trial {
     const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
     const isSpread = workload.latencies !== undefined;
     const findings = {
+      difference: shortfallOf({ operations, failed, trouble }, plan.availability),
       doubt: never ?? silence,
+      warnings: this.#extraFieldWarnings(),
       faults: { requested: plan.faults, effective: faults.effective },
     };
     const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
     return { ...figures, findings, isUnresponsive: silence !== null };
+  }
+
+  #extraFieldWarnings(): readonly string[] {
+    return [...this.#tally].flatMap(([type, { extraField }]) =>
+      extraField === undefined || !this.#plan.isMaelstrom
+        ? []
+        : [`${type}_ok has the field ${JSON.stringify(extraField)}, which Maelstrom would refuse`],
+    );
   }
 
   /** At least one for each node, for the final reads. */
@@ -307,6 +326,17 @@ export class Trial {
   }
 }
 
+/** null if enough requests have succeeded. `trouble`: why one of the others has not. */
+function shortfallOf(
+  { operations, failed, trouble }: { operations: number; failed: number; trouble: string },
+  availability = 0,
+): string | null {
+  if (operations === 0 || (operations - failed) / operations >= availability) return null;
+  const wanted = availability === 1 ? 'total' : availability;
+  const counts = `${failed} of ${operations} requests did not succeed`;
+  return `the availability is below ${wanted}: ${counts}; for example, ${trouble}`;
+}
+
 function durationsOf(operations: readonly Recorded[]): readonly number[] {
   return operations
     .filter(({ outcome, isFinal }) => outcome === 'ok' && !isFinal)
@@ -350,7 +380,7 @@ export function commandOf(
 const logLines = 15;
 const shownLengthMax = 300;
 
-export function failureOf({ node, what, line, hint }: Misconduct, run: Run): DsysError {
+export function failureOf({ node, what, line, guess, ...known }: Misconduct, run: Run): DsysError {
   const log = logOf(run, node);
   const ending = lastLines(log, logLines);
   const quoted = (text: string) => `  ${text.slice(0, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;
@@ -360,5 +390,6 @@ export function failureOf({ node, what, line, hint }: Misconduct, run: Run): Dsy
     ...(ending.length === 0 ? [] : [`the end of ${log}:`, ...ending.map(quoted)]),
   ];
   const details = { node, line: line?.slice(0, shownLengthMax) ?? null, log, lastLines: ending };
+  const hint = guess === undefined ? known.hint : `${known.hint}; ${guess}`;
   return new DsysError({ code: 'program-failed', message: lines.join('\n'), hint, details });
 }

@@ -7,6 +7,7 @@ import realProcess from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { inspect } from 'node:util';
+import { DsysError } from '../errors.ts';
 import type { Directory } from './directory.ts';
 import type { Globals } from './globals.ts';
 import { type ErrorEvent, Guest, type GuestOptions, outside } from './guest.ts';
@@ -29,6 +30,8 @@ function inheritedMembers(): object {
   const names = Object.keys(realProcess).filter((name) => !/^(_|std)/.test(name));
   return Object.fromEntries(names.map((name) => [name, Reflect.get(realProcess, name)]));
 }
+
+const otherRuntimes = ['Deno', 'Bun'];
 
 export class ScriptProcess {
   readonly guest: Guest;
@@ -116,6 +119,14 @@ export class ScriptProcess {
   }
 
   #die(error: unknown): void {
+    const runtime = otherRuntimes.find(
+      (name) => Object(error).message === `${name} is not defined`,
+    );
+    if (runtime !== undefined && this.guest.isAlive) {
+      const message = `the program uses ${runtime}, and only Node.js can be simulated`;
+      const hint = `leave out --simulate, and start the program with ${runtime.toLowerCase()}`;
+      outside(() => this.#options.onRefusal(new DsysError({ code: 'unsupported', message, hint })));
+    }
     if (this.guest.isAlive) this.#options.onStderr(`${withoutOwnFrames(inspect(error))}\n`);
     this.#exit(1);
   }

@@ -83,6 +83,12 @@ export class RunProgress {
     if (!process.stderr.isTTY && this.#done % tenth === 0) this.#note(this.#words);
   }
 
+  /** Stands in for the count until the next run has ended. */
+  remark(text: string): void {
+    if (process.stderr.isTTY) this.#phases.begin(text);
+    else this.#note(text);
+  }
+
   end(): void {
     this.#phases.stop();
   }

@@ -236,24 +236,35 @@ export async function disturb(options: {
   readonly stage: BareStage;
   readonly random: Random;
   readonly kinds: readonly Disturbance[];
+  /** Set for faults as in Jepsen: they last, and pause, this long on average, and splits have its shapes. */
+  readonly intervalMs?: number | undefined;
   readonly isOver: () => boolean;
 }): Promise<FaultCounts> {
-  const { stage, random, kinds, isOver } = options;
+  const { stage, random, kinds, intervalMs, isOver } = options;
+  const lengthMs = ([min, max]: readonly [number, number]): number =>
+    intervalMs === undefined
+      ? random.between(min, max)
+      : random.between(0, Math.ceil(2 * intervalMs));
   const [injected, effective]: [string[], string[]] = [[], []];
   while (!isOver() && kinds.length > 0) {
     const kind = pick(random, kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
     const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
     const started = new Map<Disturbance, StartedFault>();
-    for (const each of companion === undefined ? [kind] : [companion, kind])
-      started.set(each, await begin(stage, random, each));
+    for (const each of companion === undefined ? [kind] : [companion, kind]) {
+      const isSymmetric = each === 'partition' && intervalMs !== undefined;
+      started.set(
+        each,
+        await (isSymmetric ? beginSymmetricSplit(stage, random) : begin(stage, random, each)),
+      );
+    }
     injected.push(...started.keys());
-    await sleepUntil(stage, random.between(...lastsMs), isOver);
+    await sleepUntil(stage, lengthMs(lastsMs), isOver);
     for (const [each, { end, effect }] of started) {
       await end();
       if (effect === undefined || tookEffect(stage, effect)) effective.push(each);
     }
-    await sleepUntil(stage, random.between(...restMs), isOver);
+    await sleepUntil(stage, lengthMs(restMs), isOver);
   }
   return { injected: countsOf(injected), effective: countsOf(effective) };
 }
@@ -293,6 +304,24 @@ async function begin(stage: BareStage, random: Random, kind: Disturbance): Promi
       return { end, effect };
     }
   }
+}
+
+/**
+ * Cuts off one node, less than a third, or half of them; or arranges them in a ring, in which each reaches
+ * a different majority.
+ */
+async function beginSymmetricSplit(stage: BareStage, random: Random): Promise<StartedFault> {
+  const nodes = shuffled(random, stage.nodes.map(nodeId));
+  const { length } = nodes;
+  const reach = Math.ceil(Math.floor(length / 2) / 2);
+  const ring = nodes.map((_, at) => [...nodes, ...nodes].slice(at, at + reach + 1));
+  const sizes = [1, Math.max(1, Math.floor((length - 1) / 3)), Math.max(1, Math.floor(length / 2))];
+  const halves = sizes.map((size) => [nodes.slice(0, size).sort(), nodes.slice(size).sort()]);
+  const groups = pick(random, length > 3 ? [...halves, ring] : halves).filter(
+    (each) => each.length > 0,
+  );
+  const effect = { kind: 'partition', groups, oneWay: false, breaks: false } as const;
+  return { end: await stage.disturb(effect), effect };
 }
 
 /** Of all nodes at once: only synced data survives. */

@@ -327,6 +327,8 @@ export interface LoadPlan {
   readonly clients: number;
   readonly timeMs: number;
   readonly faults: readonly Disturbance[];
+  /** The mean length of faults and of the time between them. Default: up to 3 s. */
+  readonly faultIntervalMs?: number;
   readonly seed: string;
 }
 
@@ -386,7 +388,8 @@ export async function playWorkload<Client extends Performer>(options: {
       await workload.step(client, number++);
     }
   };
-  const work = [disturb({ stage, random, kinds: plan.faults, isOver }), ...clients.map(serve)];
+  const { faults: kinds, faultIntervalMs: intervalMs } = plan;
+  const work = [disturb({ stage, random, kinds, intervalMs, isOver }), ...clients.map(serve)];
   // The others end before the error is thrown.
   for (const each of work) each.catch(() => (hasFailed = true));
   await Promise.allSettled(work);

@@ -9,7 +9,7 @@ import { operation } from './operations.ts';
 
 function history(operations: readonly Operation[]): OperationHistory {
   const conventions = { initials: [null], nullReads: 'exact', failedCas: 'comparison' } as const;
-  return { kind: 'operations', format: 'dsys', operations, conventions };
+  return { kind: 'operations', format: 'jepsen', operations, conventions };
 }
 
 function check(operations: readonly Operation[], options: Partial<CheckOptions> = {}): unknown {

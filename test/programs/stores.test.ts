@@ -50,6 +50,23 @@ it('seq-kv keeps the order of writes to different keys', () => {
   }
 });
 
+it('seq-kv may confirm an old value to a cas that changes nothing, but never overwrites a newer one', () => {
+  const store = open('seq-kv');
+  const types = numbers.map((value) => {
+    store({ type: 'write', key: 'k', value }, 'n1');
+    const cas = { type: 'cas', key: 'k', from: value - 1 };
+    expect(store({ ...cas, to: -1 }, `other${value}`).type).toBe('error');
+    return store({ ...cas, to: value - 1 }, 'n2').type;
+  });
+  expect(new Set(types)).toEqual(new Set(['cas_ok', 'error']));
+});
+
+it('lww-kv creates a key by cas, except as in Maelstrom', () => {
+  const cas = { type: 'cas', key: 1, from: 0, to: 1, create_if_not_exists: true };
+  const strict = newStores(seededRandom(1), { isMaelstrom: true }).get('lww-kv') as Store;
+  expect([open('lww-kv')(cas, 'n1').type, strict(cas, 'n1').code]).toEqual(['cas_ok', 20]);
+});
+
 it('lww-kv may miss a write of the reader, and has the last one in the end', () => {
   const store = open('lww-kv');
   expect(readsOf(store, 'n1')).not.toEqual(numbers);

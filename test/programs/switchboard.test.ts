@@ -8,7 +8,7 @@ import { messageOf } from '../../src/programs/protocol.ts';
 import { type Latency, type Parcel, Switchboard } from '../../src/programs/switchboard.ts';
 import { ManualTimer } from '../faults/network-world.ts';
 
-const nodes = nodeNames(3);
+const nodes = nodeNames({ nodes: 3 });
 const links = { from: nodes.slice(0, 1), to: [], oneWay: false };
 const split = { kind: 'partition', groups: [links.from], oneWay: false, breaks: false } as const;
 

@@ -1,9 +1,9 @@
 // From a failed check of a live cluster to a scenario and a seed.
 
 import { afterAll, expect, test, vi } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
 import { startCluster } from '../../src/testing/testing.ts';
 import { Lab } from '../commands/lab.ts';
+import { connectUnrecorded } from './unrecorded-client.ts';
 
 const timeoutMs = 60_000;
 const lab = await Lab.open();
@@ -38,7 +38,7 @@ test('a stale read gets a seed, which fails with the bug and passes without it',
 
 test('a violation that the cluster has not caused gets a scenario, but no seed', async () => {
   await using cluster = await startCluster();
-  await using stranger = await connect({ home: cluster.home });
+  await using stranger = await connectUnrecorded(cluster.home);
   const db = await cluster.connect();
   const key = 'a: "b", {c} #ü';
   await db.put(key, '', { timeoutMs });

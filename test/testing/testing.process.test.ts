@@ -4,9 +4,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, vi } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
 import { runningPrograms } from '../../src/cluster/processes.ts';
 import { startCluster } from '../../src/testing/testing.ts';
+import { connectUnrecorded } from './unrecorded-client.ts';
 
 const patiently = { timeout: 120_000, interval: 50 };
 const nodesIn = (home: string): number =>
@@ -32,7 +32,7 @@ describe('a cluster in a test', () => {
     expect(await cluster.check()).toMatchObject({ excluded: [] });
     await cluster.reset();
     expect((await db.get('a')).found).toBe(false);
-    expect(await cluster.check()).toEqual({ operations: 1, excluded: [] });
+    expect(await cluster.check()).toMatchObject({ operations: 1, excluded: [] });
   });
 
   it('names the operations that are not linearizable', async () => {
@@ -40,13 +40,20 @@ describe('a cluster in a test', () => {
     const db = await cluster.connect();
     await db.put('a', '1');
     // The cluster does not know this connection, so the write seems to be lost.
-    await using unknown = await connect({ cluster: 'test', home: cluster.home });
+    await using unknown = await connectUnrecorded(cluster.home);
     await unknown.del('a');
     await db.get('a');
     await expect(cluster.check()).rejects.toMatchObject({
       code: 'not-as-expected',
       message: expect.stringContaining('key "a": client 1 read'),
     });
+    await cluster.reset();
+    await db.put('a', '1');
+    await db.get('a');
+    await unknown.put('a', '2');
+    await db.get('a');
+    await expect(cluster.check({ simulateMs: 0 })).rejects.toThrow('"2", which was never written');
+    expect((await cluster.check({ allowUnwritten: true })).evidence.warnings).toHaveLength(1);
   });
 
   it('does not outlive the process of the test, not even with paused nodes', async () => {

@@ -92,7 +92,7 @@ test('what Redis clients see can be judged, although the gateway runs already', 
   expect(await redis.get('seen')).toBe('2');
   expect(await redis.mget('seen', 'unseen')).toEqual(['2', null]);
   const { json } = await lab.json(['record', 'off']);
-  expect([json.at('operations'), json.at('excluded')]).toEqual([4, []]);
+  expect([json.at('operations'), json.at('excluded')]).toEqual([3, []]);
   expect((await lab.run(['check'])).stdout).toContain('VALID');
 });
 
@@ -102,10 +102,10 @@ test('in tests, check() judges what Redis clients see, since the last reset', as
   const db = await cluster.connect();
   await client.set('a', '1');
   expect((await db.get('a')).text).toBe('1');
-  expect(await cluster.check()).toEqual({ operations: 2, excluded: [] });
+  expect(await cluster.check()).toMatchObject({ operations: 2, excluded: [] });
   await cluster.reset();
   await client.get('a');
-  expect(await cluster.check()).toEqual({ operations: 1, excluded: [] });
+  expect(await cluster.check()).toMatchObject({ operations: 1, excluded: [] });
   client.disconnect();
 });
 

@@ -1,0 +1,57 @@
+#!/usr/bin/env node
+// A node for echo, unique-ids, broadcast and kafka that uses n0 as its hub. Its argument names a variant.
+
+const variant = process.argv[2];
+const [seen, logs, commits] = [new Set(), {}, {}];
+let [self, nodes, ids, polls] = ['', [], 0, 0];
+
+const send = (dest, body) => console.log(JSON.stringify({ src: self, dest, body }));
+
+function spread(message) {
+  if (seen.has(message)) return;
+  seen.add(message);
+  for (const node of self === 'n0' ? nodes.slice(1) : ['n0']) send(node, { type: 'pass', message });
+}
+
+function page(key, from) {
+  const all = (logs[key] ?? []).map((msg, offset) => [offset, msg]);
+  if (variant === 'empty-polls') return ++polls % 3 === 0 ? [] : all.slice(from, from + 5);
+  return all.slice(from, variant === 'loses-last' ? -1 : undefined);
+}
+
+const respond = {
+  init({ node_id, node_ids }) {
+    [self, nodes] = [node_id, node_ids];
+    console.error(`started as ${self}`);
+  },
+  topology() {},
+  echo: ({ echo }) => ({ echo }),
+  generate: () => ({ id: [self, ++ids] }),
+  broadcast: ({ message }) => spread(message),
+  read: () => ({
+    [variant === 'wrong-name' ? 'value' : 'messages']: [...seen],
+    ...(variant === 'extra-field' && { note: 'hello' }),
+  }),
+  send({ key, msg }) {
+    logs[key] ??= [];
+    return { offset: logs[key].push(msg) - 1 };
+  },
+  poll: ({ offsets }) => ({
+    msgs: Object.fromEntries(Object.entries(offsets).map(([key, from]) => [key, page(key, from)])),
+  }),
+  commit_offsets: ({ offsets }) => void Object.assign(commits, offsets),
+  list_committed_offsets: () => ({ offsets: variant === 'drops-commits' ? {} : commits }),
+};
+
+require('node:readline')
+  .createInterface({ input: process.stdin })
+  .on('line', (line) => {
+    const { src, body } = JSON.parse(line);
+    if (body.type === 'pass') return spread(body.message);
+    if (variant === 'central' && body.type === 'generate' && self !== 'n0')
+      return console.log(JSON.stringify({ src, dest: 'n0', body }));
+    const response = { type: `${body.type}_ok`, in_reply_to: body.msg_id };
+    const fields = respond[body.type](body);
+    const delayMs = variant === 'slow' && body.type === 'echo' ? 1500 : 0;
+    setTimeout(() => send(src, { ...response, ...fields }), delayMs);
+  });
