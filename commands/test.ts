@@ -57,7 +57,7 @@ export default class Test extends DsysCommand<typeof Test> {
   };
   static override flags = {
     new: Flags.option({ options: languages })({
-      description: 'write a first program into this directory',
+      description: 'write a first program, or a complete Raft, into this directory',
     }),
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
     time: durationFlag({ description: 'duration (default 10s)' }),
@@ -140,13 +140,13 @@ export default class Test extends DsysCommand<typeof Test> {
 }
 
 function shownStarter(language: (typeof languages)[number]): Shown {
-  const { files, build, command } = writeStarter(language);
+  const { files, build, command, sampleOf = 'echo' } = writeStarter(language);
   return {
-    json: { language, files, build, command },
+    json: { language, files, build, command, workload: sampleOf },
     text: () => [
       `wrote ${files.join(' and ')}`,
       ...(build === null ? [] : [`  build it  ${build}`]),
-      runnable(advice`  test it   ${dsys`test echo -- ${command}`}`),
+      runnable(advice`  test it   ${dsys`test ${sampleOf} -- ${command}`}`),
     ],
     names: files,
   };

@@ -11,6 +11,8 @@ interface Starter {
   /** A line for a shell; null: there is nothing to build. */
   readonly build: string | null;
   readonly command: readonly string[];
+  /** Set for a complete solution of this workload. The others only answer `echo`. */
+  readonly sampleOf?: string;
 }
 
 /** Node.js 22.18 and later run TypeScript themselves. */
@@ -37,6 +39,12 @@ const starters = {
     build: 'javac Node.java Json.java',
     command: ['java', 'Node'],
   },
+  raft: {
+    files: ['raft.mjs', 'state-machine.mjs'],
+    build: null,
+    command: ['node', 'raft.mjs'],
+    sampleOf: 'lin-kv',
+  },
 } as const satisfies Record<string, Starter>;
 
 type Language = keyof typeof starters;
@@ -45,6 +53,7 @@ export const languages = Object.keys(starters) as readonly Language[];
 /** Overwrites nothing. */
 export function writeStarter(language: Language): Starter {
   const starter: Starter = starters[language];
+  const folder = starter.sampleOf === undefined ? 'templates/programs' : 'templates/samples';
   const taken = starter.files.find(existsSync);
   if (taken !== undefined)
     throw new DsysError({
@@ -53,6 +62,6 @@ export function writeStarter(language: Language): Starter {
       hint: 'use an empty directory',
     });
   for (const file of starter.files)
-    writeGivenFile(file, readFileSync(join(packageRoot(), 'templates/programs', file), 'utf8'));
+    writeGivenFile(file, readFileSync(join(packageRoot(), folder, file), 'utf8'));
   return starter;
 }
