@@ -147,7 +147,8 @@ function keep(plan: Plan, failure: Failure, { request, output }: Context): strin
 function named({ seed, nodes }: RunReport, failure: Failure, draw: DrawOptions): Explained {
   const { kind, invariant, message, tick } = failure;
   const { ticks } = drawAnyPlan(seed, draw);
-  const command = { dsys: [...dsys`sim --seed ${seed}`.dsys, ...drawFlags({ nodes, ticks })] };
+  const flags = drawFlags({ ...draw, nodes, ticks });
+  const command = { dsys: [...dsys`sim --seed ${seed}`.dsys, ...flags] };
   const story = [lastLine(failure)];
   const facts = { seed, nodes, kind, invariant, message, tick, story };
   return { ...facts, shrunk: null, sizes: null, commands: [command], file: null };
