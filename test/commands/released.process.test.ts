@@ -2,7 +2,9 @@
 // `dsys up --nodes 3 --partitions 4`, some writes, and `dsys down` of the commit that they are named after.
 
 import { execFileSync } from 'node:child_process';
+import { Redis } from 'ioredis';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { randomBlock } from '../../src/cluster/port-blocks.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -14,14 +16,17 @@ afterEach(() => lab.close());
 const patiently = ['--name', 'kept', '--timeout', '1m'];
 const stored = { 'user:1': 'v1', 'user:2': 'v2', 'user:3': 'v3', visits: '5', weak: 'one' };
 
+async function open(commit: string, ...flags: string[]): Promise<void> {
+  const archive = new URL(`../released/${commit}.tar.gz`, import.meta.url).pathname;
+  execFileSync('tar', ['-xzf', archive, '-C', lab.home]);
+  expect(await lab.up('--name', 'kept', ...flags)).toMatchObject({ code: 0 });
+}
+
 test.each([
   ['8ca4e33', stored],
   ['ccc88ff', { ...stored, a: '1', b: '2' }],
 ])('the cluster of %s', async (commit, values) => {
-  const archive = new URL(`../released/${commit}.tar.gz`, import.meta.url).pathname;
-  execFileSync('tar', ['-xzf', archive, '-C', lab.home]);
-  const started = await lab.up('--name', 'kept');
-  expect(started).toMatchObject({ code: 0 });
+  await open(commit);
   const { stdout } = await lab.run(['scan', ...patiently]);
   expect(
     Object.fromEntries(
@@ -33,4 +38,21 @@ test.each([
   ).toEqual(values);
   expect((await lab.run(['put', 'user:1', 'new', ...patiently])).code).toBe(0);
   expect((await lab.run(['wait', '--for', 'converged', ...patiently])).code).toBe(0);
+});
+
+test('the cluster of d06040a, with a Redis collection of each type', async () => {
+  const port = await randomBlock();
+  await open('d06040a', '--redis', String(port));
+  const redis = new Redis(port, '127.0.0.1');
+  try {
+    expect(await redis.mget(Object.keys(stored))).toEqual(Object.values(stored));
+    expect(await redis.hgetall('h')).toEqual({ f: '1', g: '2' });
+    expect(await redis.lrange('l', 0, -1)).toEqual(['a', 'b']);
+    expect(await redis.smembers('s')).toEqual(['x']);
+    expect(await redis.zrange('z', 0, '-1')).toEqual(['one', 'two']);
+    expect(await redis.xrange('st', '-', '+')).toEqual([['1-1', ['k', 'v']]]);
+    expect(await redis.dbsize()).toBe(10);
+  } finally {
+    redis.disconnect();
+  }
 });
