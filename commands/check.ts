@@ -10,6 +10,7 @@ import { type FoundHistory, findHistory } from '../src/cluster/history-file.ts';
 import { invalidHistory, recordedTimeline, violationOf } from '../src/cluster/run-timeline.ts';
 import { DsysError } from '../src/errors.ts';
 import { didYouMean } from '../src/home/did-you-mean.ts';
+import { parseExactJson } from '../src/input/exact-json.ts';
 import { verdictText } from '../src/terminal/text.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
 import { clusterFlag, durationFlag } from './cli/flags.ts';
@@ -165,7 +166,7 @@ function ambiguousLevel(): DsysError {
 
 function parseInitial(text: string): (CheckOptions['initial'] & {}) | null {
   try {
-    return JSON.parse(text) as (CheckOptions['initial'] & {}) | null;
+    return parseExactJson(text) as (CheckOptions['initial'] & {}) | null;
   } catch (cause) {
     throw new DsysError({
       code: 'usage',

@@ -2,6 +2,7 @@
 
 import { DsysError } from '../src/errors.ts';
 import { readGivenFile, writeGivenFile } from '../src/home/atomic-files.ts';
+import { refuseStrayInJson } from '../src/input/text-file.ts';
 import { awaitDebugger, parseCase } from '../src/search/case-file.ts';
 import type { Plan } from '../src/simulation/plan.ts';
 import { type ExpectedFailure, parseReplayFile } from '../src/simulation/replay.ts';
@@ -58,7 +59,8 @@ export default class Replay extends DsysCommand<typeof Replay> {
 
   async execute({ args, flags, output }: Input<typeof Replay>): Promise<Shown> {
     const { file, command = [] } = args;
-    const text = readGivenFile(file, 'the file of a failed seed').replace(/^\uFEFF/, '');
+    const text = readGivenFile(file, 'the file of a failed seed');
+    refuseStrayInJson(text, file);
     const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
     const saved = parseCase(text, file);
     if (saved !== null) {

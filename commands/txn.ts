@@ -5,6 +5,7 @@ import { openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/errors.ts';
 import { readGivenFile } from '../src/home/atomic-files.ts';
+import { decodeText } from '../src/input/text-file.ts';
 import { asDsysError } from '../src/terminal/error-text.ts';
 import { printable } from '../src/terminal/text.ts';
 import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
@@ -76,7 +77,7 @@ async function readSteps(
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || isFed()) {
-    return parseScript(new TextDecoder().decode(await readStandardInput()));
+    return parseScript(decodeText(await readStandardInput(), 'stdin'));
   }
   const { canAsk } = await import('../src/terminal/prompts.ts');
   if (canAsk()) return null;

@@ -59,7 +59,8 @@ export const fenceFlag = {
 /** The name of a lock may contain colons. */
 function parseFence(text: string): Fence {
   const [, name = '', token = ''] = /^(.+):(\d+)$/s.exec(text) ?? [];
-  if (name !== '' && Number(token) >= 1) return { name, token: Number(token) };
+  if (name !== '' && Number(token) >= 1 && Number.isSafeInteger(Number(token)))
+    return { name, token: Number(token) };
   throw new DsysError({
     code: 'usage',
     message: `${JSON.stringify(text)} is not a fence`,

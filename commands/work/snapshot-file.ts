@@ -1,13 +1,12 @@
 // The file of a snapshot: JSON lines, of which the first describes the cluster and each other one is a key.
 // The file may come from somebody else, or from an editor, so every line is validated when it is read.
 
-import { isUtf8 } from 'node:buffer';
-import { createReadStream } from 'node:fs';
-import { createInterface } from 'node:readline';
+import { readFileSync } from 'node:fs';
 import { expectAbility } from '../../src/client/abilities.ts';
 import type { Entry } from '../../src/client/api.ts';
 import { checkKey, checkValue, invalid } from '../../src/client/requests.ts';
 import type { CopiedEntry } from '../../src/cluster/copy.ts';
+import { breathe } from '../../src/cluster/wait-until.ts';
 import { policyOf } from '../../src/core/model/control-row.ts';
 import { limits } from '../../src/core/model/limits.ts';
 import { DsysError } from '../../src/errors.ts';
@@ -21,6 +20,8 @@ import {
   ranges,
   settingNames,
 } from '../../src/home/settings.ts';
+import { findStrayInSyntax } from '../../src/input/characters.ts';
+import { decodeText, jsonLinePieces } from '../../src/input/text-file.ts';
 import { wallMs } from '../../src/real-time.ts';
 
 /** Changes when the lines have another meaning. */
@@ -89,24 +90,30 @@ export async function* readEntries(
 }
 
 async function* objectsIn(path: string): AsyncGenerator<{ line: number; fields: Fields }> {
-  // Latin-1 keeps the bytes as they are. Reading UTF-8 would silently replace invalid ones.
-  const input = createReadStream(path, 'latin1');
   let line = 0;
-  try {
-    for await (const raw of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
+  for (const piece of piecesOf(path)) {
+    for (const text of piece.replace(/\n$/, '').split('\n')) {
       line += 1;
-      const bytes = Buffer.from(raw, 'latin1');
-      if (!isUtf8(bytes)) throw damaged(path, `line ${line} is not UTF-8 text`);
-      // Also removes a byte order mark.
-      const text = bytes.toString().trim();
-      if (text === '') continue;
-      const fields = jsonObjectIn(text);
-      if (!isObject(fields)) throw damaged(path, `line ${line} is not a JSON object`);
+      if (text.trim() === '') continue;
+      const fields = jsonObjectIn(text.trim());
+      if (!isObject(fields)) throw damaged(path, `line ${line} ${whyNoObject(text)}`);
       yield { line, fields };
     }
-  } finally {
-    input.destroy();
+    await breathe();
   }
+}
+
+function* piecesOf(path: string): Generator<string> {
+  try {
+    yield* jsonLinePieces(path) ?? [decodeText(readFileSync(path), path)];
+  } catch (cause) {
+    throw cause instanceof DsysError ? cause.with({ code: 'storage-corrupt' }) : cause;
+  }
+}
+
+function whyNoObject(text: string): string {
+  const stray = findStrayInSyntax(text);
+  return `is not a JSON object${stray === null ? '' : `: it contains ${stray.name}`}`;
 }
 
 function inLine<Parsed>(path: string, line: number, parse: () => Parsed): Parsed {

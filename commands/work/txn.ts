@@ -13,6 +13,8 @@ import type {
   TransactionValue,
 } from '../../src/client/api.ts';
 import { DsysError } from '../../src/errors.ts';
+import { parseDelta } from '../../src/home/settings.ts';
+import { findInvisible, findStrayInWord, strayHint } from '../../src/input/characters.ts';
 
 const kinds = ['check', 'get', 'put', 'del', 'incr'] as const;
 
@@ -41,12 +43,26 @@ export function parseScript(text: string): readonly TxnStep[] {
 
 export function parseStep(line: string, where = 'this step'): TxnStep {
   const [, word = '', key = '', value = ''] = /^(\S+)(?:\s+(\S+))?(?:\s(.*))?$/s.exec(line) ?? [];
+  refuseStray(line, where);
   const kind = kinds.find((each) => each === word);
-  if (kind !== undefined && key !== '') return { kind, key, value };
+  const hasExtraWords = (kind === 'get' || kind === 'del') && !/^\s*(#|$)/.test(value);
+  if (kind !== undefined && key !== '' && !hasExtraWords) return { kind, key, value };
   throw new DsysError({
     code: 'usage',
     message: `${where} is not a step of a transaction: ${JSON.stringify(line)}`,
     hint: 'use get KEY, put KEY VALUE, del KEY, incr KEY [N] or check KEY VALUE',
+  });
+}
+
+/** Every kind of space separates words, and within a value it is data. */
+function refuseStray(line: string, where: string): void {
+  const [word = '', key = '', ...values] = line.split(/[\t\p{Zs}]+/u);
+  const stray = findStrayInWord(word) ?? findStrayInWord(key) ?? findInvisible(values.join(' '));
+  if (stray === null) return;
+  throw new DsysError({
+    code: 'usage',
+    message: `${where} contains ${stray.name}`,
+    hint: `${strayHint}; to keep it, use flags such as --put KEY=VALUE`,
   });
 }
 
@@ -82,7 +98,7 @@ export async function runStep(
       tx.del(key);
       return null;
     case 'incr':
-      await tx.incr(key, value === '' ? 1 : Number(value));
+      await tx.incr(key, value === '' ? 1 : parseDelta(value));
       return null;
     case 'get':
       return { key, ...(await tx.get(key)) };

@@ -16,6 +16,7 @@ import {
   type ReplicaReport,
 } from './history.ts';
 import type { Json } from './json.ts';
+import { findInexact } from './large-integers.ts';
 import { byKey, checkLinearizability } from './linearizable.ts';
 import { checkMessageLogs } from './message-logs.ts';
 import { functionsOf, modelNamed, promises, type Workload, workloadOf } from './models.ts';
@@ -87,7 +88,10 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
     return unchecked(options.model ?? 'none', 'the history is empty, so there is nothing to check');
   if (workload === null) return unknownWorkload(operations);
   if (history.ambiguity !== undefined) return unchecked(workload, history.ambiguity);
-  const wrong = foreignOperation(history, workload) ?? findMisfit(operations);
+  const wrong =
+    foreignOperation(history, workload) ??
+    findMisfit(operations) ??
+    findInexact(operations, workload);
   if (wrong !== null) return wrong;
   const result = checkKeys({ history, workload, isolation, options });
   const coverage = coverageOf(history, workload, result);

@@ -2,14 +2,15 @@
 // each key was changed last, so most of these requests can have taken effect at one revision only.
 // Without this, a search would notice a wrong guess only thousands of operations later.
 
+import { isLargeInteger } from '../input/exact-json.ts';
 import type { Operation } from './history.ts';
 import { isList, isMap, type Json, type JsonMap, show } from './json.ts';
 
 /** What a request changed in the store. */
 export type RevisionChange =
-  | readonly [kind: 'put', key: string, content: string, lease: number]
+  | readonly [kind: 'put', key: string, content: string, lease: LeaseId]
   | readonly [kind: 'delete', key: string]
-  | readonly [kind: 'grant' | 'revoke', lease: number];
+  | readonly [kind: 'grant' | 'revoke', lease: LeaseId];
 
 interface Version {
   /** The revision that wrote it. */
@@ -189,9 +190,7 @@ function newestRevision(operations: readonly Operation[]): number {
 export function missingWrites(operations: readonly Operation[]): string | null {
   const written = writtenRevisions(operations);
   const newest = newestRevision(operations);
-  const others = operations.filter(
-    ({ f, input, outcome }) => f === 'leaseRevoke' || (outcome === 'unknown' && !isRead(input)),
-  );
+  const others = operations.filter(mayWrite);
   const missing = newest - 1 - written.size - others.length;
   if (missing <= 0) return null;
   const why = `at least ${missing} of ${newest} revisions were written by no operation`;
@@ -206,6 +205,11 @@ export const listOf = (value: Json | undefined): readonly JsonMap[] =>
 export const textOf = (value: Json | undefined): string => (typeof value === 'string' ? value : '');
 export const numberOf = (value: Json | undefined): number =>
   typeof value === 'number' ? value : 0;
+
+/** Has 64 bits, so it may be a string of digits. 0: no lease. */
+export type LeaseId = number | string;
+export const leaseOf = (value: Json | undefined): LeaseId =>
+  isLargeInteger(value) ? value : numberOf(value);
 
 /** Old and new versions of the tests differ in which empty fields they write. */
 export const contentOf = (value: Json | undefined): string => {
@@ -235,8 +239,15 @@ function executed({ input, output }: Operation): readonly (readonly [JsonMap, Js
 function writes(operation: Operation): boolean {
   if (operation.outcome !== 'ok' || operation.f !== 'txn') return false;
   return executed(operation).some(([{ Type: type, Put: put }, { Deleted: deleted }]) =>
-    type === 'put-operation' ? !numberOf(mapOf(put).LeaseID) : numberOf(deleted) > 0,
+    type === 'put-operation' ? leaseOf(mapOf(put).LeaseID) === 0 : numberOf(deleted) > 0,
   );
+}
+
+/** Its answer does not tell whether it made a new revision. A put does nothing if its lease has ended. */
+function mayWrite(operation: Operation): boolean {
+  const { f, input, outcome } = operation;
+  if (f === 'leaseRevoke' || (outcome === 'unknown' && !isRead(input))) return true;
+  return !writes(operation) && executed(operation).some(([{ Type }]) => Type === 'put-operation');
 }
 
 /** For example `put "a" "1" → revision 7`. */

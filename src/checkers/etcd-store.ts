@@ -7,6 +7,8 @@ import {
   Evidence,
   findOldRevision,
   isRead,
+  type LeaseId,
+  leaseOf,
   listOf,
   mapOf,
   numberOf,
@@ -41,13 +43,13 @@ interface Entry {
   readonly value: string;
   readonly modified: number;
   readonly version: number;
-  readonly lease: number;
+  readonly lease: LeaseId;
 }
 
 interface State {
   readonly revision: number;
   readonly entries: SortedMap<Entry>;
-  readonly leases: ReadonlySet<number>;
+  readonly leases: ReadonlySet<LeaseId>;
   /** The state before the last change. */
   readonly before: State | null;
 }
@@ -151,7 +153,7 @@ class Execution {
   readonly changes: RevisionChange[] = [];
   readonly #state: State;
   #entries: SortedMap<Entry>;
-  #leases: ReadonlySet<number>;
+  #leases: ReadonlySet<LeaseId>;
   #isNewRevision = false;
 
   constructor(state: State) {
@@ -182,7 +184,7 @@ class Execution {
   }: JsonMap): Answer {
     if (type === 'range') return { revision: this.revision, ranges: [this.#rangeAt(mapOf(range))] };
     if (type === 'txn') return this.#transaction(mapOf(txn));
-    const lease = numberOf(mapOf(grant ?? revoke).LeaseID);
+    const lease = leaseOf(mapOf(grant ?? revoke).LeaseID);
     if (type === 'leaseRevoke') this.#revoke(lease);
     else if (lease !== 0) {
       this.#leases = new Set([...this.#leases, lease]);
@@ -223,7 +225,7 @@ class Execution {
   }
 
   #put({ Key: name, Value: value, LeaseID: id }: JsonMap): void {
-    const [key, lease] = [textOf(name), numberOf(id)];
+    const [key, lease] = [textOf(name), leaseOf(id)];
     if (lease !== 0 && !this.#leases.has(lease)) return;
     const version = (this.#entries.get(key)?.version ?? 0) + 1;
     const modified = this.#state.revision + 1;
@@ -240,7 +242,7 @@ class Execution {
     return true;
   }
 
-  #revoke(lease: number): void {
+  #revoke(lease: LeaseId): void {
     if (!this.#leases.has(lease)) return;
     this.#leases = new Set([...this.#leases].filter((each) => each !== lease));
     this.changes.push(['revoke', lease]);

@@ -2,6 +2,9 @@
 // JSON lines, JSON objects over several lines, a JSON array, a sequence of EDN maps, and an EDN
 // vector or list.
 
+import { findStrayInSyntax, findStrayInWord, type StrayCharacter } from '../input/characters.ts';
+import { numberOrDigits, parseExactJson } from '../input/exact-json.ts';
+import { lineAt, withLineFeeds } from '../input/plain-text.ts';
 import { type Malformed, malformed } from './history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap, show } from './json.ts';
 
@@ -24,13 +27,19 @@ export function* eachJsonLine(pieces: Iterable<string>): Iterable<Row | Malforme
       const map = parsedJson(content);
       yield isMap(map)
         ? { map, line }
-        : malformed(line, 'one JSON object per line', content.trim());
+        : (strayIn(content, line) ?? malformed(line, 'one JSON object per line', content.trim()));
     }
   }
 }
 
-export function withLineFeeds(text: string): string {
-  return text.includes('\r') ? text.replace(/\r\n?/g, '\n') : text;
+/** Names a stray character in text that could not be parsed, and that begins on this line. */
+export function strayIn(text: string, line: number): Malformed | null {
+  const stray = findStrayInSyntax(text);
+  return stray === null ? null : strayOn(line + lineAt(text, stray.index) - 1, stray);
+}
+
+function strayOn(line: number, { name }: StrayCharacter): Malformed {
+  return malformed(line, 'only plain spaces and quotes outside of strings', name);
 }
 
 export function jsonLineRows(text: string): Rows {
@@ -53,20 +62,27 @@ export function jsonObjectRows(text: string): Rows {
     // An object ends where a line closes it, and only then is it worth parsing.
     if (!/^\}/.test(line)) continue;
     const map = parsedJson(lines.join('\n'));
-    if (!isMap(map)) return malformed(from, 'a complete JSON object', lines[0]?.trim() ?? '');
+    if (!isMap(map))
+      return (
+        strayIn(lines.join('\n'), from) ??
+        malformed(from, 'a complete JSON object', lines[0]?.trim() ?? '')
+      );
     rows.push({ map, line: from });
     lines = [];
   }
   return lines.length === 0
     ? { kind: 'rows', rows }
-    : malformed(from, 'a complete JSON object', 'end of file');
+    : (strayIn(lines.join('\n'), from) ?? malformed(from, 'a complete JSON object', 'end of file'));
 }
 
 export function jsonArrayRows(text: string): Rows {
   const value = parsedJson(text);
   const starts = elementLines(text);
   if (!isList(value))
-    return malformed(starts.last, 'a complete JSON array of objects', 'something else');
+    return (
+      strayIn(text, 1) ??
+      malformed(starts.last, 'a complete JSON array of objects', 'something else')
+    );
   return rowsOf(value, starts.lines);
 }
 
@@ -93,19 +109,9 @@ function rowsOf(values: readonly Json[], lines: readonly number[]): Rows {
   return { kind: 'rows', rows };
 }
 
-/** Spelled out, because V8 then skips ahead in the text. With `{16}` it tries every position. */
-const manyDigits = new RegExp('\\d'.repeat(16));
-const longInteger = /"(?:[^"\\]|\\.)*"|(?<![\d.])-?\d{16,}(?![\d.eE])/g;
-
 function parsedJson(text: string): Json | undefined {
-  // Large integers become texts, as in EDN.
-  const exact = manyDigits.test(text)
-    ? text.replace(longInteger, (found) =>
-        found.startsWith('"') ? found : JSON.stringify(numberOf(found)),
-      )
-    : text;
   try {
-    return JSON.parse(exact) as Json;
+    return parseExactJson(text) as Json;
   } catch {
     return undefined;
   }
@@ -174,12 +180,15 @@ export function parseEdn(source: string): readonly Form[] | Malformed {
 
 class EdnReader {
   readonly #source: string;
+  /** Most files are plain ASCII, and their tokens need no closer look. */
+  readonly #isPlain: boolean;
   #at = 0;
   #line = 1;
   readonly #stack: Open[] = [openAt('list', '', 1)];
 
   constructor(source: string) {
     this.#source = source;
+    this.#isPlain = !/[^\t\n -~]/.test(source);
   }
 
   read(): readonly Form[] | Malformed {
@@ -220,8 +229,14 @@ class EdnReader {
     if (letter === '[') return this.#open('list', ']', 1);
     if (letter === '(') return this.#open('list', ')', 1);
     if (')]}'.includes(letter)) return this.#close(letter, forms);
+    const start = this.#at;
     const atom = this.#atom(letter);
     if (atom === undefined) return malformed(line, 'an EDN form', this.#rest());
+    const stray =
+      this.#isPlain || letter === '"' || letter === '\\'
+        ? null
+        : findStrayInWord(this.#source.slice(start, this.#at));
+    if (stray !== null) return strayOn(line, stray);
     if (atom !== tag) this.#put(forms, { value: atom, line, elementLines: [] });
     return null;
   }
@@ -298,19 +313,10 @@ function openAt(kind: 'list' | 'map', close: string, line: number): Open {
 function atomOf(found: string): Json | typeof tag {
   if (found === 'nil') return null;
   if (found === 'true' || found === 'false') return found === 'true';
-  if (number.test(found)) return numberOf(found.replace(/[NM]$/, ''));
+  if (number.test(found)) return numberOrDigits(found.replace(/[NM]$/, ''));
   if (found.startsWith('##')) return found.slice(2);
   if (found.startsWith('#')) return tag;
   return found.startsWith(':') ? found.slice(1) : found;
-}
-
-/** An integer that a number cannot hold stays a text, because two of them could become equal. */
-function numberOf(digits: string): number | string {
-  const value = Number(digits);
-  const isInteger = /^[+-]?\d+$/.test(digits);
-  if (!isInteger || Number.isSafeInteger(value)) return value;
-  const exact = digits.replace(/^\+/, '');
-  return String(value) === exact ? value : exact;
 }
 
 function unescaped(quoted: string): string {

@@ -1,7 +1,8 @@
 // Reads dsys's own format: one operation per line, with the times of its call and return. Also
 // reads replica reports, from which convergence is checked.
 
-import { parseEdn, type Row } from './file-rows.ts';
+import { isLargeInteger } from '../input/exact-json.ts';
+import { parseEdn, type Row, strayIn } from './file-rows.ts';
 import {
   type Expiry,
   type Malformed,
@@ -14,8 +15,11 @@ import {
   skippedLines,
 } from './history.ts';
 import { Interner, isList, isMap, type Json, type JsonMap, show } from './json.ts';
+import { timeOriginOf, withShiftedTimes } from './large-integers.ts';
 
 const functions = ['read', 'write', 'cas', 'append', 'delete', 'incr', 'txn', 'read-one'];
+
+const timeFields = ['call', 'return', 'expires'];
 
 /** An operation whose ranks are still to be set. */
 type Unranked = Omit<Operation, 'call' | 'return'> & { call: number; return: number | null };
@@ -28,9 +32,12 @@ export function operationsOfIntervals(
 ): readonly Operation[] | Malformed {
   const timed: Unranked[] = [];
   const keys = new Interner();
-  for (const row of rows) {
-    if ('kind' in row) return row;
-    if (isNemesis(row)) continue;
+  let origin: bigint | undefined;
+  for (const given of rows) {
+    if ('kind' in given) return given;
+    if (isNemesis(given)) continue;
+    origin ??= timeOriginOf(given.map.call);
+    const row = withShiftedTimes(given, timeFields, origin);
     const fault = faultOf(row);
     if (fault !== null) return fault;
     // All operations on a key share one string.
@@ -79,16 +86,25 @@ function faultOf({ map, line }: Row): Malformed | null {
     return invalid(`"f" to be one of ${functions.join(', ')}`, map.f);
   if (map.f !== 'txn' && typeof map.key !== 'string')
     return invalid('"key" to be a string', map.key);
-  if (!Number.isSafeInteger(map.call)) return invalid('"call" to be an integer', map.call);
+  if (!Number.isSafeInteger(map.call))
+    return invalid(`"call" to be an integer${timeRangeOf(map.call)}`, map.call);
   return faultOfEnd(map, invalid) ?? faultOfValue(map, invalid) ?? faultOfExpiry(map, invalid);
 }
+
+const rangeOf = (value: Json | undefined): string =>
+  isLargeInteger(value) ? ' within ±(2^53 - 1)' : '';
+const timeRangeOf = (value: Json | undefined): string =>
+  isLargeInteger(value) ? ' within 2^52 of the first call' : '';
 
 type Invalid = (expected: string, found: Json | undefined) => Malformed;
 
 function faultOfEnd(map: JsonMap, invalid: Invalid): Malformed | null {
   const { call, return: end, out } = map;
   if (end !== null && !Number.isSafeInteger(end))
-    return invalid('"return" to be an integer, or null if the outcome is unknown', end);
+    return invalid(
+      `"return" to be an integer${timeRangeOf(end)}, or null if the outcome is unknown`,
+      end,
+    );
   if (end !== null && Number(end) < Number(call))
     return invalid(`"return" not to be before the call at ${show(call ?? null)}`, end);
   if ((end === null) !== (out === null))
@@ -119,9 +135,9 @@ function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malfor
   if (f === 'txn' && !(isList(value) && value.every(isStep)))
     return invalid('"value" to be a list of ["r", KEY, VALUE] and ["w", KEY, VALUE]', value);
   if (f === 'incr' && !Number.isSafeInteger(value))
-    return invalid('"value" to be the integer to add', value);
+    return invalid(`"value" to be the integer to add${rangeOf(value)}`, value);
   if (f === 'incr' && isMap(out) && out.ok === true && !Number.isSafeInteger(out.value))
-    return invalid('the new number as "value" in "out"', out);
+    return invalid(`the new number${rangeOf(out.value)} as "value" in "out"`, out);
   if (f === 'append' && typeof value !== 'string')
     return invalid('"value" to be the string to append', value);
   if ((f === 'write' || f === 'cas') && value === undefined)
@@ -442,6 +458,8 @@ interface LoggedEvent {
 /** Returns null for a line that is no event. */
 function eventOfLine(line: string, number: number): LoggedEvent | Malformed | null {
   const match = eventLine.exec(line);
+  const stray = strayInEvent(line, number);
+  if (stray !== null) return stray;
   if (match === null)
     return looksLikeEvent.test(line)
       ? malformed(number, 'PROCESS :invoke, :ok, :fail or :info, :F VALUE', line.trim())
@@ -449,7 +467,10 @@ function eventOfLine(line: string, number: number): LoggedEvent | Malformed | nu
   const [, process = '', type = '', f = '', rest = ''] = match;
   const [value, hasError] = valueIn(rest);
   if (value === undefined)
-    return malformed(number, 'a value at the end of the line', rest === '' ? 'nothing' : rest);
+    return (
+      strayIn(rest, number) ??
+      malformed(number, 'a value at the end of the line', rest === '' ? 'nothing' : rest)
+    );
   const event: Event = {
     type: type as Event['type'],
     process: process.replace(/^:/, ''),
@@ -461,6 +482,14 @@ function eventOfLine(line: string, number: number): LoggedEvent | Malformed | nu
     isFinal: false,
   };
   return { event, hasError };
+}
+
+/** A character without width could hide an event, which would then be skipped as a message. */
+function strayInEvent(line: string, number: number): Malformed | null {
+  if (!/\p{Cf}/u.test(line)) return null;
+  const headOf = (text: string) => eventLine.exec(text)?.slice(1, 4).join();
+  const isIntact = headOf(line) === headOf(line.replace(/\p{Cf}/gu, ''));
+  return isIntact ? null : strayIn(line, number);
 }
 
 /** The value, and whether an error follows it. Errors can be any text, so they are not parsed. */
@@ -481,7 +510,9 @@ export function isEtcdRow({ map }: Row): boolean {
 
 export function operationsOfEtcd(rows: readonly Row[]): readonly Operation[] | Malformed {
   const operations: Operation[] = [];
-  for (const row of rows) {
+  const origin = timeOriginOf(rows[0]?.map.Call);
+  for (const given of rows) {
+    const row = withShiftedTimes(given, ['Call', 'Return'], origin);
     const { Call: call, Return: end } = row.map;
     if (!isEtcdRow(row) || !isMap(row.map.Output))
       return malformed(row.line, 'an operation with "Input" and "Output"', show(row.map));

@@ -1,6 +1,7 @@
 // Detects the format of a history file and reads it. A file that mixes formats is rejected with the
 // line, what was expected there, and what was found.
 
+import { plainText } from '../input/plain-text.ts';
 import {
   eachJsonLine,
   ednRows,
@@ -9,7 +10,7 @@ import {
   jsonObjectRows,
   type Row,
   type Rows,
-  withLineFeeds,
+  strayIn,
 } from './file-rows.ts';
 import {
   hasCalls,
@@ -69,13 +70,6 @@ export function readHistory(given: HistoryText, options: ReadingOptions = {}): H
   return keys.kind === 'ambiguous' ? { ...history, ambiguity: keys.why } : history;
 }
 
-/** Without what editors and web pages add. All lines keep their numbers. */
-function plainText(given: string): string {
-  const text = withLineFeeds(given.replace(/^\uFEFF/, ''));
-  const isFenced = /^\s*```/.test(text);
-  return isFenced ? text.replace(/^[ \t]*```.*$/gm, '') : text;
-}
-
 function historyOfLog(text: string): History | Malformed {
   const log = readLog(text);
   if (log.kind === 'malformed') return log;
@@ -116,7 +110,8 @@ function rowsOf(text: string): Rows {
   if (start.includes('\0')) return malformed(1, 'a text file', 'binary data');
   const line = text.slice(0, text.length - start.length).split('\n').length;
   const expected = 'JSON lines, a JSON array, EDN, or a Jepsen log';
-  return malformed(line, expected, start.split('\n')[0] ?? '');
+  const [first = ''] = start.split('\n', 1);
+  return strayIn(first, line) ?? malformed(line, expected, first);
 }
 
 function historyOf(all: readonly Row[]): History | Malformed {

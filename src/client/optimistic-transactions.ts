@@ -350,7 +350,7 @@ class Attempt implements Transaction {
     const found = value !== null;
     const before = found && wholeNumber.test(text ?? '') ? Number(text) : found ? Number.NaN : 0;
     const sum = before + delta;
-    if (!Number.isSafeInteger(sum)) throw notANumber(key);
+    if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) throw notANumber(key);
     this.#write({ key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) });
     return sum;
   }
@@ -419,7 +419,7 @@ class Attempt implements Transaction {
 function notANumber(key: string): DsysError {
   return new DsysError({
     code: 'not-a-number',
-    message: `incr: the value of ${key} is not a whole number`,
+    message: `incr: the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
     hint: 'put a whole number before you increment it',
     details: { key },
   });

@@ -1,21 +1,14 @@
 // Finds the history that `dsys check` is asked for: a recorded run, a file or directory, or
 // standard input.
 
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  statSync,
-} from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { HistoryText } from '../checkers/history.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { readGivenBytes } from '../home/atomic-files.ts';
 import { clusterNames, hasCluster } from '../home/home.ts';
+import { decodeText, jsonLinePieces } from '../input/text-file.ts';
 import { type Cluster, openCluster } from './cluster.ts';
 import { historyOfRecording, lastRecordedMs, readRecording } from './recording.ts';
 import { findRun, programTests, type Run, type RunSummary, readSummary } from './runs.ts';
@@ -181,9 +174,8 @@ function readHistoryFile(path: string): HistoryFile {
 function decodedHistory(bytes: Buffer, name: string): string {
   const isCompressed = bytes[0] === 0x1f && bytes[1] === 0x8b;
   const plain = isCompressed ? decompressed(bytes, name) : bytes;
-  if (plain[0] === 0xff && plain[1] === 0xfe) return new TextDecoder('utf-16le').decode(plain);
-  if (plain[0] === 0xfe && plain[1] === 0xff) return new TextDecoder('utf-16be').decode(plain);
-  return plain.toString('utf8');
+  // The checkers recognize Jepsen's binary format by its first word, and name the file to use instead.
+  return plain.toString('latin1', 0, 6) === 'JEPSEN' ? 'JEPSEN' : decodeText(plain, name);
 }
 
 function decompressed(bytes: Buffer, name: string): Buffer {
@@ -203,41 +195,8 @@ function textOf(path: string): string {
   return decodedHistory(readGivenBytes(path, 'a recorded history'), path);
 }
 
-/** Small enough to be collected with the young objects. */
-const pieceBytes = 64 << 10;
-
 function textOrPieces(path: string): HistoryText {
-  return isLongJson(path) ? { [Symbol.iterator]: () => piecesOf(path) } : textOf(path);
-}
-
-/** False for pipes, other encodings, and files that cannot be read, which `textOf` reports. */
-function isLongJson(path: string): boolean {
-  try {
-    const file = statSync(path);
-    if (!file.isFile() || file.size <= pieceBytes) return false;
-    const [first = ''] = piecesOf(path);
-    return first.startsWith('{"');
-  } catch {
-    return false;
-  }
-}
-
-/** Each piece ends with a line break, or with the file. */
-function* piecesOf(path: string): Generator<string> {
-  const file = openSync(path, 'r');
-  try {
-    let buffer = Buffer.allocUnsafe(pieceBytes);
-    for (let position = 0; ; ) {
-      const read = readSync(file, buffer, { position });
-      if (read === 0) return;
-      const end = read < buffer.length ? read : buffer.lastIndexOf('\n') + 1;
-      if (end === 0) buffer = Buffer.allocUnsafe(2 * buffer.length);
-      else yield buffer.toString('utf8', 0, end);
-      position += end;
-    }
-  } finally {
-    closeSync(file);
-  }
+  return jsonLinePieces(path) ?? textOf(path);
 }
 
 function isDirectory(path: string): boolean {

@@ -6,6 +6,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DsysError } from '../errors.ts';
+import { decodeText } from '../input/text-file.ts';
 
 /**
  * Replaces the file atomically and durably. `syncOthers` runs before the rename, so that the new
@@ -80,9 +81,9 @@ export function readTextIfAny(path: string): string | null {
   }
 }
 
-/** The content of a file that the user named. `expected` says what the file should be. */
+/** The text of a file that the user named. `expected` says what the file should be. */
 export function readGivenFile(path: string, expected: string): string {
-  return readGivenBytes(path, expected).toString('utf8');
+  return decodeText(readGivenBytes(path, expected), path);
 }
 
 export function readGivenBytes(path: string, expected: string): Buffer {

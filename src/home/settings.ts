@@ -5,7 +5,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { consensusNames } from '../core/model/configuration.ts';
 import { type ConflictRules, conflictPolicies } from '../core/model/control-row.ts';
 import { type Advice, advice, DsysError, dsys } from '../errors.ts';
-import { hasCode, readTextIfAny } from './atomic-files.ts';
+import { decodeText } from '../input/text-file.ts';
+import { hasCode, isMissing } from './atomic-files.ts';
 import { didYouMean } from './did-you-mean.ts';
 import { packageRoot } from './package.ts';
 import { isExtension, parseYaml } from './yaml.ts';
@@ -28,6 +29,16 @@ export function parseWhole(text: string, { min, max }: Range): number {
   if (/^-?\d+$/.test(text) && number >= min && number <= max) return number;
   throw invalid(`${JSON.stringify(text)} is not a whole number from ${min} to ${max}`, {
     hint: 'use a number in this range',
+  });
+}
+
+/** The amount of an increment in a file, which may also be written as `+5` or `1e3`. */
+export function parseDelta(text: string): number {
+  if (Number.isSafeInteger(Number(text))) return Number(text);
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `the increment must be an integer within ±(2^53 - 1), not ${text}`,
+    hint: 'store larger numbers as text, with put',
   });
 }
 
@@ -147,8 +158,10 @@ export async function readConfigFile(path?: string): Promise<ClusterConfig | nul
 
 function readText(file: string): string | null {
   try {
-    return readTextIfAny(file);
+    return decodeText(readFileSync(file), file);
   } catch (cause) {
+    if (isMissing(cause)) return null;
+    if (cause instanceof DsysError) throw cause.with({ code: 'config-invalid' });
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw invalidFile(
       file,
@@ -160,7 +173,7 @@ function readText(file: string): string | null {
 
 /** `file` is only used in error messages. */
 export async function parseConfig(text: string, file: string): Promise<ClusterConfig> {
-  const { value } = await parseYaml(text, file);
+  const { value } = await parseYaml(text, file, { hint: 'use lines such as `nodes: 3`' });
   if (value === null || value === undefined) return {};
   if (typeof value !== 'object' || Array.isArray(value))
     throw invalidFile(

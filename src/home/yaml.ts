@@ -2,7 +2,14 @@
 // needed. Names and versions often look like numbers, so a number has the text that was typed: 1.10 is
 // not 1.1. Anchors, and `<<` to include one, work as in Docker Compose.
 
+import type { Document } from 'yaml';
 import { DsysError } from '../errors.ts';
+import {
+  findStrayInSyntax,
+  findStrayInWord,
+  type StrayCharacter,
+  strayHint,
+} from '../input/characters.ts';
 import { didYouMean } from './did-you-mean.ts';
 
 type Path = readonly (string | number)[];
@@ -13,28 +20,45 @@ interface YamlFile {
   lineOf(path: Path): number;
 }
 
+export interface YamlOptions {
+  /** For errors that have no better one. */
+  readonly hint?: string;
+  /** Keys whose values are only shown to people, so they may contain any character. */
+  readonly proseKeys?: readonly string[];
+}
+
 /** `file` is only used in error messages. Throws `config-invalid`. */
-export async function parseYaml(text: string, file: string): Promise<YamlFile> {
-  const { isMap, isNode, isScalar, LineCounter, parseDocument, visit } = await import('yaml');
+export async function parseYaml(
+  text: string,
+  file: string,
+  { hint = '', proseKeys = [] }: YamlOptions = {},
+): Promise<YamlFile> {
+  const { isMap, isNode, isPair, isScalar, LineCounter, parseDocument, visit } = await import(
+    'yaml'
+  );
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, merge: true });
-  const [error] = document.errors;
-  if (error !== undefined) {
-    const reason = error.message.split('\n')[0] ?? '';
-    throw new DsysError({
-      code: 'config-invalid',
-      message: `${file}: invalid YAML: ${reason.replace(/:$/, '')}`,
-      hint: 'use lines such as `nodes: 3`',
-      cause: error,
-    });
-  }
+  const refuse = (stray: StrayCharacter | null, offset: number): void => {
+    if (stray !== null) throw strayInYaml(stray, file, lines.linePos(offset + stray.index).line);
+  };
+  const isProse = (parent: unknown): boolean =>
+    isPair(parent) && proseKeys.includes(String(parent.key));
   visit(document, {
-    Scalar: (_, scalar) => {
+    Scalar: (role, scalar, parents) => {
       scalar.value = asTyped(scalar.value, scalar.source);
+      if (scalar.type !== 'PLAIN' || (role !== 'key' && parents.some(isProse))) return;
+      const [start = 0, end = 0] = scalar.range ?? [];
+      refuse(findStrayInWord(text.slice(start, end)), start);
     },
   });
+  const [error] = document.errors;
+  if (error !== undefined) {
+    const { line } = lines.linePos(error.pos[0]);
+    refuse(findStrayInSyntax(text.split('\n')[line - 1] ?? ''), lines.lineStarts[line - 1] ?? 0);
+    throw invalidYaml(error, file, hint);
+  }
   return {
-    value: document.toJS(),
+    value: resolvedValue(document, file, hint),
     lineOf(path) {
       for (let length = path.length; length > 0; length--) {
         const parent = document.getIn(path.slice(0, length - 1), true);
@@ -48,6 +72,30 @@ export async function parseYaml(text: string, file: string): Promise<YamlFile> {
       return 1;
     },
   };
+}
+
+/** An alias without its anchor is only noticed here. */
+function resolvedValue(document: Document, file: string, hint: string): unknown {
+  try {
+    return document.toJS();
+  } catch (cause) {
+    throw cause instanceof Error ? invalidYaml(cause, file, hint) : cause;
+  }
+}
+
+function invalidYaml(cause: Error, file: string, hint: string): DsysError {
+  const [reason = ''] = cause.message.split('\n');
+  const message = `${file}: invalid YAML: ${reason.replace(/:$/, '')}`;
+  return new DsysError({ code: 'config-invalid', message, hint, cause });
+}
+
+function strayInYaml({ name }: StrayCharacter, file: string, line: number): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `${file}, line ${line}: ${name} outside of quotes`,
+    hint: `${strayHint}; to keep it in a key or value, put that in double quotes`,
+    details: { file, line },
+  });
 }
 
 /** Keeps a number or truth value only if it is written in its usual form. */
@@ -67,9 +115,13 @@ interface Source extends Pick<YamlFile, 'lineOf'> {
   readonly hint: string;
 }
 
-export async function readYaml(text: string, file: string, hint: string): Promise<YamlValue> {
-  const { value, lineOf } = await parseYaml(text, file);
-  return new YamlValue({ file, hint, lineOf }, value, []);
+export async function readYaml(
+  text: string,
+  file: string,
+  options: Required<YamlOptions>,
+): Promise<YamlValue> {
+  const { value, lineOf } = await parseYaml(text, file, options);
+  return new YamlValue({ file, hint: options.hint, lineOf }, value, []);
 }
 
 /** A value at its place in a file. If it is not what is asked for, `config-invalid` names its line. */

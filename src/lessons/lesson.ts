@@ -8,7 +8,14 @@ import { type Command, commandIn } from '../errors.ts';
 import { readTemplate, templateNames } from '../home/package.ts';
 import { readYaml, type YamlValue } from '../home/yaml.ts';
 import { roles } from '../world/cast.ts';
-import { type Heading, headingKeys, headingOf, type Step, StepReader } from '../world/scenario.ts';
+import {
+  type Heading,
+  headingKeys,
+  headingOf,
+  proseKeys,
+  type Step,
+  StepReader,
+} from '../world/scenario.ts';
 
 export interface Lesson extends Heading {
   /** The name of a lesson of dsys, or the absolute path of a file. */
@@ -49,7 +56,10 @@ export function readLesson(word: string): Promise<Lesson> {
 
 /** Throws `config-invalid` with the line, what is wrong there, and what was probably meant. */
 export async function parseLesson(text: string, file: string, id = file): Promise<Lesson> {
-  const root = await readYaml(text, file, 'see templates/lessons for examples');
+  const root = await readYaml(text, file, {
+    hint: 'see templates/lessons for examples',
+    proseKeys: [...proseKeys, 'ask', 'choices', 'read', 'do'],
+  });
   root.expectKeys([...headingKeys, 'conflicts', 'questions', 'task'], 'a lesson with `questions`');
   const heading = headingOf(root, file);
   const nodes = Array.from({ length: heading.nodes }, (_, at) => `node${at + 1}`);

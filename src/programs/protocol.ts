@@ -5,6 +5,7 @@
 
 import { isMap, type Json, type JsonMap } from '../checkers/json.ts';
 import { jsonObjectIn } from '../home/atomic-files.ts';
+import { parseExactJson } from '../input/exact-json.ts';
 
 export interface Message {
   readonly src: string;
@@ -40,16 +41,11 @@ export function parseMessage(text: string): Message | string {
   return isMap(body) ? { src, dest, body, line, hasId: 'id' in found } : '"body" is not an object';
 }
 
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const wrappedInteger = /\{"\$integer":"(-?\d+)"\}/g;
 
-/** Ids often have 64 bits. As numbers of JavaScript, different ones would be equal. */
+/** Large integers are wrapped, so that `messageOf` can write them as numbers again. */
 function parsedExactly(line: string): JsonMap {
-  const wrap = (token: string): string =>
-    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token))
-      ? `{"$integer":"${token}"}`
-      : token;
-  return JSON.parse(line.replaceAll(stringOrNumber, wrap)) as JsonMap;
+  return parseExactJson(line, (digits) => ({ $integer: digits })) as JsonMap;
 }
 
 /** A program has broken the protocol, so its test ends. */

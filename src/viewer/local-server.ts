@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { DsysError } from '../errors.ts';
+import { parseExactJson } from '../input/exact-json.ts';
 
 export interface LocalServer {
   /** Such as `http://127.0.0.1:7399`. */
@@ -58,7 +59,10 @@ export function isToken(token: string, given: string | null): boolean {
   return expected.length === found.length && timingSafeEqual(expected, found);
 }
 
-/** undefined: the body is empty. One that is too long is read to its end, so that the refusal arrives. */
+/**
+ * undefined: the body is empty. One that is too long is read to its end, so that the refusal arrives.
+ * Integers beyond 2^53 become strings of their digits.
+ */
 export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
   const parts: Buffer[] = [];
   let bytes = 0;
@@ -70,7 +74,7 @@ export async function readJson(request: IncomingMessage, bytesMax: number): Prom
     throw new DsysError({ code: 'usage', message: `the request has more than ${bytesMax} bytes` });
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(parts));
-    return text.trim() === '' ? undefined : JSON.parse(text);
+    return text.trim() === '' ? undefined : parseExactJson(text, String);
   } catch (cause) {
     throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });
   }

@@ -4,7 +4,7 @@
 import { type ConsensusName, consensusNames, isPbftSize } from '../core/model/configuration.ts';
 import { type Corruption, corruptions } from '../faults/fault.ts';
 import { readTemplate } from '../home/package.ts';
-import { parseDuration, parseWhole, ranges } from '../home/settings.ts';
+import { parseDelta, parseDuration, parseWhole, ranges } from '../home/settings.ts';
 import { readYaml, type YamlValue } from '../home/yaml.ts';
 import { goals } from './stage.ts';
 
@@ -154,11 +154,15 @@ export function readScenario(word: string): Promise<Scenario> {
 
 /** Throws `config-invalid` with the line, what is wrong there, and what was probably meant. */
 export async function parseScenario(text: string, file: string): Promise<Scenario> {
-  const root = await readYaml(text, file, 'see templates/scenarios for examples');
+  const root = await readYaml(text, file, {
+    hint: 'see templates/scenarios for examples',
+    proseKeys,
+  });
   root.expectKeys([...headingKeys, 'steps'], 'a scenario with `steps`');
   return { ...headingOf(root, file), steps: new StepReader().steps(root.at('steps')) };
 }
 
+export const proseKeys = ['name', 'about', 'say', 'why'];
 export const headingKeys = ['name', 'about', 'nodes', 'consensus'];
 
 export function headingOf(root: YamlValue, file: string): Heading {
@@ -207,6 +211,7 @@ export class StepReader {
     const subject = this.#subject(verb, found.at(verb));
     if (subject === 'replica' && takesNodes(verb) && !keys.includes('of'))
       found.fail('a replica belongs to a key', 'add `of: KEY`');
+    if (verb === 'incr') found.maybe('value')?.parsed(parseDelta);
     this.#name(verb, subject, found);
     const options = keys
       .filter((key) => key !== verb && key !== 'steps')

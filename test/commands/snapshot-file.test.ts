@@ -48,7 +48,6 @@ const plain = { key: 'b', text: '' };
 test.each([
   ['it is empty', '\n'],
   ['line 1 is not the header', '{"key":"a"}'],
-  ['line 1 is not UTF-8', Buffer.from(`\uFEFF${fileWith()}`, 'utf16le')],
   ['line 2 is not UTF-8', Buffer.from(fileWith(), 'latin1')],
   ['line 1: "../x" is not a valid cluster name', fileWith(plain, { cluster: '../x' })],
   ['line 1: settings: nodes: "500"', fileWith(plain, { settings: { nodes: 500 } })],

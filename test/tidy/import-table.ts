@@ -90,7 +90,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   }),
   // The server of the page. It reads timelines and nothing else.
   viewer: allow(
-    { timeline: 'values', home: 'values', errors: 'values' },
+    { timeline: 'values', home: 'values', input: 'values', errors: 'values' },
     [],
     ['node:crypto', 'node:events', 'node:fs', 'node:http', 'node:net', 'node:path', 'node:zlib'],
   ),
@@ -106,7 +106,9 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     'uplot',
     'murmurhash',
   ]),
-  checkers: allow({ 'core/model': 'values' }),
+  // Decodes the text and JSON that users give to dsys.
+  input: allow({ errors: 'values' }, [], ['node:buffer', 'node:fs']),
+  checkers: allow({ 'core/model': 'values', input: 'values' }),
   // What happens on a stage, which is a live or a simulated cluster: scenarios, workloads, random faults.
   world: allow({
     checkers: 'values',
@@ -151,7 +153,11 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     'all',
   ),
   // Files of the user: the selected cluster, its files, and dsys.yaml.
-  home: allow({ 'core/model': 'values', wire: 'values', errors: 'values' }, ['yaml'], 'all'),
+  home: allow(
+    { 'core/model': 'values', input: 'values', wire: 'values', errors: 'values' },
+    ['yaml'],
+    'all',
+  ),
   client: allow(
     {
       'core/model': 'values',
@@ -184,6 +190,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   cluster: allow(
     {
       simulation: 'types',
+      input: 'values',
       'core/model': 'values',
       client: 'values',
       engines: 'values',
@@ -217,6 +224,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
   // A user's program that reads and writes JSON lines, as a stage.
   programs: allow(
     {
+      input: 'values',
       'core/model': 'values',
       checkers: 'values',
       cluster: 'values',
@@ -327,6 +335,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     cluster: 'values',
     client: 'values',
     home: 'values',
+    input: 'values',
     lessons: 'values',
     programs: 'values',
     remote: 'values',
@@ -351,6 +360,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       engines: 'values',
       errors: 'values',
       home: 'values',
+      input: 'values',
       'real-time': 'values',
       timeline: 'values',
       wire: 'values',

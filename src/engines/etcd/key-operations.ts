@@ -71,7 +71,7 @@ export class KeyOperations {
       const number = numberIn(found) + delta;
       if (!Number.isSafeInteger(number))
         throw refusal(call, 'not-a-number', {
-          message: `the value of ${key} is not a whole number`,
+          message: `the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
         });
       const done = await new EtcdTransaction(this.#servers, call)
         .expect(key, logIndex(Number(found?.modRevision ?? 0n)))
@@ -206,11 +206,11 @@ function textKeysOf({ kvs, more }: RangeResponse): Pick<RangeResponse, 'kvs' | '
   return { kvs: kvs.slice(0, end), more: true };
 }
 
-/** NaN: the value is something else. */
+/** NaN: the value is something else, or too large to be exact. */
 function numberIn(found: KeyValue | undefined): number {
   if (found === undefined) return 0;
   const text = textOf(found.value) ?? '';
-  return wholeNumber.test(text) ? Number(text) : Number.NaN;
+  return wholeNumber.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN;
 }
 
 /** Why a read or write of a single key was not executed. */
