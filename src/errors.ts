@@ -175,6 +175,13 @@ export interface DsysErrorOptions {
   readonly outcome?: FailureOutcome;
   readonly details?: Readonly<Record<string, unknown>>;
   readonly cause?: unknown;
+  /** What callers of the library are told instead, if the message or the hint names flags. */
+  readonly libraryWording?: Wording;
+}
+
+export interface Wording {
+  readonly message?: string;
+  readonly hint?: Advice;
 }
 
 /** The client library rejects only with this class. */
@@ -186,6 +193,7 @@ export class DsysError extends Error {
   readonly outcome: FailureOutcome;
   readonly details: Readonly<Record<string, unknown>>;
   readonly #advice: Advice;
+  readonly #libraryWording: Wording;
 
   constructor(options: DsysErrorOptions) {
     // Any word that a message quotes may be a URL that was given in the wrong place.
@@ -193,6 +201,7 @@ export class DsysError extends Error {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.code = options.code;
     this.#advice = options.hint ?? '';
+    this.#libraryWording = options.libraryWording ?? {};
     this.hint = adviceText(this.#advice);
     this.retryable = errorCodes[options.code].retryable;
     this.outcome = options.outcome ?? 'failed';
@@ -202,6 +211,11 @@ export class DsysError extends Error {
   /** The hint as data. */
   get advice(): Advice {
     return this.#advice;
+  }
+
+  /** The message and the hint with options in place of flags, where they differ. */
+  get libraryWording(): Wording {
+    return this.#libraryWording;
   }
 
   /** This error with other words or details. */

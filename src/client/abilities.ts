@@ -59,8 +59,8 @@ const missing = {
     etcd: ['a context, because it has no concurrent values', versions],
   },
   locks: { pbft: locks },
-  fences: { pbft: [locks, 'leave out --fence'] },
-  expiry: { pbft: ['values that expire', 'leave out --ttl'] },
+  fences: { pbft: [locks, 'leave out the fence'] },
+  expiry: { pbft: ['values that expire', 'leave out the TTL'] },
   'time jumps': {
     pbft: 'jumps of time, because nothing in it expires',
     etcd: 'jumps of time, because its servers use the clock of the machine',
@@ -73,7 +73,7 @@ const missing = {
   all: { pbft: ['consistency all', quorum], etcd: ['consistency all', quorum] },
   levels: { pbft: ['other levels than quorum', advice`measure this one: ${dsys`bench`}`] },
   'single nodes': {
-    pbft: ['requests to a single node', 'leave out --via: all nodes are asked'],
+    pbft: ['requests to a single node', 'do not name a node: all nodes are asked'],
   },
   members: {
     pbft: mayLie,

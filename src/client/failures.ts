@@ -2,7 +2,7 @@
 // and `outcome` says whether the operation may still take effect.
 
 import { majority } from '../core/model/configuration.ts';
-import type { Refusal } from '../core/model/operation.ts';
+import type { Consistency, Refusal } from '../core/model/operation.ts';
 import {
   type Advice,
   advice,
@@ -35,20 +35,44 @@ function failureOf(call: Call, options: DsysErrorOptions): DsysError {
   return new DsysError({ ...options, details });
 }
 
+/** How the reader of an error sets an option. */
+interface Notation {
+  consistency(level: Consistency): string;
+  ifVersion(index: number | null): string;
+  timeout(seconds: number): string;
+}
+
+const flags: Notation = {
+  consistency: (level) => `--consistency ${level}`,
+  ifVersion: (index) => `--if-version ${index}`,
+  timeout: (seconds) => `--timeout ${seconds}s`,
+};
+
+const libraryOptions: Notation = {
+  consistency: (level) => `{ consistency: '${level}' }`,
+  ifVersion: (index) => `ifVersion ${index}`,
+  timeout: (seconds) => `{ timeoutMs: ${seconds * 1000} }`,
+};
+
+/** For an error that names options. */
+function failureIn(call: Call, describe: (notation: Notation) => DsysErrorOptions): DsysError {
+  return failureOf(call, { ...describe(flags), libraryWording: describe(libraryOptions) });
+}
+
 /** Too few replicas are reachable for the consistency level, as the node that refused sees it. */
 export function unavailable(call: Call, refusal: Refusal): DsysError {
   const { replicas, reachable } = refusal;
   const needed = neededOf(call, replicas.length);
   const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
   const found = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
-  return failureOf(call, {
+  return failureIn(call, (notation) => ({
     code: 'unavailable',
     message:
-      `${verbOf(call)} --consistency ${call.consistency} needs ${needed} of ${replicas.length} ` +
+      `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
       `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
-    hint: advice`start a node (${dsys`start ${missing}`})${alternativeTo(call, refusal)}`,
+    hint: advice`start a node (${dsys`start ${missing}`})${alternativeTo(call, refusal, notation)}`,
     details: { needed, replicas, reachable, partition: call.group },
-  });
+  }));
 }
 
 function leaderless(call: Call, { message, replicas, reachable }: Refusal): DsysError {
@@ -73,15 +97,15 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
     if (refusal.reason === 'overloaded') return refused(call, refusal);
   }
   if (call.attempt === null && refusal === null) return noNodeAnswers(call, faults);
-  return failureOf(call, {
+  return failureIn(call, (notation) => ({
     code: 'timeout',
     message: `${verbOf(call)}: no answer${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
     hint: [
       advice`see ${dsys`status`}, `,
-      advice`or allow more time: --timeout ${Math.ceil(call.timeoutMs / 500)}s`,
+      advice`or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
     ],
     details: { timeoutMs: call.timeoutMs },
-  });
+  }));
 }
 
 /** PBFT: too few nodes gave the same answer in time. */
@@ -103,12 +127,12 @@ export function undecided(
     first === undefined
       ? advice`see ${dsys`status`}`
       : advice`start ${first}: ${dsys`start ${first}`}`;
-  return failureOf(call, {
+  return failureIn(call, (notation) => ({
     code: 'timeout',
     message: `${verbOf(call)}: ${reason}`,
-    hint: advice`${start}, or allow more time: --timeout ${Math.ceil(call.timeoutMs / 500)}s`,
+    hint: advice`${start}, or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
     details: { timeoutMs: call.timeoutMs, answered: ballot.answered, unreachable: down },
-  });
+  }));
 }
 
 /** The request was sent, and no node can say whether it was executed. */
@@ -216,7 +240,7 @@ const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
 const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
   overloaded: 'nothing was changed: send fewer requests at once, or try again later',
   'condition-failed': 'read the key again and decide with its new version',
-  'not-a-number': advice`see its value with ${dsys`get`}; put a whole number before you increment it`,
+  'not-a-number': advice`the value and the sum must be integers within ±(2^53 - 1); see ${dsys`get`}`,
   invalid: 'correct the request',
   'session-expired': 'read the key before you write it again',
   'not-at-all': 'the write is committed; the missing replicas get it when they are back',
@@ -239,20 +263,22 @@ export function refused(call: Call, refusal: Refusal): DsysError {
   const { reason, effect, message, version, replicas, missing } = refusal;
   const isCommitted = effect === 'committed';
   const acks = isCommitted ? { acks: replicas.filter((node) => !missing.includes(node)) } : {};
-  return failureOf(call, {
+  const why = (notation: Notation): string =>
+    reason === 'condition-failed' ? conditionOf(call, refusal, notation) : message;
+  return failureIn(call, (notation) => ({
     code: codes[reason] ?? 'unavailable',
-    message: `${verbOf(call)}: ${reason === 'condition-failed' ? conditionOf(call, refusal) : message}`,
+    message: `${verbOf(call)}: ${why(notation)}`,
     hint: (reason === 'invalid' ? invalidHints[call.operation.kind] : null) ?? hints[reason] ?? '',
     outcome: effect === 'none' ? 'failed' : 'unknown',
     details: { version, missing, committed: isCommitted, ...acks },
-  });
+  }));
 }
 
-function conditionOf({ operation }: Call, { version }: Refusal): string {
+function conditionOf({ operation }: Call, { version }: Refusal, notation: Notation): string {
   const expected = 'ifVersion' in operation ? operation.ifVersion : null;
   const found =
     version === null || version.index === 0 ? 'does not exist' : `has version ${version.index}`;
-  return `--if-version ${expected} does not match: the key ${found}`;
+  return `${notation.ifVersion(expected)} does not match: the key ${found}`;
 }
 
 /** Does the node that refused reach fewer replicas than the consistency level needs? */
@@ -295,11 +321,11 @@ function partitionOf({ group }: Call): string {
 }
 
 /** A consistency level that could be reached now, if there is one for this operation. */
-function alternativeTo(call: Call, { replicas, reachable }: Refusal): string {
+function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: Notation): string {
   if ('group' in call.operation || isAdministration(call)) return '';
   if ('ifVersion' in call.operation && call.operation.ifVersion !== null) return '';
   if (call.consistency === 'all' && reachable.length >= majority(replicas.length))
-    return ', or use --consistency quorum';
+    return `, or use ${notation.consistency('quorum')}`;
   if (reachable.length === 0 || call.operation.kind === 'increment') return '';
-  return `, or ${isWrite(call) ? 'write' : 'read'} with --consistency one`;
+  return `, or ${isWrite(call) ? 'write' : 'read'} with ${notation.consistency('one')}`;
 }

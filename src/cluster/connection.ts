@@ -13,8 +13,12 @@ import { recordedProcess } from './processes.ts';
 
 /** Loads the client library, and zeromq with it, only when a command needs a connection. */
 export async function connectTo(cluster: Cluster): Promise<Db> {
-  const { connect } = await import('../client/connect.ts');
-  return connect({ cluster: cluster.paths.name, home: dirname(cluster.paths.root), name: 'dsys' });
+  const { openClient } = await import('../client/open-client.ts');
+  return openClient({
+    cluster: cluster.paths.name,
+    home: dirname(cluster.paths.root),
+    name: 'dsys',
+  });
 }
 
 /** For commands that only look at the cluster. null: dsys cannot talk to its nodes. */
@@ -30,7 +34,7 @@ export async function withRunningNodes<Result>(
   cluster: Cluster,
   work: (db: Db) => Promise<Result>,
 ): Promise<Result> {
-  const { connect } = await import('../client/connect.ts');
+  const { openClient } = await import('../client/open-client.ts');
   expectAbility(kindOf(cluster), 'store');
   const addresses = runningAddresses(cluster);
   const isEtcd = cluster.file.etcd !== undefined;
@@ -39,7 +43,7 @@ export async function withRunningNodes<Result>(
   const text = readTextIfAny(path);
   if (text === null) return withConnection(cluster, work);
   const keys = parseKeyFile(text, path);
-  const db = await connect({ addresses, keys, clusterId: cluster.file.clusterId, name: 'dsys' });
+  const db = await openClient({ addresses, keys, clusterId: cluster.file.clusterId, name: 'dsys' });
   return closeAfter(db, work);
 }
 

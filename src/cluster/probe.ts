@@ -349,7 +349,7 @@ export function clusterList(selected: string | null): ListedCluster[] {
 // `dsys wait` waits for a condition. A cluster has converged when every node answers, every replica
 // is in place, and all replicas of a group have the same state hash at the same applied index.
 
-const waitGoals = ['leader', 'all-up', 'converged'] as const;
+export const waitGoals = ['leader', 'all-up', 'converged'] as const;
 export type WaitGoal = (typeof waitGoals)[number];
 
 const pollMs = 25;
@@ -376,6 +376,10 @@ export async function waitForGoal(
       code: 'not-ready',
       message: `--for ${goal}: not reached after ${timeoutMs / 1000} s: ${missing}`,
       hint: advice`see ${dsys`status`}; --timeout waits longer`,
+      libraryWording: {
+        message: `waitFor('${goal}'): not reached after ${timeoutMs / 1000} s: ${missing}`,
+        hint: 'a larger timeoutMs waits longer',
+      },
       details: { goal, missing },
     });
   };

@@ -131,7 +131,7 @@ export async function waitForServers(
     node: first.node,
     what: `is not ready after ${limit.timeoutMs / 1000} s: ${first.what}`,
     hint: `${first.hint}, or allow more time with --timeout`,
-  });
+  }).with({ libraryWording: { hint: `${first.hint}, or raise timeoutMs` }, cause: undefined });
 }
 
 interface Obstacle {

@@ -155,7 +155,9 @@ function nodeNotFound(
   nodes: readonly string[],
   candidates: readonly string[],
 ): DsysError {
-  const similar = didYouMean(word, candidates);
+  // Other tools call their nodes n1, n2, …
+  const numbered = nodeNamed(word.replace(/^\D+(?=\d+$)/, ''), nodes);
+  const similar = numbered ?? didYouMean(word, candidates);
   return new DsysError({
     code: 'node-not-found',
     message: `node "${word}" does not exist; the nodes are ${nodes.join(', ')}`,

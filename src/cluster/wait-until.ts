@@ -44,6 +44,7 @@ export function notReady(limit: Limit, missing: readonly string[]): DsysError {
     code: 'not-ready',
     message: `not ready after ${limit.timeoutMs / 1000} s: ${shown}`,
     hint: advice`allow more time (--timeout 60s); ${dsys`doctor`} checks this machine`,
+    libraryWording: { hint: advice`raise timeoutMs; ${dsys`doctor`} checks this machine` },
     details: { missing },
   });
 }

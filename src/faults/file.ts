@@ -111,7 +111,7 @@ export class MalformedFault extends Error {
 const replicationFactorMax = 9;
 const zoneCharsMax = 40;
 /** A day. */
-const delayMsMax = 86_400_000;
+export const delayMsMax = 86_400_000;
 
 type Check = (value: unknown, place: Place) => string | null;
 type Fields = Readonly<Record<string, Check>>;

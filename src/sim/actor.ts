@@ -1,6 +1,8 @@
 // One program of a simulation through all its starts, with the faults that hit its calls and timers.
 
 import type { Db } from '../client/api.ts';
+import { wrong } from '../client/arguments.ts';
+import { checkedDb } from '../client/checked-client.ts';
 import { type ClientPlatform, withJumps } from '../client/platform.ts';
 import { seededRandom } from '../core/model/random.ts';
 import { DsysError } from '../errors.ts';
@@ -15,7 +17,6 @@ import type { FaultName, Program, World } from './api.ts';
 import { GuestLink } from './guest-link.ts';
 import { cueOf, lockMsMax, type Mishap, timerMethod } from './mishaps.ts';
 import { type Act, narratedDb } from './narrated-db.ts';
-import { wrong } from './settings.ts';
 
 /** What the actors of a run share. */
 export interface Scene {
@@ -167,7 +168,8 @@ export class Actor {
     const adapt = (platform: ClientPlatform) =>
       withJumps(life.link.adapt(platform), () => this.#scene.aheadMs);
     const db = this.#scene.clients.open({ name, adapt });
-    return narratedDb(db, (act, lockMs) => this.#perform(act, life, lockMs));
+    const narrated = narratedDb(db, (act, lockMs) => this.#perform(act, life, lockMs));
+    return checkedDb(narrated, outside);
   }
 
   #onTimer(ms: number, life: Life): void {

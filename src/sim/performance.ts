@@ -3,6 +3,7 @@
 
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
+import { expectAmong } from '../client/arguments.ts';
 import { lookMs } from '../client/leased-locks.ts';
 import { nodeId } from '../core/model/ids.ts';
 import { DsysError, type ErrorCode } from '../errors.ts';
@@ -21,7 +22,7 @@ import { Actor, type Scene } from './actor.ts';
 import type { FaultName } from './api.ts';
 import { Background } from './background.ts';
 import { delayOf, type Mishap, type MishapPlan } from './mishaps.ts';
-import { expectAmong, type Settings } from './settings.ts';
+import type { Settings } from './settings.ts';
 
 export interface Performed extends Replayed {
   /** What the program has thrown. */

@@ -1,8 +1,6 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
-import { inspect } from 'node:util';
-import { DsysError } from '../errors.ts';
-import { didYouMean } from '../home/did-you-mean.ts';
+import { expectAmong, wrong } from '../client/arguments.ts';
 import { nodesRange } from '../simulation/replay.ts';
 import { faultNames, type Program, type SimulateOptions } from './api.ts';
 
@@ -62,21 +60,4 @@ function whole(name: string, value: unknown, min: number, max: number): number {
   if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
     return value;
   throw wrong(name, `a whole number from ${min} to ${max}`, value);
-}
-
-export function expectAmong(what: string, word: string, words: readonly string[]): void {
-  if (words.includes(word)) return;
-  const similar = didYouMean(String(word), words);
-  const hint =
-    similar === null ? `known are: ${words.join(', ') || 'none'}` : `did you mean ${similar}?`;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `unknown ${what} ${inspect(word)}`,
-    hint,
-  });
-}
-
-export function wrong(name: string, expected: string, found: unknown): DsysError {
-  const message = `${name} must be ${expected}, not ${inspect(found)}`;
-  return new DsysError({ code: 'invalid-argument', message });
 }

@@ -6,6 +6,7 @@
 //                          GuestLink ◄──────── the client library ◄───────── narratedDb
 
 import { type Evidence, missedAllFaults, noEvidence } from '../checkers/evidence.ts';
+import { wrong } from '../client/arguments.ts';
 import { detour } from '../client/platform.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import { inSandbox, prepareSandbox } from '../sandbox/sandbox.ts';
@@ -16,7 +17,7 @@ import { currentWorld } from './actor.ts';
 import type { Program, SimulateOptions, SimulateResult } from './api.ts';
 import { drawMishaps, type MishapPlan, withFollowUp } from './mishaps.ts';
 import { Performance, type Performed } from './performance.ts';
-import { type Settings, settingsOf, wrong } from './settings.ts';
+import { type Settings, settingsOf } from './settings.ts';
 import { noteCall, replayOrder } from './test-runner.ts';
 
 export type { Evidence, FaultEvidence, Omission } from '../checkers/evidence.ts';

@@ -28,8 +28,11 @@ export interface TestCluster extends AsyncDisposable {
 
   /** Separates the groups from each other and from all other nodes. Clients still reach all nodes. */
   partition(...groups: readonly (string | readonly string[])[]): Promise<void>;
-  /** Delays all messages between these nodes and others, or between two sets of nodes. */
-  slow(target: string | readonly [string, string], delayMs: number): Promise<void>;
+  /**
+   * Delays all messages between these nodes and others, or between two sets of nodes, by milliseconds
+   * or by a time such as `'100ms'`.
+   */
+  slow(target: string | readonly [string, string], delay: number | string): Promise<void>;
   /** Disturbs the connections of clients, like `dsys clients`. The target can also be `redis`. */
   clients(how: ClientFault, target: string, options?: ClientFaultOptions): Promise<void>;
   /**

@@ -3,6 +3,8 @@
 import { existsSync } from 'node:fs';
 import { can, expectAbility } from '../client/abilities.ts';
 import type { ConnectOptions, Db } from '../client/api.ts';
+import { anObject } from '../client/arguments.ts';
+import { forCaller } from '../client/caller-errors.ts';
 import { connect } from '../client/connect.ts';
 import { advanceTime } from '../cluster/advance.ts';
 import type { Guard } from '../cluster/child-process.ts';
@@ -29,6 +31,7 @@ import type {
   LostAnswers,
   TestCluster,
 } from './api.ts';
+import { checks, delayOf } from './parameters.ts';
 import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
@@ -74,22 +77,27 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async connect(options: Pick<ConnectOptions, 'name'> = {}): Promise<Db> {
+    anObject(options, 'options', 'connect');
     const db = await connect({ ...options, cluster: this.#name, home: this.home });
     this.#connections.add(db);
     return db;
   }
 
-  async kill(target: string, { loseUnsynced = false } = {}): Promise<readonly string[]> {
-    return this.#act('kill', target, loseUnsynced);
+  async kill(target: string, options: { loseUnsynced?: boolean } = {}): Promise<readonly string[]> {
+    checks.target(target, 'target', 'kill');
+    checks.killOptions(options, 'options', 'kill');
+    return this.#act('kill', target, options.loseUnsynced);
   }
 
   async pause(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'pause');
     const nodes = await this.#act('pause', target);
     this.#warn('started');
     return nodes;
   }
 
   async start(target = 'all'): Promise<readonly string[]> {
+    checks.target(target, 'target', 'start');
     const changed: string[] = [];
     // One by one, because a list is refused as a whole if one of its nodes does not fit.
     for (const action of ['start', 'resume'] as const)
@@ -99,17 +107,22 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
+    for (const group of groups) checks.group(group, 'each group', 'partition');
     const cluster = this.#cluster;
     const { sets } = await drawNodes(cluster, groups.map(String));
     await this.#disturb(partitionOf(sets, { nodes: cluster.nodes, oneWay: false, breaks: false }));
   }
 
-  async slow(target: string | readonly [string, string], delayMs: number): Promise<void> {
+  async slow(target: string | readonly [string, string], delay: number | string): Promise<void> {
+    for (const each of [target].flat()) checks.target(each, 'target', 'slow');
+    const delayMs = delayOf(delay);
     const { sets } = await drawNodes(this.#cluster, [target].flat());
     await this.#disturb({ kind: 'slow', ...linksOf(sets, false), delayMs, jitterMs: 0 });
   }
 
   async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
+    checks.target(target, 'target', 'clients');
+    checks.clientOptions(options, 'options', 'clients');
     const effects = clientFaults(await this.#serversOf([target]), {
       delayMs: 100,
       ...options,
@@ -119,7 +132,9 @@ export class LiveTestCluster implements TestCluster {
     this.#warn('started');
   }
 
-  async loseAnswer({ target, ...options }: LoseAnswerOptions = {}): Promise<LostAnswers> {
+  async loseAnswer(given: LoseAnswerOptions = {}): Promise<LostAnswers> {
+    checks.lossOptions(given, 'options', 'loseAnswer');
+    const { target, ...options } = given;
     const cluster = this.#cluster;
     const rule = lossRule(
       cluster,
@@ -161,15 +176,19 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
-  async waitFor(goal: WaitGoal, { timeoutMs = waitMsDefault } = {}): Promise<void> {
-    await waitForGoal(this.#cluster, goal, timeoutMs);
+  async waitFor(goal: WaitGoal, options: { timeoutMs?: number } = {}): Promise<void> {
+    checks.goal(goal, 'goal', 'waitFor');
+    checks.waitOptions(options, 'options', 'waitFor');
+    await forCaller(waitForGoal(this.#cluster, goal, options.timeoutMs ?? waitMsDefault));
   }
 
   async advance(
     time: string | number,
-    { timeoutMs = waitMsDefault } = {},
+    options: { timeoutMs?: number } = {},
   ): ReturnType<TestCluster['advance']> {
-    return advanceTime(this.#cluster, time, timeoutMs);
+    checks.time(time, 'time', 'advance');
+    checks.waitOptions(options, 'options', 'advance');
+    return advanceTime(this.#cluster, time, options.timeoutMs ?? waitMsDefault);
   }
 
   async reset(): Promise<void> {
@@ -183,6 +202,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async check(options: CheckOptions = {}): Promise<CheckedCalls> {
+    checks.checkOptions(options, 'options', 'check');
     expectAbility(kindOf(this.#cluster), 'store');
     return (this.#history as TestHistory).check(this.#cluster, options);
   }

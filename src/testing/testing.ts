@@ -4,11 +4,23 @@
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import {
+  aBoolean,
+  aNumber,
+  anArray,
+  anObject,
+  anything,
+  aString,
+  milliseconds,
+  oneOf,
+  optionsOf,
+} from '../client/arguments.ts';
+import { forCaller } from '../client/caller-errors.ts';
 import { guardCluster, startFresh } from '../cluster/fresh.ts';
 import { describeServers } from '../cluster/server-program.ts';
-import type { ConsensusName } from '../core/model/configuration.ts';
+import { type ConsensusName, consensusNames } from '../core/model/configuration.ts';
 import type { ConflictRules } from '../core/model/control-row.ts';
-import type { EngineName } from '../home/settings.ts';
+import { type EngineName, engineNames } from '../home/settings.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
@@ -47,24 +59,49 @@ export interface StartOptions {
   readonly timeoutMs?: number;
 }
 
+/** Settings of dsys.yaml that take effect although `StartOptions` does not list them. */
+const otherSettings = {
+  partitions: aNumber,
+  leaders: aString,
+  zones: anArray,
+  deadNodeTimeout: milliseconds,
+};
+
+const checkOptions = optionsOf<StartOptions>({
+  nodes: aNumber,
+  engine: oneOf(engineNames),
+  command: anything,
+  ready: aString,
+  consensus: oneOf(consensusNames),
+  replication: aNumber,
+  conflicts: anObject,
+  redis: aBoolean,
+  bug: aString,
+  timeoutMs: milliseconds,
+  ...otherSettings,
+});
+
 const name = 'test';
 const timeoutMsDefault = 60_000;
 
 /** Resolves when every partition has a leader, or every server of `command` is ready. */
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
+  checkOptions(options, 'options', 'startCluster');
   const { timeoutMs = timeoutMsDefault, bug, redis, command, ready, ...wanted } = options;
   const servers =
     (command ?? ready) === undefined ? undefined : describeServers(command ?? [], ready);
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
   const guard = guardCluster({ root: home });
   try {
-    await startFresh(name, wanted, {
-      home,
-      bug,
-      servers,
-      servesRedis: redis,
-      limit: { timeoutMs },
-    });
+    await forCaller(
+      startFresh(name, wanted, {
+        home,
+        bug,
+        servers,
+        servesRedis: redis,
+        limit: { timeoutMs },
+      }),
+    );
     return new LiveTestCluster({ home, name, guard });
   } catch (cause) {
     await guard.end();

@@ -57,7 +57,7 @@ test('a single node is not believed', async () => {
   await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
     code: 'timeout',
     outcome: 'failed',
-    message: 'get: only 1 of 4 nodes answered in 150 ms',
+    message: 'get: only 1 of 4 nodes answered in 150 ms (key "k")',
   });
 });
 
@@ -88,7 +88,8 @@ test('a read is repeated when all nodes contradict each other', async () => {
 test('an error names the node that contradicts the others', async () => {
   play(says('a'), says('b'));
   await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
-    message: 'get: only 2 of 4 nodes answered in 150 ms; node1 and node2 gave different answers',
+    message:
+      'get: only 2 of 4 nodes answered in 150 ms; node1 and node2 gave different answers (key "k")',
   });
 });
 
@@ -120,7 +121,8 @@ test('a write without enough answers has an unknown outcome', async () => {
   play(writes);
   await expect(db.put('k', 'v', { timeoutMs: 150 })).rejects.toMatchObject({
     code: 'outcome-unknown',
-    message: 'put was sent, but only 1 of 4 nodes answered in 150 ms: it may still take effect',
+    message:
+      'put was sent, but only 1 of 4 nodes answered in 150 ms: it may still take effect (key "k")',
   });
 });
 

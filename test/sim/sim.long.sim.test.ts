@@ -178,3 +178,10 @@ test.each([
 ])('the options %j are refused', async (options, message) => {
   await expect(simulate(options as SimulateOptions, () => undefined)).rejects.toThrow(message);
 });
+
+test('an argument of the wrong type is named as in a real cluster', async () => {
+  const error = await failure({ seeds: 1 }, async () => {
+    await (await connect()).batch({ get: 'k' } as never);
+  });
+  expect(error.message).toContain('batch: operations must be an array, not an object');
+});

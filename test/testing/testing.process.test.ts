@@ -25,7 +25,10 @@ describe('a cluster in a test', () => {
     expect(await cluster.start()).toEqual(['node2']);
     await cluster.partition('node1', ['node2', 'node3']);
     await vi.waitFor(() => db.put('a', '3', { via: 'node3' }), patiently);
-    await cluster.slow('node2', 20);
+    await cluster.slow('node2', '20ms');
+    await expect(cluster.waitFor('healthy' as never)).rejects.toThrow("unknown goal 'healthy'");
+    await expect(cluster.kill(['node1'] as never)).rejects.toThrow('kill: target must be');
+    await expect(cluster.kill('n1')).rejects.toHaveProperty('hint', 'did you mean node1?');
     await cluster.heal();
     await cluster.waitFor('converged', { timeoutMs: 120_000 });
     expect((await db.get('a')).text).toBe('3');

@@ -171,7 +171,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
     ['zeromq'],
     [
       ...['node:async_hooks', 'node:child_process', 'node:crypto', 'node:fs', 'node:fs/promises'],
-      ...['node:os', 'node:path', 'node:worker_threads'],
+      ...['node:os', 'node:path', 'node:util', 'node:worker_threads'],
     ],
   ),
   // Other databases with the interface of the client library.
@@ -303,7 +303,7 @@ export const folders: Readonly<Record<string, FolderRules>> = {
       search: 'values',
       terminal: 'values',
       world: 'values',
-      'core/model': 'types',
+      'core/model': 'values',
       checkers: 'values',
       client: 'values',
       cluster: 'values',

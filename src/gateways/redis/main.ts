@@ -3,7 +3,7 @@
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { connect } from '../../client/connect.ts';
+import { openClient } from '../../client/open-client.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { gatewayClient } from '../../faults/losses.ts';
 import { followJumps } from '../../home/clock-file.ts';
@@ -22,7 +22,7 @@ const { values } = parseArgs({ options: { port: text, home: text, node: text } }
 const { port = '', home = '', node = '' } = values;
 
 jumps.aheadMs = followJumps(home, Date.now);
-const db = await connect({ cluster: basename(home), home: dirname(home), name: gatewayClient });
+const db = await openClient({ cluster: basename(home), home: dirname(home), name: gatewayClient });
 const server = new RedisServer(new Gateway(db), new GatewayFaults(node, lossesIn(home)));
 const faults = new FaultPlayer({
   home,
