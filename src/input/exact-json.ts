@@ -3,7 +3,10 @@
 
 /** Spelled out, because V8 then skips ahead in the text. With `{16}` it tries every position. */
 const manyDigits = new RegExp('\\d'.repeat(16));
-const stringOrLongInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\w.+-])-?[1-9]\d{15,}(?![\d.eE])/g;
+const stringOrLongInteger =
+  /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\w.+-])-?[1-9]\d{15,}(?:\.0+)?(?![\d.eE])/g;
+/** Some programs write every number with a decimal point. */
+const zeroFraction = /\.0*$/;
 
 /** An integer beyond 2^53 becomes what `represent` makes of its digits. Throws like JSON.parse. */
 export function parseExactJson(
@@ -14,7 +17,7 @@ export function parseExactJson(
   const exact = text.replace(stringOrLongInteger, (token) =>
     token.startsWith('"') || Number.isSafeInteger(Number(token))
       ? token
-      : JSON.stringify(represent(token)),
+      : JSON.stringify(represent(token.replace(zeroFraction, ''))),
   );
   return JSON.parse(exact);
 }
@@ -22,9 +25,9 @@ export function parseExactJson(
 /** The number, or the digits of an integer that would be printed differently as a number. */
 export function numberOrDigits(written: string): number | string {
   const value = Number(written);
-  if (Number.isSafeInteger(value) || !/^[+-]?\d+$/.test(written)) return value;
-  const digits = written.replace(/^\+/, '');
-  return String(value) === digits ? value : digits;
+  if (Number.isSafeInteger(value)) return value;
+  const digits = written.replace(/^\+/, '').replace(zeroFraction, '');
+  return String(value) === digits || !/^-?\d+$/.test(digits) ? value : digits;
 }
 
 /** True for what `numberOrDigits` makes of an integer beyond 2^53. Arithmetic would round it. */

@@ -125,6 +125,11 @@ describe('an error', () => {
     }
   });
 
+  it('keeps its flags for the command line', () =>
+    inCluster(async (db) => {
+      await expect(db.put('k', 'v', { ifVersion: 3 })).rejects.toThrow('put: --if-version 3 does');
+    }));
+
   it('that the callback of a transaction throws is passed on as it is', () =>
     inCluster(async (simulated) => {
       const db = withCallerErrors(checkedDb(simulated));

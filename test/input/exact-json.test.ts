@@ -6,6 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseScript, runScript } from '../../commands/work/txn.ts';
 import { checkText } from '../../src/checkers/check.ts';
+import { parseEdn } from '../../src/checkers/file-rows.ts';
 import { stepBudget } from '../../src/checkers/result.ts';
 import { parseExactJson } from '../../src/input/exact-json.ts';
 import { readJson } from '../../src/viewer/local-server.ts';
@@ -30,6 +31,11 @@ describe('JSON', () => {
     const text = `[0.${odd},${odd}.5,1e-${odd},${odd}e1]`;
     expect(parseExactJson(text)).toEqual(JSON.parse(text));
     expect(() => parseExactJson(`0${odd}`)).toThrow(SyntaxError);
+  });
+
+  it('keeps the digits of an integer with a decimal point, as EDN does', () => {
+    expect(parseExactJson(`${odd}.0`)).toBe(odd);
+    expect(parseEdn(`${odd}.0`)).toMatchObject([{ value: odd }]);
   });
 
   it('is exact in the body of an HTTP request', async () => {
