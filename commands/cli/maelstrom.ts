@@ -14,15 +14,18 @@ export const nodesRange = { min: 1, max: 25 } as const;
 export const clientsRange = { min: 1, max: 1000 } as const;
 
 const helpGroup = 'MAELSTROM';
-const count = (description: string, range = { min: 1, max: 1000 }) =>
-  numberFlag({ description, ...range })({ helpGroup });
+const count = (description: string, max = 1000) =>
+  numberFlag({ description, min: 1, max })({ helpGroup });
 const recordedAnyway = () =>
   Flags.boolean({ description: 'no effect: dsys ui always shows the messages', helpGroup });
 
 export const maelstromFlags = {
   workload: Flags.string({ char: 'w', description: 'the workload', helpValue: 'NAME', helpGroup }),
   bin: Flags.string({ description: 'path of the program', helpValue: 'FILE', helpGroup }),
-  'node-count': count('number of nodes, named from n0', nodesRange),
+  'node-count': numberFlag({ description: 'number of nodes, named from n0', ...nodesRange })({
+    exclusive: ['nodes'],
+    helpGroup,
+  }),
   'time-limit': durationFlag({ description: 'as --time', exclusive: ['time'], helpGroup }),
   concurrency: Flags.string({
     description: 'number of clients; 2n is two for each node',
@@ -42,12 +45,13 @@ export const maelstromFlags = {
   }),
   'consistency-models': Flags.string({
     description: 'as --isolation; of a list, the strongest',
+    exclusive: ['isolation'],
     helpValue: 'LEVELS',
     helpGroup,
   }),
   'key-count': count('keys in use at the same time'),
   'max-txn-length': count('most steps in a transaction'),
-  'max-writes-per-key': count('about how many writes a key gets', { min: 1, max: 100_000 }),
+  'max-writes-per-key': count('about how many writes a key gets', 100_000),
   'log-stderr': Flags.boolean({ description: 'print the logs of the nodes', helpGroup }),
   'log-net-send': recordedAnyway(),
   'log-net-recv': recordedAnyway(),

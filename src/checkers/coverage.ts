@@ -5,6 +5,7 @@ import { type Evidence, noEvidence, omissionReasons } from './evidence.ts';
 import type { Operation, OperationHistory } from './history.ts';
 import type { Workload } from './models.ts';
 import type { CheckerResult } from './result.ts';
+import { stepsOf } from './store/accesses.ts';
 
 /** Returns why the result of the operation is not checked; null if it is. */
 type Omits = (operation: Operation) => string | null;
@@ -26,8 +27,20 @@ export function coverageOf(
     if (operation.outcome !== 'unknown') answered += 1;
   }
   const omitted = Object.entries(reasons).map(([reason, count]) => ({ reason, operations: count }));
-  return { ...noEvidence, operations: operations.length, answered, checked, omitted, warnings };
+  const counts = { operations: operations.length, answered, checked, omitted };
+  const isWriteOnly = workload === 'register' && checked > 0 && !operations.some(observesValue);
+  return { ...noEvidence, ...counts, warnings: isWriteOnly ? [...warnings, writeOnly] : warnings };
 }
+
+const writeOnly = 'nothing was read, so a lost write would not have been noticed';
+
+function observesValue(operation: Operation): boolean {
+  const { f, outcome } = operation;
+  if (outcome !== 'ok') return false;
+  return f === 'txn' ? stepsOf(operation).some(([step]) => step === 'r') : !blindWrites.includes(f);
+}
+
+const blindWrites = ['write', 'delete', 'append'];
 
 function omitsOf(history: OperationHistory, workload: Workload | null): Omits {
   const omitsResult = omitsResultOf(history, workload);

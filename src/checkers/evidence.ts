@@ -53,7 +53,7 @@ export const noEvidence: Evidence = {
 
 export const omissionReasons = {
   failed: 'failed without effect',
-  unknown: 'outcome unknown; writes count as possibly applied',
+  unknown: 'may or may not have taken effect',
   incomplete: 'the check could not be completed',
 } as const;
 
@@ -73,17 +73,20 @@ export function countsOf(kinds: readonly string[]): Readonly<Record<string, numb
 
 /** One omission for each reason. */
 export function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
-  const merged = new Map<string, Omission>();
-  for (const each of all) {
-    const before = merged.get(each.reason);
-    const keys = [...(before?.keys ?? []), ...(each.keys ?? [])];
-    merged.set(each.reason, {
-      reason: each.reason,
-      operations: (before?.operations ?? 0) + each.operations,
-      ...(keys.length > 0 && { keys }),
-    });
+  const merged = new Map<string, { operations: number; readonly keys: string[] }>();
+  for (const { reason, operations, keys = [] } of all) {
+    const sum = merged.get(reason) ?? { operations: 0, keys: [] };
+    merged.set(reason, sum);
+    sum.operations += operations;
+    for (const key of keys) sum.keys.push(key);
   }
-  return [...merged.values()].filter(({ operations, keys }) => operations > 0 || keys);
+  return [...merged]
+    .filter(([, { operations, keys }]) => operations > 0 || keys.length > 0)
+    .map(([reason, { operations, keys }]) => ({
+      reason,
+      operations,
+      ...(keys.length > 0 && { keys }),
+    }));
 }
 
 export function withContext(evidence: Evidence, context: RunContext): Evidence {

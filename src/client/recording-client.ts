@@ -76,9 +76,10 @@ export function recordTo(directory: string): Write {
   const flush = (): void => {
     try {
       appendFileSync(join(directory, recordingFiles.calls), lines.splice(0).join(''));
-    } catch {
-      // The program must not notice. If the recording has ended, there is no such file.
-      rmSync(join(directory, recordingFiles.start), { force: true });
+    } catch (cause) {
+      // The program must not notice. Without the directory, the recording has ended.
+      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT')
+        rmSync(join(directory, recordingFiles.start), { force: true });
     }
   };
   return (call) => {
@@ -90,18 +91,25 @@ interface RecorderOptions {
   /** The name of this client in the recording. */
   readonly client: string;
   readonly write: Write;
-  /** Asked before each call. Default: always. */
+  /** Asked before each line. Default: always. */
   readonly isOn?: () => boolean;
 }
 
+/** These are followed even while nothing is recorded, because a recording may start before they end. */
+const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
+
 export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
+  const writeIfOn: Write = (call) => {
+    if (isOn()) write(call);
+  };
   const recorded = recordedMethods(
     db,
-    (f, options) => new CallRecord({ client, write, f, options }),
+    (f, options) => new CallRecord({ client, write: writeIfOn, f, options }),
   );
   return new Proxy(db, {
     get(target, property) {
-      if (Object.hasOwn(recorded, property) && isOn()) return recorded[property as keyof Db];
+      if (writingMethods.includes(property) || (Object.hasOwn(recorded, property) && isOn()))
+        return recorded[property as keyof Db];
       const value: unknown = Reflect.get(target, property);
       return typeof value === 'function' ? value.bind(target) : value;
     },

@@ -8,6 +8,7 @@ import {
   mkdirSync,
   openSync,
   readSync,
+  renameSync,
   rmSync,
   statSync,
 } from 'node:fs';
@@ -19,7 +20,7 @@ import { advice, DsysError, dsys } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import { readJsonObjectIfAny, writeFileWhole } from '../home/atomic-files.ts';
 import { wallMs } from '../real-time.ts';
-import { latestCalls, operationsOf } from '../world/recorded-calls.ts';
+import { callsSince, latestCalls, operationsOf } from '../world/recorded-calls.ts';
 import { needsLink } from '../world/stage.ts';
 import type { Cluster } from './cluster.ts';
 import { type ClusterEvent, readEvents, worldEvents } from './events.ts';
@@ -54,8 +55,9 @@ export function recordingStart(cluster: Recorded, isPermanent: boolean): Recordi
 export function startRecording(cluster: Recorded, isPermanent = false): boolean {
   const directory = cluster.paths.recording;
   if (existsSync(directory)) return false;
-  const start = recordingStart(cluster, isPermanent);
   mkdirSync(directory, { mode: 0o700 });
+  // From now on, every call that ends is recorded.
+  const start = recordingStart(cluster, isPermanent);
   // A client that has seen the directory may have written already.
   closeSync(openSync(join(directory, recordingFiles.calls), 'a', 0o600));
   writeFileWhole(join(directory, recordingFiles.start), `${JSON.stringify(start)}\n`);
@@ -75,9 +77,16 @@ export function endRecording(cluster: Recorded): RecordedHistory & { readonly ru
   const run = createRun(cluster, 'recorded');
   saveHistory(run, recorded.history);
   saveSummary(run, { model: 'register', ...recorded.context });
-  if (!recording.start.isPermanent)
-    rmSync(cluster.paths.recording, { recursive: true, force: true });
+  if (!recording.start.isPermanent) deleteRecording(cluster.paths.recording);
   return { ...recorded, run };
+}
+
+/** Clients would create their file again while the directory is being emptied, so it is moved first. */
+function deleteRecording(directory: string): void {
+  const ended = `${directory}.ended`;
+  rmSync(ended, { recursive: true, force: true });
+  renameSync(directory, ended);
+  rmSync(ended, { recursive: true, force: true, maxRetries: 3 });
 }
 
 /** Deletes a recording that cannot be used. `from`: the `bytes` of an earlier result. */
@@ -91,7 +100,7 @@ export function readRecording({ paths }: Recorded, from = 0): Recording {
     });
   const start = readJsonObjectIfAny(join(directory, recordingFiles.start));
   if (typeof start?.at !== 'number' || typeof start.micros !== 'number') {
-    rmSync(directory, { recursive: true, force: true });
+    deleteRecording(directory);
     throw new DsysError({
       code: 'disk-full',
       message: 'the recording has gaps, because a program could not write to it; it was deleted',
@@ -155,7 +164,7 @@ export function historyOfRecording(
 ): RecordedHistory {
   const events = readEvents(cluster.paths);
   const clocks = { startMicros: start.micros, driftMs: driftMsOf(start, events) };
-  const { operations, context, excluded } = operationsOf(calls, clocks);
+  const { operations, context, excluded } = operationsOf(callsSince(calls, start.micros), clocks);
   return {
     history: formatHistory('intervals', operations, worldEvents(events, start.at), { isComplete }),
     operations: operations.length,

@@ -231,7 +231,10 @@ export class Trial {
     const isSpread = workload.latencies !== undefined;
     const findings = {
       difference: shortfallOf({ operations, failed, trouble }, plan.availability),
-      doubt: never ?? silence,
+      doubt:
+        never ??
+        silence ??
+        (operations === 0 ? 'the workload ended before its first request' : null),
       warnings: this.#extraFieldWarnings(),
       faults: { requested: plan.faults, effective: faults.effective },
     };

@@ -54,6 +54,7 @@ export class Performance implements Scene {
   readonly #faults: FaultName[] = [];
   readonly #operations = { all: 0, answered: 0, failed: 0 };
   #startMs = 0;
+  #isSetUp = false;
   #hasFaults = false;
   /** null: the run is over. */
   #resolve: ((ending: Ending | Promise<never>) => void) | null = null;
@@ -128,7 +129,8 @@ export class Performance implements Scene {
   }
 
   onOperation(error: unknown): void {
-    if (this.#resolve === null) return;
+    const isRefused = error instanceof DsysError && error.code === 'invalid-argument';
+    if (this.#resolve === null || !this.#isSetUp || isRefused) return;
     this.#operations.all += 1;
     this.#operations.failed += Number(error !== null);
     this.#operations.answered += Number(
@@ -214,6 +216,7 @@ export class Performance implements Scene {
     this.#startMs = this.agenda.nowMs;
     this.#setup.start();
     await this.#setup.returned;
+    this.#isSetUp = true;
     for (const actor of [...this.#programs.values(), this.#test]) actor.start();
     await this.#test.returned;
     // A rejection that the test has left unhandled is reported first.

@@ -194,11 +194,10 @@ export class LiveTestCluster implements TestCluster {
   async reset(): Promise<void> {
     const db = await connect({ cluster: this.#name, home: this.home });
     try {
-      await deleteAllKeys(db);
+      await (this.#history as TestHistory).reset(this.#cluster, () => deleteAllKeys(db));
     } finally {
       await db.close();
     }
-    this.#history?.reset(this.#cluster);
   }
 
   async check(options: CheckOptions = {}): Promise<CheckedCalls> {

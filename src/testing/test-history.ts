@@ -4,13 +4,14 @@
 
 import { checkText } from '../checkers/check.ts';
 import { resultLines } from '../checkers/check-report.ts';
-import { evidenceLines } from '../checkers/evidence.ts';
+import { evidenceLines, type Omission } from '../checkers/evidence.ts';
 import type { Operation } from '../checkers/history.ts';
 import { type HistoryResult, withFindings } from '../checkers/result.ts';
 import { stepsOf } from '../checkers/store/accesses.ts';
-import type { RecordedCall } from '../client/recording-client.ts';
+import { nowMicros, type RecordedCall } from '../client/recording-client.ts';
 import { type Cluster, consensusOf } from '../cluster/cluster.ts';
 import { readEvents } from '../cluster/events.ts';
+import { isRunning } from '../cluster/node-process.ts';
 import {
   historyOfRecording,
   type Recording,
@@ -21,7 +22,7 @@ import {
 import { invalidHistory } from '../cluster/run-timeline.ts';
 import { DsysError } from '../errors.ts';
 import { monotonicMs } from '../real-time.ts';
-import { latestCalls } from '../world/recorded-calls.ts';
+import { callsSince, latestCalls, mayHaveWritten } from '../world/recorded-calls.ts';
 import type { CheckedCalls, CheckOptions } from './api.ts';
 import type { Reproduction } from './reproduction.ts';
 
@@ -32,24 +33,34 @@ const memoryBytesMax = 400_000_000;
 export class TestHistory {
   /** The last reset. Its calls are the writes that may still take effect afterwards. */
   #since: Recording;
+  /** From `valuesOf`: what was written before the last reset. */
+  readonly #olderValues = new Set<string>();
 
   constructor(cluster: Cluster) {
     startRecording(cluster, true);
     this.#since = readRecording(cluster);
   }
 
-  /** All keys have been deleted. */
-  reset(cluster: Cluster): void {
-    const { calls, bytes } = this.#read(cluster);
-    // A write that has not arrived during a whole test will not arrive in the next one either.
-    const open = calls.filter((each) => each.call >= this.#since.start.micros && isOpenWrite(each));
-    this.#since = { start: recordingStart(cluster, true), calls: open, bytes };
+  async reset(cluster: Cluster, deleteAllKeys: () => Promise<unknown>): Promise<void> {
+    const deletionMicros = nowMicros();
+    await deleteAllKeys();
+    const { start: last, calls, bytes } = this.#read(cluster);
+    const start = recordingStart(cluster, true);
+    const isHealthy = last.faults.length + start.faults.length === 0 && allNodesRun(cluster);
+    const mayOutlast = (write: RecordedCall): boolean => {
+      if (!isOpen(write)) return (write.return ?? 0) >= deletionMicros && leavesValue(write);
+      // A write that has not arrived during a whole test without faults will not arrive later.
+      return write.call >= last.micros || !isHealthy;
+    };
+    const writes = calls.filter(mayHaveWritten);
+    for (const value of valuesOf(writes, 'write')) this.#olderValues.add(value);
+    this.#since = { start, calls: writes.filter(mayOutlast), bytes };
   }
 
   async check(cluster: Cluster, options: CheckOptions): Promise<CheckedCalls> {
     // Programs can use etcd with its own clients, which dsys does not see.
     const { allowUnwritten = cluster.file.etcd !== undefined } = options;
-    const recording = this.#read(cluster);
+    const { omitted, ...recording } = this.#withoutOlderReads(this.#read(cluster));
     const { history, operations, excluded, context } = historyOfRecording(cluster, recording, {
       isComplete: !allowUnwritten,
     });
@@ -57,7 +68,10 @@ export class TestHistory {
     const budget = { memoryBytesMax, isOver: () => monotonicMs() > endsAt };
     const checked = checkText(history, { budget, model: 'register' });
     if ('kind' in checked) throw invalidHistory('the recorded history', checked);
-    const result = withFindings(checked, context);
+    const result = withFindings(withFindings(checked, context), {
+      omitted: [omitted],
+      answered: omitted.operations,
+    });
     if (result.verdict === 'valid') return { operations, excluded, evidence: result.evidence };
     if (result.verdict === 'unknown') throw inconclusive(result);
     const { simulateMs = simulateMsDefault } = options;
@@ -67,26 +81,39 @@ export class TestHistory {
   #read(cluster: Cluster): Recording {
     const { start, calls: open, bytes: from } = this.#since;
     const { calls, bytes } = readRecording(cluster, from);
-    // A call that began before the reset may have taken effect before it, too.
-    const current = latestCalls([...open, ...calls]).flatMap((each) => {
-      if (each.call >= start.micros) return [each];
-      return isWrite(each) && each.outcome !== 'failed' ? [asOpenWrite(each)] : [];
-    });
-    return { start, calls: current, bytes };
+    return { start, calls: callsSince(latestCalls([...open, ...calls]), start.micros), bytes };
+  }
+
+  /** A replica that lags behind may still have the values from before the reset. */
+  #withoutOlderReads(recording: Recording): Recording & { readonly omitted: Omission } {
+    const current = new Set(valuesOf(recording.calls, 'write'));
+    const isOlder = (value: string) => this.#olderValues.has(value) && !current.has(value);
+    const calls = recording.calls.filter(
+      (each) => each.consistency !== 'one' || !valuesOf([each], 'read').some(isOlder),
+    );
+    const reason = 'reads at level one of values from before the reset';
+    const operations = recording.calls.length - calls.length;
+    return { ...recording, calls, omitted: { reason, operations } };
   }
 }
 
-function isWrite({ accesses }: RecordedCall): boolean {
-  return accesses.some((each) => 'write' in each || 'delta' in each);
+/** Each key with its value, as one text. */
+function valuesOf(calls: readonly RecordedCall[], field: 'read' | 'write'): readonly string[] {
+  return calls
+    .flatMap(({ accesses }) => accesses.filter((each) => typeof each[field] === 'string'))
+    .map((each) => JSON.stringify([each.key, each[field]]));
 }
 
-function isOpenWrite(call: RecordedCall): boolean {
-  const isTentative = call.consistency === 'one' && call.outcome === 'ok';
-  return isWrite(call) && (call.outcome === 'unknown' || isTentative);
+function isOpen({ outcome, consistency }: RecordedCall): boolean {
+  return outcome === 'unknown' || consistency === 'one';
 }
 
-function asOpenWrite(call: RecordedCall): RecordedCall {
-  return { ...call, outcome: 'unknown', return: null };
+function leavesValue({ accesses }: RecordedCall): boolean {
+  return accesses.some(({ write }) => typeof write === 'string');
+}
+
+function allNodesRun({ paths, nodes }: Cluster): boolean {
+  return nodes.every((node) => isRunning(paths, node));
 }
 
 function detailsOf({ why, unchecked, warnings, ...details }: HistoryResult) {

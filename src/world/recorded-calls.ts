@@ -27,6 +27,24 @@ export function latestCalls(lines: readonly RecordedCall[]): readonly RecordedCa
   return [...calls.values()].sort((a, b) => a.call - b.call);
 }
 
+/**
+ * The calls of a history that starts at this time. A write that began earlier may have taken effect before
+ * the start, among calls that are not known, so it counts as one without a response.
+ */
+export function callsSince(
+  calls: readonly RecordedCall[],
+  startMicros: number,
+): readonly RecordedCall[] {
+  return calls.flatMap((each) => {
+    if (each.call >= startMicros || each.accesses.some(({ excluded }) => excluded)) return [each];
+    return mayHaveWritten(each) ? [{ ...each, outcome: 'unknown', return: null }] : [];
+  });
+}
+
+export function mayHaveWritten({ outcome, accesses }: RecordedCall): boolean {
+  return (outcome === 'ok' || outcome === 'unknown') && accesses.some(isChange);
+}
+
 /** `calls`: from `latestCalls`. Times in the result are microseconds since `startMicros`. */
 export function operationsOf(
   calls: readonly RecordedCall[],

@@ -47,7 +47,7 @@ test('every operation is either checked, or left out with a reason', () => {
     'checked: 5 of 9 operations; 8 were answered',
     'left out: 1 (only the last read is checked)',
     'left out: 1 (failed without effect)',
-    'left out: 1 (outcome unknown; writes count as possibly applied)',
+    'left out: 1 (may or may not have taken effect)',
     'left out: 1 (no read followed them)',
   ]);
 });

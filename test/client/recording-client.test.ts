@@ -1,12 +1,15 @@
 // Tests `dsys record`: the calls of clients become a history, and what cannot be checked is counted.
 
+import { EventEmitter, once } from 'node:events';
 import { appendFileSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { checkText } from '../../src/checkers/check.ts';
 import { type HistoryResult, withFindings } from '../../src/checkers/result.ts';
+import type { Db } from '../../src/client/api.ts';
 import {
+  nowMicros,
   oncePerBurst,
   recordedDb,
   recordingFiles,
@@ -160,9 +163,10 @@ it('counts what it leaves out, with the reason and the keys', async () => {
 
 it('reads the lines of clients of earlier versions, and not one that is half written', () => {
   const call = { client: '7/1', key: 'a', outcome: 'ok' };
+  const now = nowMicros();
   const lines = [
-    { ...call, f: 'write', value: '1', call: 1, return: 2 },
-    { ...call, f: 'read', value: '1', call: 3, return: 4 },
+    { ...call, f: 'write', value: '1', call: now, return: now + 1 },
+    { ...call, f: 'read', value: '1', call: now + 2, return: now + 3 },
     { key: 'b', excluded: true },
   ];
   const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
@@ -180,6 +184,41 @@ it('records a program that runs already, and stops with the recording', async ()
   isOn = false;
   await recorded.put('a', '2');
   expect(verdict()).toMatchObject({ operations: 1, result: { verdict: 'valid' } });
+});
+
+it.each([
+  ['an increment', (db: Db) => db.incr('n')],
+  ['a transaction', (db: Db) => db.transaction((tx) => tx.incr('n'))],
+])('knows %s that was in flight when the recording started', async (_, increment) => {
+  endRecording(cluster);
+  const store = new MemoryStore();
+  const isOn = () => existsSync(cluster.paths.recording);
+  const db = recordedDb(store.db, { write, client: '1/1', isOn });
+  const network = new EventEmitter();
+  store.arrives = async () => void (await once(network, 'arrival'));
+  const early = increment(db);
+  while (network.listenerCount('arrival') === 0) await null;
+  store.arrives = async () => undefined;
+  startRecording(cluster);
+  await db.incr('n');
+  network.emit('arrival');
+  await early;
+  expect((await db.incr('n')).value).toBe(3);
+  expect(verdict()).toMatchObject({ operations: 3, result: { verdict: 'valid' } });
+});
+
+it('does not spoil the next recording if a client writes while there is none', async () => {
+  const { db } = recordedStore();
+  endRecording(cluster);
+  await db.put('a', '1');
+  startRecording(cluster);
+  await db.put('b', '1');
+  expect(verdict().operations).toBe(1);
+});
+
+it('warns if nothing was read', async () => {
+  await recordedStore().db.put('a', '1');
+  expect(verdict().result.evidence.warnings).toEqual([expect.stringMatching(/nothing was read/)]);
 });
 
 it('says that a recording has gaps if a client could not write to it', async () => {

@@ -130,6 +130,14 @@ test('faults that can hit nothing do not pass', async () => {
   expect(details).toMatchObject({ verdict: 'unknown', evidence: { checked: 5 } });
 });
 
+test('the calls of setup, and calls that are refused, are no evidence', async () => {
+  const setup: Program = async ({ connect }) => (await connect()).put('a', '1');
+  const { message } = await failure({ seeds: 5, faults: [], setup }, async ({ connect }) =>
+    (await connect()).get('').catch(() => undefined),
+  );
+  expect(message).toMatch(/^nothing was tested/);
+});
+
 test('a fault that loses no frame is neither counted nor told', async () => {
   const { message } = await failure({ seeds: 5, faults: ['lose'] }, async ({ connect }) =>
     (await connect()).transaction(() => 'reads and writes nothing'),

@@ -144,4 +144,33 @@ describe('cluster.check()', () => {
     await db.put('a', '2', patient);
     expect((await cluster.check()).operations).toBe(2);
   });
+
+  test('knows what a program has written during a reset', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    let [jobs, isReset] = [0, false];
+    const writer = (async () => {
+      while (!isReset) await db.put(`job${jobs++}`, 'x', patient);
+    })();
+    await eventually(() => jobs > 20);
+    await cluster.reset();
+    isReset = true;
+    await writer;
+    for (let job = 0; job < jobs; job++) await db.get(`job${job}`, patient);
+    expect((await cluster.check()).evidence.checked).toBeGreaterThanOrEqual(jobs);
+  });
+
+  test('leaves out what a replica has kept from before the reset', async () => {
+    await using cluster = await startCluster({ timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('a', 'old', { consistency: 'all', ...patient });
+    const stale = { consistency: 'one', via: 'node3', ...patient } as const;
+    await eventually(async () => (await db.get('a', stale)).found);
+    await cluster.partition(['node3']);
+    await cluster.reset();
+    expect((await db.get('a', stale)).text).toBe('old');
+    await db.get('a', patient);
+    const { evidence } = await cluster.check();
+    expect(evidence).toMatchObject({ operations: 2, checked: 1, omitted: [{ operations: 1 }] });
+  });
 });

@@ -87,9 +87,7 @@ function versionSeenBy(
   const first = writes.isUntouchedAt(access)
     ? initials.filter((each) => texts.includes(canonical(each)))
     : [];
-  const [write, ...others] = writes
-    .during(access)
-    .filter((each) => each !== access && mayWrite(each, found));
+  const [write, ...others] = writes.ofValues(found, access);
   if (write === undefined) return first.length === 1 ? initialLabel(first[0] ?? null) : undefined;
   return others.length > 0 || first.length > 0 ? undefined : writes.labelOf(write);
 }
@@ -101,21 +99,28 @@ function initialLabel(value: Json): Json {
 const plain = (value: Json): string =>
   typeof value === 'string' ? value.slice(0, 60) : show(value);
 
+/** What an increment without a response writes. No value has this canonical text. */
+const anyNumber = '';
+
 /** Finds the writes whose values a key may have held during an access. */
 class VisibleWrites {
   /** Those that have ended, in the order of their calls. */
   readonly #ended: readonly Access[];
   /** For each of them, the latest time at which its value or that of an earlier one is gone. */
   readonly #goneBy: number[] = [];
-  /** Those without a response, which may take effect at any later time. */
-  readonly #open: readonly Access[];
+  /** Those without a response, which may take effect at any later time, by the text of their value. */
+  readonly #open = new Map<string, Access[]>();
   readonly #overwrittenAt: (after: number) => number;
   readonly #labels = new Map<Access, Json>();
 
   constructor(writes: readonly Access[]) {
     this.#overwrittenAt = overwriteTimes(writes);
     this.#ended = writes.filter(({ times }) => times[1] !== null);
-    this.#open = writes.filter(({ times }) => times[1] === null);
+    for (const write of writes.filter(({ times }) => times[1] === null)) {
+      const value = valueWritten(write);
+      const text = value === undefined ? anyNumber : canonical(value);
+      if (this.#open.get(text)?.push(write) === undefined) this.#open.set(text, [write]);
+    }
     for (const write of this.#ended)
       this.#goneBy.push(Math.max(this.#goneBy.at(-1) ?? -Infinity, this.#goneAt(write)));
     const taken = new Set<string>();
@@ -140,14 +145,19 @@ class VisibleWrites {
     return this.#overwrittenAt(-Infinity) >= call;
   }
 
-  during(access: Access): readonly Access[] {
+  /** At least two of them, if there are that many. */
+  ofValues(values: readonly Json[], access: Access): readonly Access[] {
     const [call, end] = [access.times[0], endOf(access)];
     const from = firstWhere(this.#goneBy, (time) => time >= call);
     const until = firstWhere(this.#ended, ({ times }) => times[0] > end);
+    // The access itself may be one of the first three.
+    const open = [...values.map(canonical), anyNumber].flatMap(
+      (text) => this.#open.get(text)?.slice(0, 3) ?? [],
+    );
     return [
       ...this.#ended.slice(from, until).filter((each) => this.#goneAt(each) >= call),
-      ...this.#open.filter(({ times }) => times[0] <= end),
-    ];
+      ...open.filter(({ times }) => times[0] <= end),
+    ].filter((each) => each !== access && mayWrite(each, values));
   }
 
   #goneAt(write: Access): number {

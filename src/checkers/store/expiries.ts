@@ -1,6 +1,6 @@
 // Values with a TTL. Their expiry is an implied operation that deletes the value. It may happen from the
 // earliest time that the history states until the value is overwritten. If the history also states a
-// latest time, and nothing else writes the key until then, it must happen.
+// latest time, and no other write can replace the TTL until then, it must happen.
 
 import { type Access, endOf, isWrite, overwriteTimes, valueWritten } from './accesses.ts';
 
@@ -10,7 +10,8 @@ export function expiriesOf(
   initialExpires: boolean,
 ): readonly Access[] {
   const writes = accesses.filter(isWrite);
-  const clearedAt = overwriteTimes(writes.filter((write) => !keepsTtl(write)));
+  const replacing = writes.filter((write) => !keepsTtl(write));
+  const clearedAt = overwriteTimes(replacing);
   // If a later write can inherit the TTL, it is not known which value expires.
   const isInherited = writes.some(keepsTtl);
   const [first] = accesses;
@@ -20,20 +21,18 @@ export function expiriesOf(
       expiryOf(first, [first.times[0], clearedAt(Number.NEGATIVE_INFINITY)], 'unknown'),
     );
   let earlierEnd = Number.NEGATIVE_INFINITY;
-  for (const [at, write] of writes.entries()) {
+  for (const [at, write] of replacing.entries()) {
     const hasOverlap = earlierEnd >= write.times[0] || write.outcome !== 'ok';
     earlierEnd = Math.max(earlierEnd, endOf(write));
     if (typeof write.expiry !== 'object') continue;
     const [earliest, latest] = write.expiry;
-    const nextCall = writes[at + 1]?.times[0] ?? Number.POSITIVE_INFINITY;
-    const until = clearedAt(endOf(write));
-    if (latest !== null && !hasOverlap && nextCall > latest)
-      expiries.push(expiryOf(write, [earliest, latest], 'ok'));
-    else if (earliest <= until) {
-      const expiry = expiryOf(write, [earliest, until], 'unknown');
-      const input = [valueWritten(write) ?? null, null];
-      expiries.push(isInherited ? expiry : { ...expiry, f: 'cas', input });
-    }
+    const nextCall = replacing[at + 1]?.times[0] ?? Number.POSITIVE_INFINITY;
+    const isDue = latest !== null && !hasOverlap && nextCall > latest;
+    const until = isDue ? latest : clearedAt(endOf(write));
+    if (earliest > until) continue;
+    const expiry = expiryOf(write, [earliest, until], isDue ? 'ok' : 'unknown');
+    const input = [valueWritten(write) ?? null, null];
+    expiries.push(isInherited ? expiry : { ...expiry, f: 'cas', input });
   }
   return expiries;
 }

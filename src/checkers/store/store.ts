@@ -21,7 +21,15 @@ import {
   unknownResult,
   within,
 } from '../result.ts';
-import { type Access, accessesByKey, endOf, isWrite, mayWrite, valuesFound } from './accesses.ts';
+import {
+  type Access,
+  accessesByKey,
+  endOf,
+  isWrite,
+  mayWrite,
+  stepsOf,
+  valuesFound,
+} from './accesses.ts';
 import { type CheckedKey, checkAtomicity, sharedKeys } from './atomicity.ts';
 import { counter, counterByVersions } from './counter.ts';
 import { expiriesOf, keepsTtl } from './expiries.ts';
@@ -43,6 +51,8 @@ interface StoreOptions {
 
 export function checkStore(operations: readonly Operation[], options: StoreOptions): CheckerResult {
   const about = { model: 'register', operations: operations.length };
+  const [internal] = operations.flatMap(internalAnomalies);
+  if (internal !== undefined) return resultOf(about, [internal]);
   const shared = sharedKeys(operations);
   const [checked, assumed]: [CheckedKey[], KeyAssumptions[]] = [[], []];
   let undecided: CheckerResult | undefined;
@@ -70,6 +80,21 @@ export function checkStore(operations: readonly Operation[], options: StoreOptio
   return result;
 }
 
+/** Later reads of a key in a transaction must return what it has last read or written there. */
+function internalAnomalies(operation: Operation): readonly Anomaly[] {
+  if (operation.f !== 'txn' || operation.outcome !== 'ok') return [];
+  const known = new Map<string, Json>();
+  for (const [f, key, value = null] of stepsOf(operation)) {
+    const expected = known.get(String(key));
+    known.set(String(key), value);
+    if (f === 'w' || expected === undefined || canonical(expected) === canonical(value)) continue;
+    const seen = `the transaction on line ${operation.line} read key ${show(String(key))} as ${show(value)}`;
+    const why = `${seen}, but its own earlier steps require ${show(expected)}`;
+    return [{ name: 'internal', why, story: [], witness: [operation] }];
+  }
+  return [];
+}
+
 const nothingAssumed = { unwritten: [], inherited: undefined, writes: [] };
 
 function checkKey(
@@ -78,12 +103,13 @@ function checkKey(
   { conventions, allowUnwritten, budget }: StoreOptions,
 ): CheckedKey & { readonly result: CheckerResult } {
   const strong = recorded.filter(({ f }) => f !== 'read-one');
+  const explicit = [...strong, ...writes].sort((a, b) => a.times[0] - b.times[0]);
   // Only a read shows that a value has no TTL.
   const mayExpire =
     allowUnwritten && recorded.some((each) => keepsTtl(each) || each.outcome === 'fail');
   const accessesFrom = (initial: Json): readonly Access[] => {
-    const implied = [...writes, ...expiriesOf(strong, mayExpire && initial !== null)];
-    return ranked([...strong, ...implied].map((each) => ({ ...each })));
+    const expiries = expiriesOf(explicit, mayExpire && initial !== null);
+    return ranked([...explicit, ...expiries].map((each) => ({ ...each })));
   };
   const results: CheckerResult[] = [];
   for (const initial of initials) {

@@ -34,12 +34,12 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
   const found = unwrittenValues(accesses, done);
   const inherited = found.find(({ access }) => isEarly(access));
   const others = isCounter ? [] : found.filter((each) => each !== inherited);
-  const hasFailedCas = accesses.some(({ f, outcome }) => f === 'cas' && outcome === 'fail');
+  const failedCas = accesses.find(({ f, outcome }) => f === 'cas' && outcome === 'fail');
   const initials = [
     inherited?.value ?? null,
     null,
     ...done.filter(isEarly).flatMap((each) => valuesFound(each).slice(0, 1)),
-    ...(hasFailedCas ? [unreadValue] : []),
+    ...(failedCas === undefined ? [] : [unreadValue]),
   ];
   return {
     initials: [...new Map(initials.map((each) => [canonical(each), each])).values()],
@@ -49,7 +49,8 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
       ...access,
       ...{ f: 'write', client: null, input: value, output: null, expiry: undefined },
       outcome: 'unknown',
-      times: [accesses[0]?.times[0] ?? 0, null],
+      // Until it is read, only a failed comparison can depend on it.
+      times: [Math.min(access.times[0], failedCas?.times[0] ?? Infinity), null],
       isImplied: true,
     })),
   };
