@@ -59,6 +59,8 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     expect((await db.incr('n', -5)).value).toBe(15);
     await db.put('n', 'many');
     expect(await failure(db.incr('n'))).toEqual({ code: 'not-a-number', outcome: 'failed' });
+    await db.put('n', '9007199254740993');
+    expect(await failure(db.incr('n', -5))).toEqual({ code: 'not-a-number', outcome: 'failed' });
   });
 
   test('conditions', async () => {
