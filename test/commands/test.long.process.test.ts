@@ -158,7 +158,7 @@ it.each([
   ['brodcast -- x', 'did you mean broadcast?'],
   ['echo --latency 100 -- x', 'did you mean 100ms?'],
   ['echo --latency 2.5 -- x', 'did you mean 2.5ms?'],
-  ['echo --node-count 3 -- x', 'did you mean --nodes?'],
+  ['echo --node-count 3 --nodes 5 -- x', '--node-count'],
   ['echo --faults skew -- x', 'needs the clock'],
   ['echo --rate 9999 --time 1h -- x', 'a million operations'],
 ])('test %s is refused before anything starts', async (words, text) => {
