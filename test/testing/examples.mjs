@@ -86,7 +86,7 @@ function simulateEverywhere() {
     write('src/pay.test.mjs', example.replace('node:test', name));
     const [, file] = expectFailure(
       `${command} src/pay.test.mjs`,
-      /is lost \(src.pay.test.mjs:9:.*?replay (\S+json)/s,
+      / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s,
     );
     expectFailure(`npx dsys replay ${file}`, /in the same way\ntrace \w+, as before/);
   }
