@@ -88,7 +88,7 @@ function simulateEverywhere() {
       `${command} src/pay.test.mjs`,
       / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s,
     );
-    expectFailure(`npx dsys replay ${file}`, /in the same way\ntrace \w+, as before/);
+    expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace \w+, as before/ms);
   }
   run('npx', ['dsys', 'test', '--new', 'ts']);
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
