@@ -9,7 +9,7 @@ import type { Database } from './database.ts';
 import { openDatabase } from './open-database.ts';
 import type { ClientPlatform } from './platform.ts';
 import { loadPlatform } from './real-platform.ts';
-import { oncePerBurst, recordedDb, recordTo } from './recording-client.ts';
+import { cachedBriefly, recordedDb, recordTo } from './recording-client.ts';
 import { invalid } from './requests.ts';
 
 async function openCluster(
@@ -52,6 +52,6 @@ export async function openClient(options: ConnectOptions): Promise<Db> {
   return recordedDb(db, {
     client: `${process.pid}/${++opened}`,
     write: recordTo(recording),
-    isOn: oncePerBurst(() => existsSync(recording)),
+    isOn: cachedBriefly(() => existsSync(recording)),
   });
 }

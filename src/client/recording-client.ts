@@ -99,12 +99,9 @@ interface RecorderOptions {
 const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
 
 export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
-  const writeIfOn: Write = (call) => {
-    if (isOn()) write(call);
-  };
   const recorded = recordedMethods(
     db,
-    (f, options) => new CallRecord({ client, write: writeIfOn, f, options }),
+    (f, options) => new CallRecord({ client, write, isOn, f, options }),
   );
   return new Proxy(db, {
     get(target, property) {
@@ -116,22 +113,16 @@ export function recordedDb(db: Db, { client, write, isOn = () => true }: Recorde
   });
 }
 
-const burstMsMax = 1;
+/** How long a client may take to notice that a recording has started or ended. */
+export const noticeMsMax = 2;
 
-/**
- * Calls that begin together share one answer, because asking the file system takes a tenth of the time of a
- * call. The answer is forgotten as soon as the program has waited for anything, also synchronously.
- */
-export function oncePerBurst(ask: () => boolean, nowMs = monotonicMs): () => boolean {
-  let last: { readonly answer: boolean; readonly atMs: number } | null = null;
-  const forget = (): void => {
-    last = null;
-  };
+/** Asking the file system takes a tenth of the time of a call, so calls share a recent answer. */
+export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => boolean {
+  let [answer, askedMs] = [false, Number.NEGATIVE_INFINITY];
   return () => {
     const atMs = nowMs();
-    if (last === null) void Promise.resolve().then(forget);
-    if (last === null || atMs - last.atMs > burstMsMax) last = { answer: ask(), atMs };
-    return last.answer;
+    if (atMs - askedMs >= noticeMsMax) [answer, askedMs] = [ask(), atMs];
+    return answer;
   };
 }
 
@@ -139,43 +130,36 @@ export function oncePerBurst(ask: () => boolean, nowMs = monotonicMs): () => boo
 const idPrefix = nowMicros().toString(36);
 let lastId = 0;
 
-/** One call of a client, from its start to its end. */
+interface CallFacts extends RecorderOptions, Pick<RecordedCall, 'f' | 'byMs'> {
+  readonly options?: ReadOptions | undefined;
+}
+
+/** One call of a client, from its start to its end. Its accesses are only computed for a recording. */
 export class CallRecord {
-  readonly #write: Write;
-  readonly #fields: Omit<RecordedCall, 'accesses' | 'call' | 'return' | 'outcome'>;
-  #accesses: readonly KeyAccess[] = [];
+  readonly #given: CallFacts;
+  readonly #number = ++lastId;
+  #accesses: () => readonly KeyAccess[] = () => [];
   #call = nowMicros();
 
-  constructor(
-    given: Pick<RecordedCall, 'client' | 'f' | 'byMs'> & {
-      readonly write: Write;
-      readonly options?: ReadOptions | undefined;
-    },
-  ) {
-    const { write, options, ...fields } = given;
-    this.#write = write;
-    const id = `${idPrefix}.${++lastId}`;
-    this.#fields = { ...fields, id, via: options?.via, consistency: options?.consistency };
+  constructor(given: CallFacts) {
+    this.#given = given;
   }
 
   /** The request is about to be sent, and cannot take effect earlier. */
-  send(accesses: readonly KeyAccess[]): this {
+  send(accesses: () => readonly KeyAccess[]): this {
     this.#accesses = accesses;
     this.#call = nowMicros();
-    this.#record(null, 'unknown');
+    if (this.#isOn()) this.#record(this.#number, null, 'unknown', accesses());
     return this;
   }
 
   /** Records a result of its own, for a call that returns one after the other. */
   addResult(accesses: readonly KeyAccess[]): void {
-    const id = `${idPrefix}.${++lastId}`;
-    const times = { call: this.#call, return: nowMicros() };
-    this.#write({ ...this.#fields, id, accesses, ...times, outcome: 'ok' });
+    if (this.#isOn()) this.#record(++lastId, nowMicros(), 'ok', accesses);
   }
 
   end(outcome: RecordedCall['outcome'], accesses = this.#accesses): void {
-    this.#accesses = accesses;
-    this.#record(nowMicros(), outcome);
+    if (this.#isOn()) this.#record(this.#number, nowMicros(), outcome, accesses());
   }
 
   /** `accessesOf`: what the call has done, once its result is known. */
@@ -185,7 +169,7 @@ export class CallRecord {
   ): Promise<Result> {
     try {
       const result = await work();
-      this.end('ok', accessesOf?.(result));
+      this.end('ok', accessesOf && (() => accessesOf(result)));
       return result;
     } catch (cause) {
       this.end(outcomeOf(cause));
@@ -193,9 +177,19 @@ export class CallRecord {
     }
   }
 
-  #record(end: number | null, outcome: RecordedCall['outcome']): void {
-    const accesses = this.#accesses;
-    this.#write({ ...this.#fields, accesses, call: this.#call, return: end, outcome });
+  #isOn(): boolean {
+    return this.#given.isOn?.() ?? true;
+  }
+
+  #record(
+    number: number,
+    end: number | null,
+    outcome: RecordedCall['outcome'],
+    accesses: readonly KeyAccess[],
+  ): void {
+    const { write, isOn, options, ...fields } = this.#given;
+    const [id, via, consistency] = [`${idPrefix}.${number}`, options?.via, options?.consistency];
+    write({ ...fields, id, via, consistency, accesses, call: this.#call, return: end, outcome });
   }
 }
 
@@ -207,12 +201,15 @@ function outcomeOf(cause: unknown): RecordedCall['outcome'] {
 type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
 
 function recordedMethods(db: Db, begin: Begin): Partial<Db> {
-  const write = (key: string, value: string | null, options: PutOptions | undefined) => {
-    const access = { key, write: value, ifVersion: options?.ifVersion, ttlMs: options?.ttlMs };
+  const write = (key: string, value: unknown, options: PutOptions | undefined) => {
+    const { ifVersion, ttlMs } = options ?? {};
+    // The caller may reuse a buffer, so the value is looked at only once.
+    let access: KeyAccess | undefined;
+    const accessOf = () => (access ??= { key, write: recordedValue(value), ifVersion, ttlMs });
     return (work: () => ReturnType<Db['put']>) =>
       begin('write', options)
-        .send([access])
-        .observe(work, ({ version }) => [{ ...access, version: version.index }]);
+        .send(() => [accessOf()])
+        .observe(work, ({ version }) => [{ ...accessOf(), version: version.index }]);
   };
   return {
     get: (key, options) =>
@@ -220,12 +217,11 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
         () => db.get(key, options),
         (result) => [readOf(key, result)],
       ),
-    put: (key, value, options) =>
-      write(key, recordedValue(value), options)(() => db.put(key, value, options)),
+    put: (key, value, options) => write(key, value, options)(() => db.put(key, value, options)),
     del: (key, options) => write(key, null, options)(() => db.del(key, options)),
     incr: (key, delta = 1, options = {}) =>
       begin('incr', options)
-        .send([{ key, delta }])
+        .send(() => [{ key, delta }])
         .observe(
           () => db.incr(key, delta, options),
           ({ value, version }) => [{ key, delta, write: String(value), version: version.index }],
@@ -234,7 +230,7 @@ function recordedMethods(db: Db, begin: Begin): Partial<Db> {
     batch(operations, options) {
       const asked = Array.isArray(operations) ? operations.flatMap(accessOfBatch) : [];
       return begin('txn')
-        .send(asked)
+        .send(() => asked)
         .observe(
           () => db.batch(operations, options),
           ({ values }) => [...values.map((each) => readOf(each.key, each)), ...asked],
@@ -290,7 +286,10 @@ function recordedTransaction<Result>(
       attempt = own;
       const result = await callback(own);
       // After a timeout, the callback goes on although nothing will be committed.
-      if (own.writesAny && !isOver) record.send(own.accesses);
+      if (own.writesAny && !isOver) {
+        const { accesses } = own;
+        record.send(() => accesses);
+      }
       return result;
     }, options);
   return record

@@ -44,7 +44,7 @@ export async function advanceTime(
     // A recording must know when values with a TTL may have expired.
     const write = existsSync(paths.recording) ? recordTo(paths.recording) : () => undefined;
     const record = new CallRecord({ client: String(process.pid), f: 'advance', byMs, write }).send(
-      [],
+      () => [],
     );
     writeJump(paths.root, { atMs: wallMs() + noticeMs, beforeMs, aheadMs: beforeMs + byMs });
     await Promise.all([syncAll([clockFile(paths.root), paths.root]), pause(noticeMs + lookMs)]);

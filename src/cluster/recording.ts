@@ -15,7 +15,12 @@ import {
 import { join } from 'node:path';
 import { countsOf, type FaultEvidence, type RunContext } from '../checkers/evidence.ts';
 import { formatHistory } from '../checkers/write-history.ts';
-import { nowMicros, type RecordedCall, recordingFiles } from '../client/recording-client.ts';
+import {
+  noticeMsMax,
+  nowMicros,
+  type RecordedCall,
+  recordingFiles,
+} from '../client/recording-client.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
 import type { LiveEffect } from '../faults/fault.ts';
 import { readJsonObjectIfAny, writeFileWhole } from '../home/atomic-files.ts';
@@ -56,7 +61,8 @@ export function startRecording(cluster: Recorded, isPermanent = false): boolean 
   const directory = cluster.paths.recording;
   if (existsSync(directory)) return false;
   mkdirSync(directory, { mode: 0o700 });
-  // From now on, every call that ends is recorded.
+  // After this pause, every call that ends is recorded.
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, noticeMsMax + 1);
   const start = recordingStart(cluster, isPermanent);
   // A client that has seen the directory may have written already.
   closeSync(openSync(join(directory, recordingFiles.calls), 'a', 0o600));

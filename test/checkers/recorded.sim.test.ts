@@ -60,7 +60,9 @@ class Run {
   readonly db = recordedDb(this.store.db, { client: '1', write: this.write });
 
   advance(byMs: number): void {
-    const record = new CallRecord({ client: '0', f: 'advance', byMs, write: this.write }).send([]);
+    const record = new CallRecord({ client: '0', f: 'advance', byMs, write: this.write }).send(
+      () => [],
+    );
     this.store.nowMs += byMs;
     record.end('ok');
   }

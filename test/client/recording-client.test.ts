@@ -9,8 +9,9 @@ import { checkText } from '../../src/checkers/check.ts';
 import { type HistoryResult, withFindings } from '../../src/checkers/result.ts';
 import type { Db } from '../../src/client/api.ts';
 import {
+  cachedBriefly,
+  noticeMsMax,
   nowMicros,
-  oncePerBurst,
   recordedDb,
   recordingFiles,
   recordTo,
@@ -232,18 +233,15 @@ it('says that a recording has gaps if a client could not write to it', async () 
   expect(existsSync(recording)).toBe(false);
 });
 
-it('asks again whether it is on after the program has waited, in any way', async () => {
+it('asks again whether it is on before a recording counts as started', () => {
   let [isOn, nowMs] = [false, 0];
-  const ask = oncePerBurst(
+  const ask = cachedBriefly(
     () => isOn,
     () => nowMs,
   );
   ask();
   isOn = true;
   expect(ask()).toBe(false);
-  await null;
+  nowMs += noticeMsMax;
   expect(ask()).toBe(true);
-  isOn = false;
-  nowMs += 2;
-  expect(ask()).toBe(false);
 });
