@@ -160,8 +160,13 @@ export class VoteRequests implements Invariant {
     const { role, term, lastIndex } = raft.view();
     const pre = role === 'pre-candidate';
     const lastTerm = raft.termAt(lastIndex) ?? 0;
-    const name = requestName(group, { pre, term: pre ? term + 1 : term, lastIndex, lastTerm });
-    this.#nodes.get(machine).objections.add(name, this.#objection(machine, group, raft));
+    const request = { pre, term: pre ? term + 1 : term, lastIndex, lastTerm };
+    const { objections } = this.#nodes.get(machine);
+    const objection = this.#objection(machine, group, raft);
+    objections.add(requestName(group, request), objection);
+    // The first election of a new group needs no message, so it can follow a PreVote that no view shows.
+    if (!pre && term === 1)
+      objections.add(requestName(group, { ...request, pre: true }), objection);
   }
 
   #objection(machine: MachineView, group: GroupId, raft: Raft): string | null {
