@@ -25,7 +25,7 @@ const generated = {
   commands: () => commandReference(readCommands()),
 };
 
-const reference = 'docs/commands.md';
+const reference = 'docs/reference/commands.md';
 
 describe(reference, () => {
   for (const [name, render] of Object.entries(generated)) {
@@ -55,12 +55,14 @@ describe('README.md', () => {
     const text = read('README.md');
     expect(text).toContain(`${limits.keyBytesMax / 1024} KiB`);
     expect(text).toContain(`${limits.valueBytesMax / (1 << 20)} MiB`);
-    expect(read('docs/limits.md')).toContain(`${limits.frameBytesMax / (1 << 20)} MiB`);
-    expect(read('docs/limits.md')).toContain(limits.pendingRequestsMax.toLocaleString('en'));
+    expect(read('docs/reference/limits.md')).toContain(`${limits.frameBytesMax / (1 << 20)} MiB`);
+    expect(read('docs/reference/limits.md')).toContain(
+      limits.pendingRequestsMax.toLocaleString('en'),
+    );
   });
 
-  it('mentions every folder of src/ in docs/house.md', () => {
-    const house = read('docs/house.md');
+  it('mentions every folder of src/ in docs/internals/architecture.md', () => {
+    const house = read('docs/internals/architecture.md');
     for (const folder of readdirSync(join(root, 'src'), { withFileTypes: true })) {
       if (folder.isDirectory()) expect(house).toContain(`  ${folder.name}/`);
     }
@@ -96,10 +98,12 @@ describe('the documentation', () => {
   });
 
   it('has decision records with consecutive numbers, a situation and a decision', () => {
-    const records = readdirSync(join(root, 'docs/decisions')).sort();
+    const records = readdirSync(join(root, 'docs/internals/decisions')).sort();
     records.forEach((name, index) => {
       expect(name.slice(0, 4)).toBe(`${String(index + 1).padStart(3, '0')}-`);
-      expect(read(`docs/decisions/${name}`)).toMatch(/\*\*Situation\.\*\*[\s\S]*\*\*Decided\.\*\*/);
+      expect(read(`docs/internals/decisions/${name}`)).toMatch(
+        /\*\*Situation\.\*\*[\s\S]*\*\*Decided\.\*\*/,
+      );
     });
   });
 });

@@ -1,4 +1,4 @@
-// Runs every example of docs/library.md that uses dsys. It must print what its comments say.
+// Runs every example of docs/guide/library.md that uses dsys. It must print what its comments say.
 
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../commands/lab.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
-const page = readFileSync(`${root}/docs/library.md`, 'utf8');
+const page = readFileSync(`${root}/docs/guide/library.md`, 'utf8');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)]
   .map(([, code = '']) => code)
   .filter((code) => code.includes("from 'dsys'"));
@@ -25,7 +25,7 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-describe('the examples of docs/library.md', () => {
+describe('the examples of docs/guide/library.md', () => {
   it('exist', () => expect(examples.length).toBeGreaterThan(10));
 
   it.each(examples.map((code, at) => ({ at: at + 1, code })))('number $at', async ({ code }) => {

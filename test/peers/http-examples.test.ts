@@ -1,4 +1,4 @@
-// The examples of docs/http.md, with curl, Python and Go.
+// The examples of docs/guide/http.md, with curl, Python and Go.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 import { Lab } from '../commands/lab.ts';
 import { startServer } from '../commands/served.ts';
 
-const page = readFileSync(new URL('../../docs/http.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/guide/http.md', import.meta.url), 'utf8');
 const lab = await Lab.open();
 await lab.up();
 const { child, url, token } = await startServer(lab);

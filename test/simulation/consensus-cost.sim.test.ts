@@ -1,4 +1,4 @@
-// Counts what one put costs in an idle cluster, and compares it with the table in docs/consensus.md.
+// Counts what one put costs in an idle cluster, and compares it with the table in docs/guide/consensus.md.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -60,7 +60,7 @@ async function costsOf(consensus: ConsensusName): Promise<readonly number[]> {
 
 it('is as documented', async () => {
   const [raft, pbft] = [await costsOf('raft'), await costsOf('pbft')];
-  const text = readFileSync(join(packageRoot(), 'docs/consensus.md'), 'utf8');
+  const text = readFileSync(join(packageRoot(), 'docs/guide/consensus.md'), 'utf8');
   const rows = ['messages between nodes', 'signatures', 'synced disk writes'];
   for (const [at, row] of rows.entries())
     expect(text).toContain(`| ${row} | ${raft[at]} | ${pbft[at]} |`);

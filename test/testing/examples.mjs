@@ -1,4 +1,4 @@
-// `node test/testing/examples.mjs TARBALL`: does what docs/testing.md describes, in an empty project with the
+// `node test/testing/examples.mjs TARBALL`: follows docs/guide/testing.md in an empty project with the
 // installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several
 // versions of TypeScript. Needs the npm registry, so .ci/run calls it and `npm test` does not.
 
@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
 const [, , tarball = ''] = process.argv;
-const page = readFileSync(new URL('../../docs/testing.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/guide/testing.md', import.meta.url), 'utf8');
 const examples = [...page.matchAll(/```(?:ts|js)\n(\/\/ (\S+\.test\.m?[jt]s).*?)```/gs)];
 if (examples.length !== 4) throw new Error(`found ${examples.length} examples instead of 4`);
 const [, pnpmSettings = ''] = /```yaml\n(.*?)```/s.exec(page) ?? [];
@@ -62,9 +62,9 @@ function compileEverywhere() {
     }
 }
 
-/** The first example of docs/simulating-your-code.md must fail in each runner, and be repeated there. */
+/** The first example of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
 function simulateEverywhere() {
-  const text = readFileSync(new URL('../../docs/simulating-your-code.md', import.meta.url), 'utf8');
+  const text = readFileSync(new URL('../../docs/guide/simulating-your-code.md', import.meta.url), 'utf8');
   const [, example] = /```js\n(.*?)```/s.exec(text);
   const env = {
     ...process.env,
