@@ -21,7 +21,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['elastic', ['elastic']],
   ['rolling', ['rolling']],
   ['programs', ['programs']],
-  ['worlds', ['worlds']],
+  ['simulate', ['simulate']],
   ['samples', ['samples']],
 ]);
 

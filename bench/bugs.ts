@@ -1,7 +1,7 @@
 // `npm run bugs`: starts a cluster with each known bug (`dsys up --bug`), and checks that its workload and
 // `dsys check` find it within a minute. Then checks that the same workloads accuse no normal cluster.
 
-import { knownBugs } from '../src/cluster/broken-program.ts';
+import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
 import { BenchCluster } from './cluster.ts';
 import { type Cleanup, type Outcome, runProgram } from './program.ts';
 

@@ -3,10 +3,10 @@
 // After each step the replicas are balanced with max/mean ≤ 1.30. Goal: for 99 % of the partitions,
 // the longest unavailability in a step is at most 500 ms.
 
-import type { Db } from '../src/client/api.ts';
-import { groupViews } from '../src/cluster/pending-moves.ts';
-import { type Balance, balanceOf, sharesOf } from '../src/cluster/report.ts';
-import { waitUntil } from '../src/cluster/wait-until.ts';
+import type { Db } from '../src/database/client/api.ts';
+import { groupViews } from '../src/lab/cluster/membership/pending-moves.ts';
+import { type Balance, balanceOf, sharesOf } from '../src/lab/cluster/status/report.ts';
+import { waitUntil } from '../src/lab/cluster/wait-until.ts';
 import { divergences, isSettled, type ReplicaState } from './checks.ts';
 import { BenchCluster } from './cluster.ts';
 import { PartitionLoad, percentile } from './partition-load.ts';

@@ -2,9 +2,9 @@
 // the next commit in its partition. No acknowledged write may be lost. Goal: a median of at most
 // 500 ms.
 
-import type { Db } from '../src/client/api.ts';
-import { waitUntil } from '../src/cluster/wait-until.ts';
 import { seededRandom } from '../src/core/model/random.ts';
+import type { Db } from '../src/database/client/api.ts';
+import { waitUntil } from '../src/lab/cluster/wait-until.ts';
 import { BenchCluster, killNow } from './cluster.ts';
 import { runProgram } from './program.ts';
 import { firstPut, smallValue } from './store.ts';

@@ -3,9 +3,9 @@
 // the time when an operation was due until one is acknowledged again.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Db } from '../src/client/api.ts';
-import { DsysError } from '../src/errors.ts';
-import { groupOfKey } from '../src/wire/key-hash.ts';
+import type { Db } from '../src/database/client/api.ts';
+import { DsysError } from '../src/foundation/errors.ts';
+import { groupOfKey } from '../src/foundation/wire/key-hash.ts';
 import { RegisterCheck, type WriteOutcome } from './checks.ts';
 
 /** One operation per partition in this time. With 64 partitions this makes 640 per second. */

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { packageRoot } from '../src/home/package.ts';
+import { packageRoot } from '../src/foundation/package.ts';
 
 export const dsysProgram = join(packageRoot(), 'bin', 'dsys.js');
 

@@ -7,7 +7,7 @@ import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { packageRoot } from '../src/home/package.ts';
+import { packageRoot } from '../src/foundation/package.ts';
 import { type Outcome, runProgram } from './program.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'dsys-samples-'));

@@ -2,8 +2,8 @@
 // all kinds, then `dsys check`. The seed selects operations and faults, but a run cannot be repeated
 // exactly, because real processes have real timing.
 
-import { disturbances } from '../src/world/random-faults.ts';
-import { workloadNames } from '../src/world/workloads.ts';
+import { disturbances } from '../src/verification/faults/generate-faults.ts';
+import { workloadNames } from '../src/verification/workloads/workloads.ts';
 import { BenchCluster } from './cluster.ts';
 import { type Outcome, runProgram } from './program.ts';
 

@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { packageRoot } from '../src/home/package.ts';
+import { packageRoot } from '../src/foundation/package.ts';
 import { BenchCluster } from './cluster.ts';
 import { runFor } from './load.ts';
 import { cpuMs } from './processes.ts';

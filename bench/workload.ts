@@ -1,9 +1,9 @@
 // The load of a torture run. Each worker writes unique values to its own keys, reads them back, and
 // increments shared counters. All results are checked.
 
-import type { Db } from '../src/client/api.ts';
 import type { Random } from '../src/core/model/random.ts';
-import { DsysError } from '../src/errors.ts';
+import type { Db } from '../src/database/client/api.ts';
+import { DsysError } from '../src/foundation/errors.ts';
 import { CounterCheck, RegisterCheck, type WriteOutcome } from './checks.ts';
 
 const keysPerWorker = 16;

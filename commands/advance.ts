@@ -1,11 +1,11 @@
 // `dsys advance TIME`: lets the time of the whole cluster jump forward.
 
-import { advanceTime } from '../src/cluster/advance.ts';
-import { openCluster } from '../src/cluster/cluster.ts';
-import { exactDuration } from '../src/home/settings.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { exactDuration } from '../src/foundation/home/settings.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { advanceTime } from '../src/lab/cluster/faults/advance.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Advance extends DsysCommand<typeof Advance> {
   static override summary = 'let time jump forward, so that values and locks expire';

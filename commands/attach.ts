@@ -1,9 +1,9 @@
 // `dsys attach NAME URL`: adds an etcd cluster that runs elsewhere.
 
-import { runnable } from '../src/terminal/invocation.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
-import { selectCluster } from './cli/selection.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { selectCluster } from '../src/ui/cli/selection.ts';
 
 const timeoutMs = 10_000;
 
@@ -20,7 +20,7 @@ export default class Attach extends DsysCommand<typeof Attach> {
   static override examples = ['<%= config.bin %> attach prod etcd://10.0.0.5:2379'];
 
   async execute({ args }: Input<typeof Attach>): Promise<Shown> {
-    const { attach } = await import('../src/cluster/create.ts');
+    const { attach } = await import('../src/lab/cluster/lifecycle/create.ts');
     const { paths, nodes } = await attach(args.name, args.url, { timeoutMs });
     const selection = await selectCluster(paths.name);
     return {

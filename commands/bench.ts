@@ -1,14 +1,14 @@
 // `dsys bench`: measures throughput and latency under load from one process.
 
-import { openStore } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { exitCodes } from '../src/errors.ts';
-import { writeFileWhole } from '../src/home/atomic-files.ts';
-import { benchLines, levelsChart, levelsLines } from '../src/terminal/bench-view.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, consistencyFlag, numberFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import type { Output, Shown } from './cli/output.ts';
+import { writeFileWhole } from '../src/foundation/atomic-files.ts';
+import { exitCodes } from '../src/foundation/errors.ts';
+import { openStore } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, consistencyFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import type { Output, Shown } from '../src/ui/cli/output.ts';
+import { benchLines, levelsChart, levelsLines } from '../src/ui/terminal/bench-view.ts';
 
 export default class Bench extends DsysCommand<typeof Bench> {
   static override summary = 'measure throughput and latency';
@@ -55,7 +55,7 @@ export default class Bench extends DsysCommand<typeof Bench> {
       seed,
     };
     const cluster = await openStore(flags.name);
-    const { runBench } = await import('../src/cluster/bench.ts');
+    const { runBench } = await import('../src/lab/bench/bench.ts');
     output.note(`${op} at ${consistency}, ${clients} in flight, ${seconds} s …`);
     const { result, failure } = await interruptible((signal) =>
       withConnection(cluster, (db) => runBench(db, plan, signal)),
@@ -80,7 +80,7 @@ async function benchLevels(
   output: Output,
 ): Promise<Shown> {
   const cluster = await openStore(flags.name);
-  const { compareLevels } = await import('../src/cluster/levels.ts');
+  const { compareLevels } = await import('../src/lab/bench/consistency-levels.ts');
   const plan = { clients: Math.min(clientsMax, flags.clients), seconds: flags.seconds };
   const progress = await output.phases();
   const results = await interruptible((signal) =>

@@ -1,21 +1,21 @@
 // `dsys check [RUN|FILE|-]`: checks a recorded history, by default the newest run of a workload. Exit
 // code 0 for valid, 1 for invalid, 2 for unknown.
 
-import { type CheckOptions, checkText } from '../src/checkers/check.ts';
-import { resultJson, resultLines } from '../src/checkers/check-report.ts';
-import { isolations } from '../src/checkers/findings.ts';
-import { modelNamed, modelNames } from '../src/checkers/models.ts';
-import { type HistoryResult, withFindings } from '../src/checkers/result.ts';
-import { type FoundHistory, findHistory } from '../src/cluster/history-file.ts';
-import { invalidHistory, recordedTimeline, violationOf } from '../src/cluster/run-timeline.ts';
-import { DsysError } from '../src/errors.ts';
-import { didYouMean } from '../src/home/did-you-mean.ts';
-import { parseExactJson } from '../src/input/exact-json.ts';
-import { verdictText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { type Shown, verdictCodes } from './cli/output.ts';
-import { writePage } from './cli/viewer.ts';
+import { didYouMean } from '../src/foundation/did-you-mean.ts';
+import { DsysError } from '../src/foundation/errors.ts';
+import { parseExactJson } from '../src/foundation/input/exact-json.ts';
+import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
+import { invalidHistory, recordedTimeline, violationOf } from '../src/lab/runs/run-timeline.ts';
+import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { type Shown, verdictCodes } from '../src/ui/cli/output.ts';
+import { writePage } from '../src/ui/cli/viewer.ts';
+import { verdictText } from '../src/ui/terminal/text.ts';
+import { type CheckOptions, checkText } from '../src/verification/checkers/check.ts';
+import { modelNamed, modelNames } from '../src/verification/checkers/models.ts';
+import { resultJson, resultLines } from '../src/verification/checkers/report.ts';
+import { type HistoryResult, withFindings } from '../src/verification/checkers/result.ts';
+import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
 
 const levelNames = isolations.map(({ name }) => name);
 

@@ -1,12 +1,12 @@
 // `dsys clients refuse|reset|ignore|slow|lose|readonly NODE…`: faults between clients and a node or the Redis
 // gateway, as an application sees them.
 
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { clientWays, lossesMax } from '../src/faults/fault.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from './cli/fault.ts';
-import { numberFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { clientWays, lossesMax } from '../src/database/faults/fault.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
+import { numberFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const ruleFlags = {
   key: Flags.string({ description: "lose: only for keys with this pattern, such as 'order:*'" }),
@@ -67,7 +67,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<Shown> {
     const { checkDisturbance, clientFaults, lossRule } = await import(
-      '../src/cluster/client-faults.ts'
+      '../src/lab/cluster/faults/client-faults.ts'
     );
     const { words, delayMs } = withDelay([args.node ?? []].flat());
     const how = clientWays.find((each) => each === args.how) ?? 'refuse';

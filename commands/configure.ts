@@ -1,12 +1,12 @@
 // `dsys configure`: shows or changes the settings of a running cluster.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { ranges } from '../src/home/settings.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
+import { ranges } from '../src/foundation/home/settings.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -32,7 +32,7 @@ export default class Configure extends DsysCommand<typeof Configure> {
 
   async execute({ flags, output }: Input<typeof Configure>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const { configureCluster } = await import('./work/configure.ts');
+    const { configureCluster } = await import('../src/lab/cluster/membership/configure.ts');
     const { replication, 'dead-node-timeout': deadNodeTimeoutMs, wait } = flags;
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const result = await withProgress(output, timeoutMs, (limit, progress) =>

@@ -1,12 +1,12 @@
 // `dsys conflicts [KEY]`: shows writes at `one` that collided with another write, and which one won.
 
-import type { Conflict, ConflictingWrite } from '../src/client/api.ts';
-import { columns } from '../src/terminal/columns.ts';
-import { oneLine, printable } from '../src/terminal/text.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { jsonValue, operate } from './cli/data.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import type { Conflict, ConflictingWrite } from '../src/database/client/api.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { jsonValue, operate } from '../src/ui/cli/data.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { columns } from '../src/ui/terminal/columns.ts';
+import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Conflicts extends DsysCommand<typeof Conflicts> {
   static override summary = 'show writes that lost against a concurrent write';

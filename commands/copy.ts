@@ -1,9 +1,9 @@
 // `dsys copy FROM TO`: copies keys from one cluster to another.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
   static override summary = 'copy keys from one cluster to another';
@@ -24,7 +24,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
   static override examples = ['<%= config.bin %> copy lab prod --prefix user:'];
 
   async execute({ args, flags }: Input<typeof Copy>): Promise<Shown> {
-    const { copyKeys } = await import('../src/cluster/copy.ts');
+    const { copyKeys } = await import('../src/lab/cluster/data/copy.ts');
     const [from, to] = [await openCluster(args.from), await openCluster(args.to)];
     const startedAt = performance.now();
     const keys = await copyKeys(from, to, flags.prefix ?? '');

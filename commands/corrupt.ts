@@ -1,11 +1,11 @@
 // `dsys corrupt NODE…`: makes a node lie to clients or to other nodes.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { corruptionWarning, describeCorruption } from '../src/cluster/fault-effects.ts';
-import { corruptions } from '../src/faults/fault.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { faultFlags, nodesArgument, runFault } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { corruptions } from '../src/database/faults/fault.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { corruptionWarning, describeCorruption } from '../src/lab/cluster/faults/fault-effects.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Corrupt extends DsysCommand<typeof Corrupt> {
   static override summary = 'make a node lie';

@@ -1,9 +1,9 @@
 // `dsys del KEY`: deletes a key; succeeds even if the key does not exist.
 
-import { DsysCommand, type Input } from './cli/command.ts';
-import { shownWrite } from './cli/data.ts';
-import { dataFlags, fenceFlag, ifVersionFlag, keyArgument } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { shownWrite } from '../src/ui/cli/data.ts';
+import { dataFlags, fenceFlag, ifVersionFlag, keyArgument } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Del extends DsysCommand<typeof Del> {
   static override summary = 'delete a key';

@@ -1,12 +1,12 @@
 // `dsys demo`: runs a short demonstration on a temporary cluster.
 
-import { advice, dsys } from '../src/errors.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import { durationFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
-import type { DemoStep } from './work/demo.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import type { DemoStep } from '../src/lab/cluster/lifecycle/demo.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { durationFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 30_000;
 
@@ -19,7 +19,7 @@ export default class Demo extends DsysCommand<typeof Demo> {
   static override examples = ['<%= config.bin %> demo'];
 
   async execute({ flags, output }: Input<typeof Demo>): Promise<Shown> {
-    const { runDemo } = await import('./work/demo.ts');
+    const { runDemo } = await import('../src/lab/cluster/lifecycle/demo.ts');
     const steps: DemoStep[] = [];
     const report = (step: DemoStep): void => {
       steps.push(step);

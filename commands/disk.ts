@@ -1,8 +1,8 @@
 // `dsys disk slow|full NODE…`: makes the disk of a node slow or full.
 
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Disk extends DsysCommand<typeof Disk> {
   static override summary = 'make the disk of a node slow or full';

@@ -1,11 +1,11 @@
 // `dsys doctor`: checks this machine and suggests fixes. Exit code 1 if a check fails.
 
-import { adviceText } from '../src/errors.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import type { Palette } from '../src/terminal/text.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
-import type { CheckResult } from './work/doctor.ts';
+import { adviceText } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import type { CheckResult } from '../src/lab/cluster/status/doctor.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import type { Palette } from '../src/ui/terminal/text.ts';
 
 export default class Doctor extends DsysCommand<typeof Doctor> {
   static override summary = 'check this machine';
@@ -13,8 +13,8 @@ export default class Doctor extends DsysCommand<typeof Doctor> {
   static override examples = ['<%= config.bin %> doctor'];
 
   async execute(_input: Input<typeof Doctor>): Promise<Shown> {
-    const { runDoctor } = await import('./work/doctor.ts');
-    const { paletteFor } = await import('../src/terminal/text.ts');
+    const { runDoctor } = await import('../src/lab/cluster/status/doctor.ts');
+    const { paletteFor } = await import('../src/ui/terminal/text.ts');
     const checks = await runDoctor();
     const failed = checks.filter((check) => check.verdict === 'fail');
     return {

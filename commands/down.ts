@@ -1,8 +1,8 @@
 // `dsys down [NODE…]`: stops nodes and keeps their data.
 
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 10_000;
 
@@ -19,14 +19,14 @@ export default class Down extends DsysCommand<typeof Down> {
   static override examples = ['<%= config.bin %> down'];
 
   async execute({ args, flags, output }: Input<typeof Down>): Promise<Shown> {
-    const { openStoppable, stopNodes } = await import('../src/cluster/down.ts');
+    const { openStoppable, stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
     const cluster = await openStoppable(flags.name);
     const { damage } = cluster;
     if (damage !== null)
       output.note(`cluster.json cannot be used, so nodes are found by their processes: ${damage}`);
     const words = args.node === undefined ? [] : [args.node].flat();
     const result = await stopNodes(cluster, words, flags.timeout ?? defaultTimeoutMs);
-    const { unmatchedRules } = await import('../src/cluster/faults.ts');
+    const { unmatchedRules } = await import('../src/lab/cluster/faults/faults.ts');
     if (words.length === 0)
       for (const warning of unmatchedRules(cluster)) output.note(`warning: ${warning}`);
     const { stopped, already } = result;

@@ -1,10 +1,10 @@
 // `dsys drop --kind KIND LINK…`: loses all messages of one kind between nodes.
 
-import { linksOf } from '../src/cluster/target.ts';
-import { messageKinds } from '../src/faults/fault.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { expectLink, faultFlags, linkArgument, oneWayFlag, runFault } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { messageKinds } from '../src/database/faults/fault.ts';
+import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { expectLink, faultFlags, linkArgument, oneWayFlag, runFault } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Drop extends DsysCommand<typeof Drop> {
   static override summary = 'lose all messages of one kind between nodes';

@@ -1,6 +1,6 @@
 // `dsys dup LINK…`: delivers some of the messages between nodes twice.
 
-import { ShareCommand } from './cli/fault.ts';
+import { ShareCommand } from '../src/ui/cli/fault.ts';
 
 export default class Dup extends ShareCommand {
   static override summary = 'duplicate some of the messages between nodes';

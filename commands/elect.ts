@@ -1,14 +1,14 @@
 // `dsys elect NAME --candidate VALUE`: waits until the candidate is elected, and stays in office. Without a
 // candidate it shows who is in office.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { printable } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { hold } from './cli/holding.ts';
-import { interruptible } from './cli/interrupt.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { hold } from '../src/ui/cli/hold-lock.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Elect extends DsysCommand<typeof Elect> {
   static override summary = 'win an election, or watch who does';

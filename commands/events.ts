@@ -1,14 +1,14 @@
 // `dsys events [-f]`: tells what happened to the cluster.
 
-import { type Cluster, consensusOf, openCluster } from '../src/cluster/cluster.ts';
-import { type ClusterEvent, followEvents, readEvents } from '../src/cluster/events.ts';
-import { ClusterEvents } from '../src/cluster/timelines.ts';
-import type { TimelineEvent } from '../src/timeline/event.ts';
-import { Picture } from '../src/timeline/picture.ts';
-import { sentenceOf } from '../src/timeline/teller.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, numberFlag, quietFlag } from './cli/flags.ts';
-import { nothing, type Shown } from './cli/output.ts';
+import { Picture } from '../src/database/timeline/cluster-state.ts';
+import type { TimelineEvent } from '../src/database/timeline/event.ts';
+import { sentenceOf } from '../src/database/timeline/format-event.ts';
+import { type Cluster, consensusOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { type ClusterEvent, followEvents, readEvents } from '../src/lab/cluster/events.ts';
+import { ClusterEvents } from '../src/lab/cluster/status/timelines.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import { nothing, type Shown } from '../src/ui/cli/output.ts';
 
 export default class Events extends DsysCommand<typeof Events> {
   static override summary = 'show the event history';

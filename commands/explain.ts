@@ -1,11 +1,11 @@
 // `dsys explain KEY|OPERATION`: what happened to a key, or why an operation failed.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { folded } from '../src/terminal/columns.ts';
-import { oneLine } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, quietFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { folded } from '../src/ui/terminal/columns.ts';
+import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Explain extends DsysCommand<typeof Explain> {
   static override summary =
@@ -32,7 +32,7 @@ export default class Explain extends DsysCommand<typeof Explain> {
   ];
 
   async execute({ args, flags }: Input<typeof Explain>): Promise<Shown> {
-    const { explain, explainTested } = await import('./work/explain.ts');
+    const { explain, explainTested } = await import('../src/lab/cluster/status/explain.ts');
     const found =
       explainTested(args.subject) ?? (await explain(await openCluster(flags.name), args.subject));
     const { steps, began } = found;
@@ -44,9 +44,9 @@ export default class Explain extends DsysCommand<typeof Explain> {
         steps: steps.map((step) => ({ ...step, t: step.t - (began ?? step.t) })),
       },
       text: async () => {
-        const { mermaidLines } = await import('../src/terminal/sequence-diagram.ts');
+        const { mermaidLines } = await import('../src/ui/terminal/sequence-diagram.ts');
         if (flags.mermaid) return mermaidLines(found).map(oneLine);
-        const { sequenceLines } = await import('../src/terminal/sequence-diagram.ts');
+        const { sequenceLines } = await import('../src/ui/terminal/sequence-diagram.ts');
         const width = Math.min(process.stdout.columns || 80, 120);
         const diagram = sequenceLines(found, width).map(oneLine);
         return [...sentences.map(wrapped), ...(diagram.length === 0 ? [] : ['', ...diagram])];

@@ -1,14 +1,11 @@
 // `dsys export FORMAT`: writes files for other programs: those that run a production etcd cluster, and
 // those that monitor a cluster of dsys.
 
-import { openCluster } from '../src/cluster/cluster.ts';
 import { assert } from '../src/core/model/assert.ts';
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { ranges } from '../src/home/settings.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, numberFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { ranges } from '../src/foundation/home/settings.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
 import {
   type Exported,
   forCompose,
@@ -18,7 +15,10 @@ import {
   forSystemd,
   forTraces,
   writeExported,
-} from './work/export.ts';
+} from '../src/lab/cluster/export.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const defaultNodes = 3;
 

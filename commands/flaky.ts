@@ -1,6 +1,6 @@
 // `dsys flaky LINK…`: loses some of the messages between nodes.
 
-import { ShareCommand } from './cli/fault.ts';
+import { ShareCommand } from '../src/ui/cli/fault.ts';
 
 export default class Flaky extends ShareCommand {
   static override summary = 'lose some of the messages between nodes';

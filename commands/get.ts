@@ -1,14 +1,14 @@
 // `dsys get KEY`: prints only the value on stdout, details on stderr. Exit code 4 if the key does
 // not exist. A file or pipe receives the exact bytes; on a terminal a line break is added.
 
-import type { ReadResult } from '../src/client/api.ts';
-import { dsys } from '../src/errors.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { printable } from '../src/terminal/text.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import { evidence, jsonValue, keyNotFound, operate } from './cli/data.ts';
-import { dataFlags, fenceFlag, keyArgument } from './cli/flags.ts';
-import type { Output, Shown } from './cli/output.ts';
+import type { ReadResult } from '../src/database/client/api.ts';
+import { dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { evidence, jsonValue, keyNotFound, operate } from '../src/ui/cli/data.ts';
+import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
+import type { Output, Shown } from '../src/ui/cli/output.ts';
+import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Get extends DsysCommand<typeof Get> {
   static override summary = 'read a value';

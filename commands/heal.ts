@@ -1,12 +1,12 @@
 // `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { faultWarnings } from '../src/cluster/fault-warnings.ts';
-import { countedFaultReport, endFaults, unmatchedRules } from '../src/cluster/faults.ts';
-import { faultLine } from '../src/terminal/status-view.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
+import { countedFaultReport, endFaults, unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { faultLine } from '../src/ui/terminal/status-view.ts';
 
 export default class Heal extends DsysCommand<typeof Heal> {
   static override summary = 'end all faults, or one; does not start or resume nodes';

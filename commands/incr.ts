@@ -1,10 +1,10 @@
 // `dsys incr KEY [N]`: adds to an integer exactly once and prints the result.
 
-import { parseWhole } from '../src/home/settings.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { shownWrite } from './cli/data.ts';
-import { dataFlags, fenceFlag, keyArgument } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { parseWhole } from '../src/foundation/home/settings.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { shownWrite } from '../src/ui/cli/data.ts';
+import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const bounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
 

@@ -1,10 +1,10 @@
 // `dsys init`: writes a commented dsys.yaml into the current directory.
 
-import { advice, dsys } from '../src/errors.ts';
-import { createConfigFile } from '../src/home/settings.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
+import { createConfigFile } from '../src/foundation/home/settings.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Init extends DsysCommand<typeof Init> {
   static override summary = 'write a dsys.yaml with the settings of a cluster';

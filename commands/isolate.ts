@@ -1,8 +1,8 @@
 // `dsys isolate NODE…`: separates nodes from all other nodes.
 
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { faultFlags, nodesArgument, runFault } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Isolate extends DsysCommand<typeof Isolate> {
   static override summary = 'separate nodes from all other nodes';

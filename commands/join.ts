@@ -1,11 +1,11 @@
 // `dsys join [NAME]`: adds a node and moves its share of the data to it.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag, zoneOfLabel } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -35,7 +35,7 @@ export default class Join extends DsysCommand<typeof Join> {
 
   async execute({ args, flags, output }: Input<typeof Join>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const { joinNode } = await import('../src/cluster/join.ts');
+    const { joinNode } = await import('../src/lab/cluster/membership/join.ts');
     const joined = await withProgress(
       output,
       flags.timeout ?? defaultTimeoutMs,

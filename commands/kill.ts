@@ -1,10 +1,10 @@
 // `dsys kill TARGET…`: kills processes and returns when they are gone.
 
-import { signalNames } from '../src/cluster/node-process.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { targetArgument, targetFlags } from './cli/flags.ts';
-import { runAction } from './cli/node-action.ts';
-import type { Shown } from './cli/output.ts';
+import { signalNames } from '../src/lab/cluster/processes/node-process.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { targetArgument, targetFlags } from '../src/ui/cli/flags.ts';
+import { runAction } from '../src/ui/cli/node-action.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Kill extends DsysCommand<typeof Kill> {
   static override summary = 'kill nodes (SIGKILL)';

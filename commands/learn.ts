@@ -1,9 +1,9 @@
 // `dsys learn [LESSON]`: lists the lessons, plays one on a cluster of its own, or checks its task. Exit
 // code 1 if the task is not solved.
 
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
-import { pageFlag, viewerFlags } from './cli/viewer.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 
 const ofPlaying = ['again', 'answers', 'seed', 'ui', 'html'];
 
@@ -54,14 +54,14 @@ export default class Learn extends DsysCommand<typeof Learn> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Learn>): Promise<Shown> {
-    const course = await import('./learning/course.ts');
+    const course = await import('../src/ui/cli/learn/course.ts');
     if (flags.check) return course.shownCheck(args.lesson);
     if (flags.solution) return course.shownSolution(args.lesson);
     if (flags.quit) return course.shownQuit();
     const word =
       args.lesson ?? (ofPlaying.some((flag) => flag in flags) ? course.nextLesson() : null);
     if (word === null) return course.shownLessons();
-    const { inBrowser, inTerminal } = await import('./learning/sitting.ts');
+    const { inBrowser, inTerminal } = await import('../src/ui/cli/learn/session.ts');
     return (flags.ui ? inBrowser : inTerminal)(word, flags, output);
   }
 }

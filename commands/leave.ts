@@ -1,11 +1,11 @@
 // `dsys leave NODE`: removes a node after moving its data.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -26,7 +26,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
 
   async execute({ args, flags, output }: Input<typeof Leave>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const { leaveCluster } = await import('../src/cluster/leave.ts');
+    const { leaveCluster } = await import('../src/lab/cluster/membership/leave.ts');
     const { force = false } = flags;
     const left = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
       leaveCluster(cluster, { node: args.node, force, limit }, progress),

@@ -1,9 +1,9 @@
 // `dsys lock NAME [-- COMMAND…]`: runs a command that no other holder of the lock runs at the same time.
 
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { hold } from './cli/holding.ts';
-import type { Shown } from './cli/output.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { hold } from '../src/ui/cli/hold-lock.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Lock extends DsysCommand<typeof Lock> {
   static override summary = 'hold a lock, for a command or until Ctrl-C';

@@ -1,11 +1,11 @@
 // `dsys locks`: shows who holds which lock.
 
-import type { LockInfo } from '../src/client/api.ts';
-import { openCluster } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import type { LockInfo } from '../src/database/client/api.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Locks extends DsysCommand<typeof Locks> {
   static override summary = 'show locks, elections and their holders';
@@ -20,7 +20,7 @@ export default class Locks extends DsysCommand<typeof Locks> {
     const locks: readonly LockInfo[] = state.locks;
     return {
       json: { locks },
-      text: async () => (await import('../src/terminal/status-view.ts')).lockLines(locks),
+      text: async () => (await import('../src/ui/terminal/status-view.ts')).lockLines(locks),
       names: locks.map(({ name }) => name),
     };
   }

@@ -1,12 +1,12 @@
 // `dsys logs [NODE…] [-f]`: shows the logs of the nodes, merged by time.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { followLogs, readLogs } from '../src/cluster/logs.ts';
-import { gatewayOf } from '../src/cluster/redis-gateway.ts';
-import { expectNode } from '../src/cluster/target.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, numberFlag, quietFlag } from './cli/flags.ts';
-import { nothing, type Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { expectNode } from '../src/lab/cluster/faults/target.ts';
+import { followLogs, readLogs } from '../src/lab/cluster/processes/logs.ts';
+import { gatewayOf } from '../src/lab/cluster/processes/redis-gateway.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import { nothing, type Shown } from '../src/ui/cli/output.ts';
 
 export default class Logs extends DsysCommand<typeof Logs> {
   static override summary = 'show node logs';

@@ -1,12 +1,12 @@
 // `dsys ls`: lists the clusters in DSYS_HOME.
 
-import type { ListedCluster } from '../src/cluster/probe.ts';
-import { advice, dsys } from '../src/errors.ts';
-import { selectedCluster } from '../src/home/home.ts';
-import { columns } from '../src/terminal/columns.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
+import { selectedCluster } from '../src/foundation/home/home.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import type { ListedCluster } from '../src/lab/cluster/status/probe.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { columns } from '../src/ui/terminal/columns.ts';
 
 export default class Ls extends DsysCommand<typeof Ls> {
   static override summary = 'list clusters';
@@ -14,8 +14,8 @@ export default class Ls extends DsysCommand<typeof Ls> {
   static override examples = ['<%= config.bin %> ls'];
 
   async execute({ output }: Input<typeof Ls>): Promise<Shown> {
-    const { clusterList } = await import('../src/cluster/probe.ts');
-    const { damagedClusters } = await import('../src/cluster/cluster.ts');
+    const { clusterList } = await import('../src/lab/cluster/status/probe.ts');
+    const { damagedClusters } = await import('../src/lab/cluster/cluster.ts');
     const damaged = damagedClusters().map(({ name, error: { message } }) => ({ name, message }));
     for (const { name, message } of damaged) output.note(`cluster ${name}: ${message}`);
     const clusters = clusterList(await selectedCluster());

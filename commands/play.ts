@@ -1,28 +1,28 @@
 // `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
-import { type Evidence, evidenceLines } from '../src/checkers/evidence.ts';
-import { expectAbility } from '../src/client/abilities.ts';
-import { type Cluster, kindOf, openCluster } from '../src/cluster/cluster.ts';
-import { withFreshCluster } from '../src/cluster/fresh.ts';
-import { withBareStage } from '../src/cluster/live-stage.ts';
-import { Film } from '../src/cluster/timelines.ts';
-import { assertNotInterrupted } from '../src/cluster/wait-until.ts';
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { templateNames } from '../src/home/package.ts';
-import { columns } from '../src/terminal/columns.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { passagePrinter } from '../src/terminal/passage-view.ts';
-import { askText, canAsk } from '../src/terminal/prompts.ts';
-import { durationText, paletteFor } from '../src/terminal/text.ts';
-import type { Tell } from '../src/timeline/passage.ts';
-import { abilitiesFor, playScenario } from '../src/world/play.ts';
-import { readScenario, type Scenario } from '../src/world/scenario.ts';
-import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import { type Output, type Shown, verdictCodes } from './cli/output.ts';
-import { pageFlag, pageLines, writePage } from './cli/viewer.ts';
+import { expectAbility } from '../src/database/client/capabilities.ts';
+import type { Tell } from '../src/database/timeline/passage.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { templateNames } from '../src/foundation/package.ts';
+import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { withFreshCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
+import { Film } from '../src/lab/cluster/status/timelines.ts';
+import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
+import { withBareStage } from '../src/lab/runs/live-system.ts';
+import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import { type Output, type Shown, verdictCodes } from '../src/ui/cli/output.ts';
+import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
+import { columns } from '../src/ui/terminal/columns.ts';
+import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
+import { askText, canAsk } from '../src/ui/terminal/prompts.ts';
+import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
+import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
+import { abilitiesFor, playScenario } from '../src/verification/scenarios/player.ts';
+import { readScenario, type Scenario } from '../src/verification/scenarios/scenario.ts';
 
 const startMsMax = 60_000;
 

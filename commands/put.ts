@@ -1,11 +1,17 @@
 // `dsys put KEY [VALUE]`: writes a value and shows which replicas acknowledged it.
 
 import type { VersionVector } from '../src/core/model/ids.ts';
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { readValue, shownWrite } from './cli/data.ts';
-import { dataFlags, durationFlag, fenceFlag, ifVersionFlag, keyArgument } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { readValue, shownWrite } from '../src/ui/cli/data.ts';
+import {
+  dataFlags,
+  durationFlag,
+  fenceFlag,
+  ifVersionFlag,
+  keyArgument,
+} from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
   static override summary = 'write a value';

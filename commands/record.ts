@@ -1,12 +1,12 @@
 // `dsys record on|off`: records what people and programs do, for `dsys check`.
 
-import { omissionText, uncheckedEvidence } from '../src/checkers/evidence.ts';
-import { openStore } from '../src/cluster/cluster.ts';
-import { endRecording, startRecording } from '../src/cluster/recording.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { openStore } from '../src/lab/cluster/cluster.ts';
+import { endRecording, startRecording } from '../src/lab/runs/recording.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { omissionText, uncheckedEvidence } from '../src/verification/checkers/evidence.ts';
 
 export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
   static override summary = 'record what people and programs do, for dsys check';

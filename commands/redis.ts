@@ -1,10 +1,10 @@
 // `dsys redis`: serves a running cluster to Redis clients.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { ranges } from '../src/home/settings.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, numberFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { ranges } from '../src/foundation/home/settings.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 const defaultPort = 6379;
 
@@ -25,7 +25,7 @@ export default class Redis extends DsysCommand<typeof Redis> {
 
   async execute({ flags }: Input<typeof Redis>): Promise<Shown> {
     const { gatewayPort, startGateway, stopGateway } = await import(
-      '../src/cluster/redis-gateway.ts'
+      '../src/lab/cluster/processes/redis-gateway.ts'
     );
     const cluster = await openCluster(flags.name);
     const { name } = cluster.paths;

@@ -1,11 +1,11 @@
 // `dsys replace NODE`: gives a node with a lost or damaged disk a new one.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -23,7 +23,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
 
   async execute({ args, flags, output }: Input<typeof Replace>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const { replaceNode } = await import('../src/cluster/leave.ts');
+    const { replaceNode } = await import('../src/lab/cluster/membership/leave.ts');
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const replaced = await withProgress(output, timeoutMs, (limit, progress) =>
       replaceNode(cluster, { node: args.node, limit }, progress),

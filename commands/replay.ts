@@ -1,23 +1,26 @@
 // `dsys replay FILE`: repeats a simulated run. Exit code 0 if it passes, 1 if it fails.
 
-import { DsysError } from '../src/errors.ts';
-import { readGivenFile, writeGivenFile } from '../src/home/atomic-files.ts';
-import { refuseStrayInJson } from '../src/input/text-file.ts';
-import { awaitDebugger, parseCase } from '../src/search/case-file.ts';
-import type { Plan } from '../src/simulation/plan.ts';
-import { type ExpectedFailure, parseReplayFile } from '../src/simulation/replay.ts';
-import { summaryOf } from '../src/simulation/run-totals.ts';
-import { isAlike } from '../src/simulation/shrink.ts';
-import { TimelineObserver } from '../src/simulation/timeline.ts';
-import { failureLines, planLines, timeLine } from '../src/terminal/simulation-view.ts';
-import { paletteFor } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { numberFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
-import { pageFlag, viewerFlags, withPage } from './cli/viewer.ts';
-import { type ExplainedRun, runWithStory } from './simulation/explain.ts';
-import { replayCase, shownCase } from './simulation/program.ts';
-import { runPlan } from './simulation/run.ts';
+import { readGivenFile, writeGivenFile } from '../src/foundation/atomic-files.ts';
+import { DsysError } from '../src/foundation/errors.ts';
+import { refuseStrayInJson } from '../src/foundation/input/text-file.ts';
+import { TimelineObserver } from '../src/simulation/cluster/observers/timeline.ts';
+import type { Plan } from '../src/simulation/cluster/plans/plan.ts';
+import {
+  type ExpectedFailure,
+  parseReplayFile,
+} from '../src/simulation/cluster/plans/plan-file.ts';
+import { isAlike } from '../src/simulation/cluster/plans/shrink-plan.ts';
+import { summaryOf } from '../src/simulation/cluster/run-totals.ts';
+import { awaitDebugger, parseCase } from '../src/simulation/search/replay-file.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { numberFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { type ExplainedRun, runWithStory } from '../src/ui/cli/simulation/explain.ts';
+import { replayCase, shownCase } from '../src/ui/cli/simulation/program.ts';
+import { runPlan } from '../src/ui/cli/simulation/run.ts';
+import { pageFlag, viewerFlags, withPage } from '../src/ui/cli/viewer.ts';
+import { failureLines, planLines, timeLine } from '../src/ui/terminal/simulation-view.ts';
+import { paletteFor } from '../src/ui/terminal/text.ts';
 
 export default class Replay extends DsysCommand<typeof Replay> {
   static override summary = 'repeat a simulated run';

@@ -1,19 +1,19 @@
 // `dsys reset`: deletes all keys of a running cluster after a confirmation.
 
-import { can, expectAbility } from '../src/client/abilities.ts';
-import { type Cluster, kindOf, openCluster } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { deleteAllKeys } from '../src/cluster/emptying.ts';
-import { hasFaults } from '../src/cluster/faults.ts';
-import { liveProcess } from '../src/cluster/node-process.ts';
-import { recordedProcess } from '../src/cluster/processes.ts';
-import { type Advice, advice, dsys } from '../src/errors.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { confirmOrRefuse } from '../src/terminal/prompts.ts';
-import { count } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, quietFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { can, expectAbility } from '../src/database/client/capabilities.ts';
+import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import { deleteAllKeys } from '../src/lab/cluster/data/delete-keys.ts';
+import { hasFaults } from '../src/lab/cluster/faults/faults.ts';
+import { liveProcess } from '../src/lab/cluster/processes/node-process.ts';
+import { recordedProcess } from '../src/lab/cluster/processes/processes.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
+import { count } from '../src/ui/terminal/text.ts';
 
 export default class Reset extends DsysCommand<typeof Reset> {
   static override summary = 'delete all keys of a running cluster';

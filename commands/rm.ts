@@ -1,11 +1,11 @@
 // `dsys rm NAME`: deletes a cluster and its data after a confirmation.
 
-import { assertStopped, deleteCluster } from '../src/cluster/down.ts';
-import { dsys } from '../src/errors.ts';
-import { resolveCluster } from '../src/home/home.ts';
-import { confirmOrRefuse } from '../src/terminal/prompts.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
+import { dsys } from '../src/foundation/errors.ts';
+import { resolveCluster } from '../src/foundation/home/home.ts';
+import { assertStopped, deleteCluster } from '../src/lab/cluster/lifecycle/down.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
 export default class Rm extends DsysCommand<typeof Rm> {
   static override summary = 'delete a stopped cluster and its data';

@@ -1,13 +1,13 @@
 // `dsys rolling-restart`: restarts all nodes, one at a time, while the cluster stays available.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { askYes, canAsk } from '../src/terminal/prompts.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { askYes, canAsk } from '../src/ui/terminal/prompts.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 60_000;
 
@@ -33,7 +33,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
     const cluster = await openCluster(flags.name);
     const { canary, 'wait-healthy': waitHealthy = false, yes = false } = flags;
     const confirm = canaryQuestion(canary, yes);
-    const { restartRolling } = await import('./work/rolling-restart.ts');
+    const { restartRolling } = await import('../src/lab/cluster/lifecycle/rolling-restart.ts');
     const startedAt = performance.now();
     const nodes = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
       restartRolling(cluster, { canary, waitHealthy, limit, confirm }, progress),

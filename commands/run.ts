@@ -1,19 +1,19 @@
 // `dsys run -- SERVER…`: runs a cluster of any server that uses TCP, until Ctrl-C.
 
-import type { Cluster } from '../src/cluster/cluster.ts';
-import { faultWarnings } from '../src/cluster/fault-warnings.ts';
-import { clientAddress, describeServers } from '../src/cluster/server-program.ts';
-import { advice, dsys, exitCodes } from '../src/errors.ts';
-import { selectedCluster } from '../src/home/home.ts';
-import { ranges } from '../src/home/settings.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { crashLines } from '../src/terminal/status-view.ts';
-import { durationText, paletteFor } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { durationFlag, numberFlag } from './cli/flags.ts';
-import { withProgress } from './cli/interrupt.ts';
-import { nothing, type Shown } from './cli/output.ts';
-import { runServers } from './work/run.ts';
+import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { selectedCluster } from '../src/foundation/home/home.ts';
+import { ranges } from '../src/foundation/home/settings.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import type { Cluster } from '../src/lab/cluster/cluster.ts';
+import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
+import { clientAddress, describeServers } from '../src/lab/servers/server-program.ts';
+import { runServers } from '../src/lab/servers/servers.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
+import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { crashLines } from '../src/ui/terminal/status-view.ts';
+import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 

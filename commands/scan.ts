@@ -1,12 +1,12 @@
 // `dsys scan`: lists keys and values in key order. Pages are read one after another, not from one
 // snapshot. Text is printed entry by entry, so memory use does not grow; JSON is collected into one value.
 
-import type { Entry } from '../src/client/api.ts';
-import { oneLine, printable } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { type DataFlags, jsonValue, operate } from './cli/data.ts';
-import { dataFlags, numberFlag } from './cli/flags.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
+import type { Entry } from '../src/database/client/api.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { type DataFlags, jsonValue, operate } from '../src/ui/cli/data.ts';
+import { dataFlags, numberFlag } from '../src/ui/cli/flags.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Scan extends DsysCommand<typeof Scan> {
   static override summary = 'list keys and values';

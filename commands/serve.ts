@@ -1,13 +1,13 @@
 // `dsys serve`: offers the commands for one cluster over HTTP, until Ctrl-C.
 
-import { DsysError } from '../src/errors.ts';
-import { assertClusterName, defaultName, nameToStart } from '../src/home/home.ts';
-import { serveCommands } from '../src/remote/remote.ts';
-import { newToken } from '../src/viewer/local-server.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag, numberFlag } from './cli/flags.ts';
-import { interruptible, untilAborted } from './cli/interrupt.ts';
-import { nothing, type Shown } from './cli/output.ts';
+import { DsysError } from '../src/foundation/errors.ts';
+import { assertClusterName, defaultName, nameToStart } from '../src/foundation/home/home.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { interruptible, untilAborted } from '../src/ui/cli/interrupt.ts';
+import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { serveCommands } from '../src/ui/http-api/server.ts';
+import { newToken } from '../src/ui/viewer/local-server.ts';
 
 export default class Serve extends DsysCommand<typeof Serve> {
   static override summary = 'control the cluster over HTTP, from any language';

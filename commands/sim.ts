@@ -1,18 +1,20 @@
 // `dsys sim`: runs simulated clusters, one per seed, and checks all guarantees. Exit code 0 if they
 // hold, 1 if one is violated.
 
-import { expectDirectory } from '../src/cluster/up-plan.ts';
-import { adviceText } from '../src/errors.ts';
-import { drawAnyPlan, membersDrawn } from '../src/simulation/draw.ts';
-import { nodesRange, ticksRange } from '../src/simulation/replay.ts';
-import { holesIn, summaryOf, type Totals, totalsOf } from '../src/simulation/run-totals.ts';
-import { planOf, simulateScript } from '../src/simulation/stage.ts';
-import { TimelineObserver } from '../src/simulation/timeline.ts';
-import { counted, coverageLines, failureLines, timeLine } from '../src/terminal/simulation-view.ts';
-import { count, paletteFor } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
-import { numberFlag } from './cli/flags.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
+import { adviceText } from '../src/foundation/errors.ts';
+import { expectDirectory } from '../src/lab/cluster/lifecycle/up-plan.ts';
+import { TimelineObserver } from '../src/simulation/cluster/observers/timeline.ts';
+import { drawAnyPlan, membersDrawn } from '../src/simulation/cluster/plans/generate-plan.ts';
+import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
+import { holesIn, summaryOf, type Totals, totalsOf } from '../src/simulation/cluster/run-totals.ts';
+import { planOf, simulateScript } from '../src/simulation/cluster/simulated-system.ts';
+import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { numberFlag } from '../src/ui/cli/flags.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { type Explained, explainFailures } from '../src/ui/cli/simulation/explain.ts';
+import { drawOf, requestOf, type SimRequest } from '../src/ui/cli/simulation/request.ts';
+import { runPlan, runSeeds, serveWorker } from '../src/ui/cli/simulation/run.ts';
+import { type GivenScript, readScript, shownScript } from '../src/ui/cli/simulation/script.ts';
 import {
   finishedSource,
   pageFlag,
@@ -20,11 +22,14 @@ import {
   serveViewer,
   viewerFlags,
   writePage,
-} from './cli/viewer.ts';
-import { type Explained, explainFailures } from './simulation/explain.ts';
-import { drawOf, requestOf, type SimRequest } from './simulation/request.ts';
-import { runPlan, runSeeds, serveWorker } from './simulation/run.ts';
-import { type GivenScript, readScript, shownScript } from './simulation/script.ts';
+} from '../src/ui/cli/viewer.ts';
+import {
+  counted,
+  coverageLines,
+  failureLines,
+  timeLine,
+} from '../src/ui/terminal/simulation-view.ts';
+import { count, paletteFor } from '../src/ui/terminal/text.ts';
 
 export default class Sim extends DsysCommand<typeof Sim> {
   static override summary = 'test clusters in a deterministic simulator';

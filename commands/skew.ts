@@ -1,8 +1,8 @@
 // `dsys skew NODE TIME`: sets the clock of a node wrong.
 
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Skew extends DsysCommand<typeof Skew> {
   static override summary = 'set the clock of a node wrong';

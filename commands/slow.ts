@@ -1,7 +1,7 @@
 // `dsys slow LINK…`: delays everything that is sent over links between nodes.
 
-import { linksOf } from '../src/cluster/target.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
+import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,
   faultFlags,
@@ -9,9 +9,9 @@ import {
   oneWayFlag,
   runFault,
   withDelay,
-} from './cli/fault.ts';
-import { durationFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+} from '../src/ui/cli/fault.ts';
+import { durationFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Slow extends DsysCommand<typeof Slow> {
   static override summary = 'delay the messages between nodes';

@@ -1,16 +1,16 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
-import { openStore } from '../src/cluster/cluster.ts';
-import { advice, DsysError, dsys } from '../src/errors.ts';
-import { columns } from '../src/terminal/columns.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { confirmOrRefuse } from '../src/terminal/prompts.ts';
-import { count, durationText } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import type { Output, Shown } from './cli/output.ts';
-import type { Snapshot } from './work/snapshot.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { openStore } from '../src/lab/cluster/cluster.ts';
+import type { Snapshot } from '../src/lab/cluster/data/snapshot.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import type { Output, Shown } from '../src/ui/cli/output.ts';
+import { columns } from '../src/ui/terminal/columns.ts';
+import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
+import { count, durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 const actions = ['save', 'restore', 'ls', 'rm'] as const;
@@ -66,7 +66,7 @@ function expectName(action: string, name: string | undefined): string {
 }
 
 async function list(): Promise<Shown> {
-  const { listSnapshots } = await import('./work/snapshot.ts');
+  const { listSnapshots } = await import('../src/lab/cluster/data/snapshot.ts');
   const snapshots = await listSnapshots();
   return {
     json: { snapshots },
@@ -76,7 +76,7 @@ async function list(): Promise<Shown> {
 }
 
 async function remove(name: string): Promise<Shown> {
-  const { removeSnapshot } = await import('./work/snapshot.ts');
+  const { removeSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
   removeSnapshot(name);
   return {
     json: { snapshot: { name }, removed: true },
@@ -86,7 +86,7 @@ async function remove(name: string): Promise<Shown> {
 }
 
 async function save(name: string, cluster: string | undefined): Promise<Shown> {
-  const { saveSnapshot } = await import('./work/snapshot.ts');
+  const { saveSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
   const snapshot = await saveSnapshot(await openStore(cluster), name);
   return {
     json: { snapshot },
@@ -107,8 +107,8 @@ async function restore(
     readonly output: Output;
   },
 ): Promise<Shown> {
-  const { planRestore, restoreSnapshot } = await import('./work/snapshot.ts');
-  const { selectCluster } = await import('./cli/selection.ts');
+  const { planRestore, restoreSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
+  const { selectCluster } = await import('../src/ui/cli/selection.ts');
   const plan = await planRestore(snapshot, flags.name);
   const { name, exists } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;

@@ -1,18 +1,23 @@
 // `dsys split GROUP…`: separates groups of nodes. A new split replaces the old one.
 
-import { can } from '../src/client/abilities.ts';
-import { type Cluster, consensusOf, kindOf } from '../src/cluster/cluster.ts';
-import { groupsOfShape, partitionOf, type Shape, shapes } from '../src/cluster/target.ts';
 import { type ConsensusName, quorumOf } from '../src/core/model/configuration.ts';
 import { nodeId } from '../src/core/model/ids.ts';
-import { advice, dsys } from '../src/errors.ts';
-import type { LiveEffect, NetworkEffect } from '../src/faults/fault.ts';
-import { linkState } from '../src/faults/links.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { vocabularyOf } from '../src/timeline/picture.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { faultFlags, runFault } from './cli/fault.ts';
-import type { Shown } from './cli/output.ts';
+import { can } from '../src/database/client/capabilities.ts';
+import type { LiveEffect, NetworkEffect } from '../src/database/faults/fault.ts';
+import { linkState } from '../src/database/faults/links.ts';
+import { vocabularyOf } from '../src/database/timeline/cluster-state.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { type Cluster, consensusOf, kindOf } from '../src/lab/cluster/cluster.ts';
+import {
+  groupsOfShape,
+  partitionOf,
+  type Shape,
+  shapes,
+} from '../src/lab/cluster/faults/target.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Split extends DsysCommand<typeof Split> {
   static override summary = 'separate groups of nodes; clients still reach all of them';

@@ -1,12 +1,12 @@
 // `dsys status [NODE]`: queries every node and shows its state.
 
-import { can } from '../src/client/abilities.ts';
-import { kindOf, openCluster } from '../src/cluster/cluster.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
-import { shownStatus, views, watchStatus } from './cli/status.ts';
-import { showTop } from './cli/top.ts';
+import { can } from '../src/database/client/capabilities.ts';
+import { kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { shownStatus, views, watchStatus } from '../src/ui/cli/status.ts';
+import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Status extends DsysCommand<typeof Status> {
   static override summary = 'show the state of every node';

@@ -1,19 +1,17 @@
 // `dsys test WORKLOAD -- PROGRAM…`: tests a program that reads and writes JSON lines. Exit code 0 for
 // valid, 1 for invalid, 2 for unknown.
 
-import { isolations } from '../src/checkers/findings.ts';
-import { freshSeed } from '../src/cluster/target.ts';
-import { type Advice, advice, DsysError, dsys } from '../src/errors.ts';
-import { didYouMean } from '../src/home/did-you-mean.ts';
-import { parseDuration } from '../src/home/settings.ts';
-import { type ExerciseName, exercises, topologies } from '../src/programs/exercises.ts';
-import { languages, writeStarter } from '../src/programs/starters.ts';
-import { distributions } from '../src/programs/switchboard.ts';
-import type { TrialPlan } from '../src/programs/trial.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { type Disturbance, disturbances, parseDisturbances } from '../src/world/random-faults.ts';
-import { Args, DsysCommand, Flags, type FlagsOf, type Input } from './cli/command.ts';
-import { durationFlag, numberFlag } from './cli/flags.ts';
+import { didYouMean } from '../src/foundation/did-you-mean.ts';
+import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { parseDuration } from '../src/foundation/home/settings.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { freshSeed } from '../src/lab/cluster/faults/target.ts';
+import { distributions } from '../src/lab/maelstrom/network.ts';
+import { languages, writeStarter } from '../src/lab/maelstrom/starters.ts';
+import type { TrialPlan } from '../src/lab/maelstrom/test-run.ts';
+import { type ExerciseName, exercises, topologies } from '../src/lab/maelstrom/workloads.ts';
+import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import {
   clientsOf,
   clientsRange,
@@ -25,9 +23,15 @@ import {
   shapeOf,
   usesMaelstromFlags,
   withPlainFlags,
-} from './cli/maelstrom.ts';
-import type { Shown } from './cli/output.ts';
-import { pageFlag, viewerFlags } from './cli/viewer.ts';
+} from '../src/ui/cli/maelstrom.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
+import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
+import {
+  type Disturbance,
+  disturbances,
+  parseDisturbances,
+} from '../src/verification/faults/generate-faults.ts';
 
 const workloads = Object.keys(exercises) as readonly ExerciseName[];
 /** A program reads its clock and writes its files without asking dsys. */
@@ -131,10 +135,10 @@ export default class Test extends DsysCommand<typeof Test> {
     if (flags.new !== undefined) return shownStarter(flags.new);
     const plan = planOf(targetOf([args.workload ?? []].flat(), flags), flags);
     if (flags.simulate) {
-      const { shownSearch } = await import('./simulation/program.ts');
+      const { shownSearch } = await import('../src/ui/cli/simulation/program.ts');
       return shownSearch(plan, flags.seeds ?? (flags.seed === undefined ? 100 : 1), flags, output);
     }
-    const { shownTrial } = await import('./cli/trial.ts');
+    const { shownTrial } = await import('../src/ui/cli/test-run.ts');
     return shownTrial(plan, flags, output);
   }
 }

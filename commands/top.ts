@@ -1,10 +1,10 @@
 // `dsys top`: watches the cluster in the terminal.
 
-import { openStore } from '../src/cluster/cluster.ts';
-import { DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
-import { showTop } from './cli/top.ts';
+import { openStore } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Top extends DsysCommand<typeof Top> {
   static override summary = 'watch nodes, throughput and events in the terminal';

@@ -1,18 +1,18 @@
 // `dsys txn`: reads and writes several keys at one moment, or none of them.
 
-import type { Fence, TransactionOptions } from '../src/client/api.ts';
-import { openCluster } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/errors.ts';
-import { readGivenFile } from '../src/home/atomic-files.ts';
-import { decodeText } from '../src/input/text-file.ts';
-import { asDsysError } from '../src/terminal/error-text.ts';
-import { printable } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { isFed, jsonValue, readStandardInput } from './cli/data.ts';
-import { clusterFlag, durationFlag, fenceFlag } from './cli/flags.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
-import type { ScriptRead, TxnStep } from './work/txn.ts';
+import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
+import { readGivenFile } from '../src/foundation/atomic-files.ts';
+import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { decodeText } from '../src/foundation/input/text-file.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import type { ScriptRead, TxnStep } from '../src/lab/cluster/data/txn.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { isFed, jsonValue, readStandardInput } from '../src/ui/cli/data.ts';
+import { clusterFlag, durationFlag, fenceFlag } from '../src/ui/cli/flags.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { asDsysError } from '../src/ui/terminal/error-text.ts';
+import { printable } from '../src/ui/terminal/text.ts';
 
 const pairs = (description: string) =>
   Flags.string({ multiple: true, description, helpValue: 'KEY=VALUE' });
@@ -73,13 +73,13 @@ async function readSteps(
   ];
   if (steps.length > 0 && file === undefined) return steps;
   if (steps.length > 0) throw usage('a file and flags cannot be combined', 'use one of them');
-  const { parseScript } = await import('./work/txn.ts');
+  const { parseScript } = await import('../src/lab/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || isFed()) {
     return parseScript(decodeText(await readStandardInput(), 'stdin'));
   }
-  const { canAsk } = await import('../src/terminal/prompts.ts');
+  const { canAsk } = await import('../src/ui/terminal/prompts.ts');
   if (canAsk()) return null;
   throw usage(
     'the transaction has no steps',
@@ -91,7 +91,7 @@ async function shownTransaction(
   flags: TransactionFlags,
   steps: readonly TxnStep[],
 ): Promise<Shown> {
-  const { runScript } = await import('./work/txn.ts');
+  const { runScript } = await import('../src/lab/cluster/data/txn.ts');
   try {
     const { reads, txnId } = await withConnection(await openCluster(flags.name), (db) =>
       runScript(db, steps, optionsOf(flags)),
@@ -109,8 +109,8 @@ async function shownTransaction(
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
 async function askSteps(flags: TransactionFlags, output: Output): Promise<Shown> {
-  const { parseStep, runStep } = await import('./work/txn.ts');
-  const { askText } = await import('../src/terminal/prompts.ts');
+  const { parseStep, runStep } = await import('../src/lab/cluster/data/txn.ts');
+  const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE; then commit or abort',
   );

@@ -1,12 +1,11 @@
 // `dsys ui [RUN]`: shows the cluster, or a recorded run, as a page in the browser.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { hasCluster } from '../src/home/home.ts';
-import type { TimelineEvent } from '../src/timeline/event.ts';
-import type { ViewerSource } from '../src/viewer/server.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import { clusterFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import type { TimelineEvent } from '../src/database/timeline/event.ts';
+import { hasCluster } from '../src/foundation/home/home.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 import {
   finishedSource,
   pageFlag,
@@ -14,7 +13,8 @@ import {
   serveViewer,
   viewerFlags,
   writePage,
-} from './cli/viewer.ts';
+} from '../src/ui/cli/viewer.ts';
+import type { ViewerSource } from '../src/ui/viewer/server.ts';
 
 export default class Ui extends DsysCommand<typeof Ui> {
   static override summary = 'watch and break the cluster in the browser';
@@ -48,8 +48,8 @@ export default class Ui extends DsysCommand<typeof Ui> {
 
 /** The run of `dsys test` that is meant. Without a word: the newest, if it runs or there is no cluster. */
 async function testOf(word: string | undefined) {
-  const { findRun, programTests } = await import('../src/cluster/runs.ts');
-  const { followRun, isRunning } = await import('../src/cluster/run-timeline.ts');
+  const { findRun, programTests } = await import('../src/lab/runs/runs.ts');
+  const { followRun, isRunning } = await import('../src/lab/runs/run-timeline.ts');
   const run = findRun(programTests(), word ?? null);
   if (run === null) return null;
   const isLive = isRunning(run);
@@ -59,8 +59,8 @@ async function testOf(word: string | undefined) {
 
 async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
-  const { followTimeline } = await import('../src/cluster/timelines.ts');
-  const { runDsys } = await import('../src/cluster/workers.ts');
+  const { followTimeline } = await import('../src/lab/cluster/status/timelines.ts');
+  const { runDsys } = await import('../src/lab/cluster/processes/workers.ts');
   return {
     events: (signal) => followTimeline(cluster, signal),
     run: (words) => runDsys([...words, '--name', cluster.paths.name]),
@@ -72,9 +72,9 @@ async function eventsOf(
   run: string | undefined,
   name: string | undefined,
 ): Promise<readonly TimelineEvent[]> {
-  const { pastOf } = await import('../src/cluster/timelines.ts');
+  const { pastOf } = await import('../src/lab/cluster/status/timelines.ts');
   if (run === undefined) return pastOf(await openCluster(name));
-  const { findHistory } = await import('../src/cluster/history-file.ts');
-  const { recordedTimeline } = await import('../src/cluster/run-timeline.ts');
+  const { findHistory } = await import('../src/lab/runs/history-file.ts');
+  const { recordedTimeline } = await import('../src/lab/runs/run-timeline.ts');
   return recordedTimeline(await findHistory(run, name)).events;
 }

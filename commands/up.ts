@@ -1,27 +1,27 @@
 // `dsys up`: creates or resumes a cluster and returns when it is ready.
 
-import { knownBugs } from '../src/cluster/broken-program.ts';
-import type { Cluster } from '../src/cluster/cluster.ts';
-import type { UpResult } from '../src/cluster/up.ts';
-import type { UpOptions, UpPlan } from '../src/cluster/up-plan.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
-import { advice, dsys, exitCodes } from '../src/errors.ts';
+import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import {
   engineNames,
   leaderChoices,
   parseConflicts,
   parseZones,
   ranges,
-} from '../src/home/settings.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { removedLine } from '../src/terminal/status-view.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
-import { shownStatus } from './cli/status.ts';
+} from '../src/foundation/home/settings.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import type { Cluster } from '../src/lab/cluster/cluster.ts';
+import type { UpResult } from '../src/lab/cluster/lifecycle/up.ts';
+import type { UpOptions, UpPlan } from '../src/lab/cluster/lifecycle/up-plan.ts';
+import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { shownStatus } from '../src/ui/cli/status.ts';
+import { removedLine } from '../src/ui/terminal/status-view.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 
@@ -119,12 +119,12 @@ const stopLimitMs = 10_000;
 /** With --foreground, waits for Ctrl-C. */
 async function runUp(request: UpRequest): Promise<Shown> {
   const { options, output } = request;
-  const { planUp } = await import('../src/cluster/up-plan.ts');
+  const { planUp } = await import('../src/lab/cluster/lifecycle/up-plan.ts');
   if (request.dryRun) return shownPlan(await planUp(options));
-  const { executePlan, withPlan } = await import('../src/cluster/up.ts');
-  const { clusterPaths } = await import('../src/home/home.ts');
-  const { readCluster } = await import('../src/cluster/cluster.ts');
-  const { startGateway } = await import('../src/cluster/redis-gateway.ts');
+  const { executePlan, withPlan } = await import('../src/lab/cluster/lifecycle/up.ts');
+  const { clusterPaths } = await import('../src/foundation/home/home.ts');
+  const { readCluster } = await import('../src/lab/cluster/cluster.ts');
+  const { startGateway } = await import('../src/lab/cluster/processes/redis-gateway.ts');
   const phases = await output.phases();
   try {
     const { name, redis, result } = await withPlan(options, async (plan) => {
@@ -137,7 +137,7 @@ async function runUp(request: UpRequest): Promise<Shown> {
     const cluster = readCluster(clusterPaths(name));
     if (result === null && redis !== null) await startGateway(cluster, redis);
     if (result === null) return await shownRunning(cluster, request);
-    const { selectCluster } = await import('./cli/selection.ts');
+    const { selectCluster } = await import('../src/ui/cli/selection.ts');
     const shown = shownResult(result, await selectCluster(name));
     return request.foreground ? await stay(cluster, shown, request) : shown;
   } finally {
@@ -155,7 +155,7 @@ async function stay(cluster: Cluster, ready: Shown, { output, signal }: UpReques
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
   clearInterval(alive);
-  const { stopNodes } = await import('../src/cluster/down.ts');
+  const { stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
   await stopNodes(cluster, [], stopLimitMs);
   output.note(`stopped cluster ${cluster.paths.name}; its data is kept`);
   process.exitCode = exitCodes.interrupted;
@@ -164,10 +164,10 @@ async function stay(cluster: Cluster, ready: Shown, { output, signal }: UpReques
 
 /** All nodes are already running; waits until the cluster is available. */
 async function shownRunning(cluster: Cluster, { options }: UpRequest): Promise<Shown> {
-  const { restartLostProxy } = await import('../src/cluster/proxy-process.ts');
+  const { restartLostProxy } = await import('../src/lab/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
   if (options.wait === 'ready') {
-    const { waitUntilAvailable } = await import('../src/cluster/start.ts');
+    const { waitUntilAvailable } = await import('../src/lab/cluster/lifecycle/start.ts');
     await waitUntilAvailable(cluster, options.limit);
   }
   const shown = await shownStatus(cluster, {});

@@ -1,9 +1,9 @@
 // `dsys use NAME`: selects the default cluster.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { useCluster } from '../src/home/home.ts';
-import { Args, DsysCommand, type Input } from './cli/command.ts';
-import type { Shown } from './cli/output.ts';
+import { useCluster } from '../src/foundation/home/home.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Use extends DsysCommand<typeof Use> {
   static override summary = 'set the default cluster';

@@ -1,10 +1,10 @@
 // `dsys wait --for GOAL`: waits for a condition; fails on timeout.
 
-import { openCluster } from '../src/cluster/cluster.ts';
-import { durationText } from '../src/terminal/text.ts';
-import { DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, durationFlag } from './cli/flags.ts';
-import type { Shown } from './cli/output.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 10_000;
 
@@ -26,7 +26,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
 
   async execute({ flags }: Input<typeof Wait>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
-    const { waitForGoal } = await import('../src/cluster/probe.ts');
+    const { waitForGoal } = await import('../src/lab/cluster/status/probe.ts');
     const elapsedMs = await waitForGoal(cluster, flags.for, flags.timeout ?? defaultTimeoutMs);
     return {
       json: { for: flags.for, reached: true, elapsedMs: Math.round(elapsedMs) },

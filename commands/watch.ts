@@ -1,15 +1,15 @@
 // `dsys watch [KEY]`: prints every change of a key or prefix, until Ctrl-C.
 
-import type { Change, Changes } from '../src/client/api.ts';
-import { openCluster } from '../src/cluster/cluster.ts';
-import { withConnection } from '../src/cluster/connection.ts';
-import { DsysError } from '../src/errors.ts';
-import { oneLine, printable } from '../src/terminal/text.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { jsonValue } from './cli/data.ts';
-import { clusterFlag, numberFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import { nothing, type Output, type Shown } from './cli/output.ts';
+import type { Change, Changes } from '../src/database/client/api.ts';
+import { DsysError } from '../src/foundation/errors.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { withConnection } from '../src/lab/cluster/connection.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { jsonValue } from '../src/ui/cli/data.ts';
+import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Watch extends DsysCommand<typeof Watch> {
   static override summary = 'follow changes of keys';

@@ -1,19 +1,19 @@
 // `dsys workload NAME`: runs clients and faults against the cluster and records what happens, for
 // `dsys check`.
 
-import { countsText } from '../src/checkers/evidence.ts';
-import { openCluster } from '../src/cluster/cluster.ts';
-import { freshSeed } from '../src/cluster/target.ts';
-import { advice, dsys, exitCodes } from '../src/errors.ts';
-import { runnable } from '../src/terminal/invocation.ts';
-import { count, durationText } from '../src/terminal/text.ts';
-import { disturbances, parseDisturbances } from '../src/world/random-faults.ts';
-import { workloadNames } from '../src/world/workloads.ts';
-import { Args, DsysCommand, Flags, type Input } from './cli/command.ts';
-import { clusterFlag, consistencyFlag, durationFlag, numberFlag } from './cli/flags.ts';
-import { interruptible } from './cli/interrupt.ts';
-import type { Shown } from './cli/output.ts';
-import type { NamedPlan, WorkloadResult } from './work/workload.ts';
+import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { runnable } from '../src/foundation/invocation.ts';
+import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { freshSeed } from '../src/lab/cluster/faults/target.ts';
+import type { NamedPlan, WorkloadResult } from '../src/lab/runs/workload.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, consistencyFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { interruptible } from '../src/ui/cli/interrupt.ts';
+import type { Shown } from '../src/ui/cli/output.ts';
+import { count, durationText } from '../src/ui/terminal/text.ts';
+import { countsText } from '../src/verification/checkers/evidence.ts';
+import { disturbances, parseDisturbances } from '../src/verification/faults/generate-faults.ts';
+import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const timeMsDefault = 10_000;
 
@@ -59,7 +59,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
       seed: flags.seed ?? String(freshSeed()),
     };
     const cluster = await openCluster(flags.name);
-    const { runWorkload } = await import('./work/workload.ts');
+    const { runWorkload } = await import('../src/lab/runs/workload.ts');
     const progress = await output.phases();
     const result = await interruptible((signal) =>
       runWorkload(cluster, plan, { signal, progress }).finally(() => progress.stop()),

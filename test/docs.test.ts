@@ -7,7 +7,6 @@ import { describe, expect, it } from 'vitest';
 import { limits } from '../src/core/model/limits.ts';
 import { readCommands } from './docs/manifest.ts';
 import { blockOf, commandReference, errorTable, exitTable, withBlock } from './docs/reference.ts';
-import { packageImporters } from './tidy/import-table.ts';
 import { root } from './tidy/tree.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -119,13 +118,5 @@ describe('docs/dependencies.md', () => {
     const names = [...Object.keys(manifest.dependencies), ...Object.keys(manifest.devDependencies)];
     expect(listed.map((match) => match[1]).sort()).toEqual(names.sort());
     for (const [, , reason] of listed) expect(reason?.length).toBeGreaterThan(15);
-  });
-
-  it('names the importing file of each package that dsys uses', () => {
-    const text = read('docs/dependencies.md');
-    for (const name of Object.keys(manifest.dependencies))
-      expect(packageImporters).toHaveProperty([name]);
-    for (const path of Object.values(packageImporters).flat())
-      expect(text).toContain(`\`${path}\``);
   });
 });

@@ -5,9 +5,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formatReplayFile } from '../src/simulation/replay.ts';
+import { formatReplayFile } from '../src/simulation/cluster/plans/plan-file.ts';
 import { Lab } from './commands/lab.ts';
-import { hopeless } from './simulation/hopeless.ts';
+import { hopeless } from './simulation/cluster/hopeless.ts';
 import { shapeOf } from './surface/describe.ts';
 
 let lab: Lab;

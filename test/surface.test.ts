@@ -3,7 +3,7 @@
 // a build.
 
 import { describe, expect, it } from 'vitest';
-import { exitCodes } from '../src/errors.ts';
+import { exitCodes } from '../src/foundation/errors.ts';
 import { readCommands } from './docs/manifest.ts';
 import { describeCommands, shapeOf } from './surface/describe.ts';
 

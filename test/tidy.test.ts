@@ -14,10 +14,10 @@ const show = ({ file, line, rule, message }: Violation): string =>
 describe('tidy', () => {
   it('reads all source files, so that no rule passes because files are missing', () => {
     for (const path of [
-      'src/errors.ts',
+      'src/foundation/errors.ts',
       'src/core/model/ids.ts',
-      'src/client/connect.ts',
-      'src/runtime/main.ts',
+      'src/database/client/connect.ts',
+      'src/database/node/main.ts',
     ]) {
       expect([...tree.keys()]).toContain(path);
     }

@@ -1,5 +1,5 @@
 // Configuration of vitest. It runs all *.test.ts files in test/, except for those with .long unless
-// DSYS_TEST_ALL is set (`npm run test:all`). docs/house.md explains the suffixes.
+// DSYS_TEST_ALL is set (`npm run test:all`). docs/internals/architecture.md explains the suffixes.
 
 import { defineConfig } from 'vitest/config';
 
@@ -9,14 +9,13 @@ const never = ['test/peers/**', 'test/browser/**', 'node_modules/**', ...long];
 /** Files without side effects can share a process, so that modules are loaded only once. */
 const pure = [
   'core',
-  'wire',
-  'host',
-  'checkers',
-  'simulation',
-  'faults',
-  'world',
-  'lessons',
-  'programs',
+  'foundation/wire',
+  'database/host',
+  'database/faults',
+  'verification',
+  'simulation/cluster',
+  'lab/lessons',
+  'lab/maelstrom',
 ].map((folder) => `test/${folder}/**/*.test.ts`);
 
 /** Ends tests that hang. It is long enough for any machine. */

@@ -2,4 +2,4 @@
 
 /// <reference path="./globals.d.ts" />
 
-export * from '../../dist/lib/client/connect.js';
+export * from '../../dist/lib/database/client/connect.js';

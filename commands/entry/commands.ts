@@ -1,6 +1,6 @@
 // All commands and their modules, which are loaded on demand.
 
-import type { Config } from '../cli/command.ts';
+import type { Config } from '../../src/ui/cli/command.ts';
 
 export interface CommandClass {
   id: string;

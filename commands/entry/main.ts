@@ -1,12 +1,12 @@
 // Entry point of the command line: finds the command and runs it, or shows help.
 
-import { exitCodes } from '../../src/errors.ts';
-import { packageRoot } from '../../src/home/package.ts';
-import { asDsysError, failureText } from '../../src/terminal/error-text.ts';
-import { type Config, importConfig, importHelp, settings } from '../cli/command.ts';
-import { commandHelpJson, rootHelp, rootHelpJson } from '../cli/help.ts';
-import { interrupt } from '../cli/interrupt.ts';
-import { reportFailure, unknownCommand, wantsJson } from '../cli/usage-error.ts';
+import { exitCodes } from '../../src/foundation/errors.ts';
+import { packageRoot } from '../../src/foundation/package.ts';
+import { type Config, importConfig, importHelp, settings } from '../../src/ui/cli/command.ts';
+import { commandHelpJson, rootHelp, rootHelpJson } from '../../src/ui/cli/help.ts';
+import { interrupt } from '../../src/ui/cli/interrupt.ts';
+import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
+import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
 import { type CommandLoader, commands } from './commands.ts';
 
 /** The parts of `process` that only the entry point uses. */

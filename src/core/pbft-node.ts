@@ -1,7 +1,7 @@
 // A node of a PBFT cluster as one machine without I/O. It has the same contract as the node of a Raft cluster
 // (contract.ts), so hosts, faults and the simulator drive both alike, but it consists of other parts: one
 // order for all keys, fixed members, and an answer from every node instead of one from a leader
-// (docs/decisions/013).
+// (docs/internals/decisions/013).
 //
 //   request ─► pbft: a place in the order ─► execute on the partition ─► answer from every node
 //                └─► rows that must be stored before its messages leave
@@ -45,7 +45,7 @@ import type {
 import { Pbft } from './pbft/pbft.ts';
 import { type ClientReply, Outbox, Unsaved } from './replicas/durability.ts';
 
-/** The digest of a state, kept up to date row by row (wire/seals.ts). */
+/** The digest of a state, kept up to date row by row (foundation/wire/seals.ts). */
 export interface Digester {
   change(rows: Iterable<StateRow>, removed: readonly RemovedRow[]): void;
   /** Of all rows, and of the number of commands that led to them. */

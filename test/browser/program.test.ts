@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { packageRoot } from '../../src/home/package.ts';
+import { packageRoot } from '../../src/foundation/package.ts';
 import { Lab } from '../commands/lab.ts';
 import { launch, openPage } from './chromium.ts';
 

@@ -2,12 +2,12 @@
 // one, and a very busy cluster.
 
 import { nodeId, tick } from '../../src/core/model/ids.ts';
-import type { Fault } from '../../src/faults/fault.ts';
-import { drawPlan } from '../../src/simulation/draw.ts';
-import { simulate } from '../../src/simulation/simulator.ts';
-import { TimelineObserver } from '../../src/simulation/timeline.ts';
-import type { OperationEvent, TimelineEvent } from '../../src/timeline/event.ts';
-import { Quota } from '../../src/timeline/operations.ts';
+import type { Fault } from '../../src/database/faults/fault.ts';
+import type { OperationEvent, TimelineEvent } from '../../src/database/timeline/event.ts';
+import { Quota } from '../../src/database/timeline/operations.ts';
+import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
+import { drawPlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import { simulate } from '../../src/simulation/cluster/simulator.ts';
 
 const nodes = (...numbers: readonly number[]) => numbers.map((id) => nodeId(`node${id}`));
 

@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitUntil } from '../../src/cluster/wait-until.ts';
+import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
 import { type Json, Lab } from './lab.ts';
 
 let lab: Lab;

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
+import { connect } from '../../src/database/client/connect.ts';
 import { type Json, Lab } from './lab.ts';
 
 let lab: Lab;

@@ -5,13 +5,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { standardOutput } from '../../commands/cli/output.ts';
-import { type Explained, explainFailures } from '../../commands/simulation/explain.ts';
-import { requestOf } from '../../commands/simulation/request.ts';
-import { adviceText } from '../../src/errors.ts';
-import type { Failure } from '../../src/simulation/outcome.ts';
-import { parseReplayFile } from '../../src/simulation/replay.ts';
-import type { RunReport } from '../../src/simulation/run-totals.ts';
+import { adviceText } from '../../src/foundation/errors.ts';
+import type { Failure } from '../../src/simulation/cluster/outcome.ts';
+import { parseReplayFile } from '../../src/simulation/cluster/plans/plan-file.ts';
+import type { RunReport } from '../../src/simulation/cluster/run-totals.ts';
+import { standardOutput } from '../../src/ui/cli/output.ts';
+import { type Explained, explainFailures } from '../../src/ui/cli/simulation/explain.ts';
+import { requestOf } from '../../src/ui/cli/simulation/request.ts';
 
 let out: string;
 

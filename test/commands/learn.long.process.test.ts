@@ -2,9 +2,9 @@
 
 import { readdirSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { exitCodes } from '../../src/errors.ts';
-import { templateNames } from '../../src/home/package.ts';
-import { readLesson } from '../../src/lessons/lesson.ts';
+import { exitCodes } from '../../src/foundation/errors.ts';
+import { templateNames } from '../../src/foundation/package.ts';
+import { readLesson } from '../../src/lab/lessons/lesson.ts';
 import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;

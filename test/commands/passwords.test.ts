@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
+import { connect } from '../../src/database/client/connect.ts';
 import { runCommand } from './run-command.ts';
 
 const home = mkdtempSync(join(tmpdir(), 'dsys-passwords-'));

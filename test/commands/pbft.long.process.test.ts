@@ -3,9 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
-import { parseClusterFile } from '../../src/wire/cluster-file.ts';
-import { parseKeyFile } from '../../src/wire/json-file.ts';
+import { connect } from '../../src/database/client/connect.ts';
+import { parseClusterFile } from '../../src/foundation/wire/cluster-file.ts';
+import { parseKeyFile } from '../../src/foundation/wire/json-file.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

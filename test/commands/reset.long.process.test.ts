@@ -3,7 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
+import { connect } from '../../src/database/client/connect.ts';
 import { Lab } from './lab.ts';
 
 const patiently = ['--timeout', '3m'];

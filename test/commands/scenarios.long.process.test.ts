@@ -1,8 +1,8 @@
-// Plays every scenario for Raft on one running cluster. test/world plays them in the simulator, and
+// Plays every scenario for Raft on one running cluster. test/verification plays them in the simulator, and
 // pbft.long.process.test.ts plays the one for PBFT.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readTemplate, templateNames } from '../../src/home/package.ts';
+import { readTemplate, templateNames } from '../../src/foundation/package.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

@@ -153,7 +153,7 @@ test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], 
 test('a failure of simulate is repeated in its test, also for a debugger', async () => {
   const script = written({
     'shop.test.mjs': `import { test } from 'node:test';
-      import { simulate } from '${inProject('dist/lib/sim/sim.js')}';
+      import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
       const load = () => import('${inProject('templates/samples/mistakes.mjs')}');
       for (const isRight of [true, false])
         test('pays', () => simulate({ seeds: 20 }, async (world) => (await load()).payment(isRight)[1](world)));`,

@@ -4,9 +4,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { pause, waitUntil } from '../../src/cluster/wait-until.ts';
-import { formatReplayFile, type ReplayFile } from '../../src/simulation/replay.ts';
-import { hopeless } from '../simulation/hopeless.ts';
+import { pause, waitUntil } from '../../src/lab/cluster/wait-until.ts';
+import { formatReplayFile, type ReplayFile } from '../../src/simulation/cluster/plans/plan-file.ts';
+import { hopeless } from '../simulation/cluster/hopeless.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

@@ -3,7 +3,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { packageRoot } from '../../src/home/package.ts';
+import { packageRoot } from '../../src/foundation/package.ts';
 import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;

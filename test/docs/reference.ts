@@ -1,7 +1,7 @@
 // Generates parts of the documentation from tables in the code: errors, exit codes and the command
 // reference.
 
-import { errorCodes, exitCodes } from '../../src/errors.ts';
+import { errorCodes, exitCodes } from '../../src/foundation/errors.ts';
 import { argumentText, flagText, type ManifestCommand, visibleFlags } from './manifest.ts';
 
 const global = new Set(['json', 'quiet']);

@@ -1,9 +1,9 @@
 // What a program may expect of a database, whatever its engine is: the same tests on dsys and on etcd.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Db } from '../../src/client/api.ts';
-import { DsysError } from '../../src/errors.ts';
-import { startCluster, type TestCluster } from '../../src/testing/testing.ts';
+import type { Db } from '../../src/database/client/api.ts';
+import { DsysError } from '../../src/foundation/errors.ts';
+import { startCluster, type TestCluster } from '../../src/lab/testing/testing.ts';
 
 /** Busy machines and elections need time. */
 const patient = { timeoutMs: 30_000 };

@@ -1,5 +1,5 @@
-// Commands on etcd: a cluster of `dsys up --engine etcd` is broken and judged, others are attached, copied and
-// exported. Needs `etcd` and `openssl` on PATH.
+// Commands on etcd: a cluster of `dsys up --engine etcd` is broken and judged, others are attached,
+// copied and exported. Needs `etcd` and `openssl` on PATH.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request } from 'node:https';
@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { connect } from '../../src/client/connect.ts';
-import { randomBlock } from '../../src/cluster/port-blocks.ts';
-import { parseYaml } from '../../src/home/yaml.ts';
+import { connect } from '../../src/database/client/connect.ts';
+import { parseYaml } from '../../src/foundation/home/yaml.ts';
+import { randomBlock } from '../../src/lab/cluster/ports/port-blocks.ts';
 import { Lab } from '../commands/lab.ts';
 
 let lab: Lab;

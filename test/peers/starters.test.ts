@@ -2,8 +2,8 @@
 
 import { delimiter, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { packageRoot } from '../../src/home/package.ts';
-import { languages } from '../../src/programs/starters.ts';
+import { packageRoot } from '../../src/foundation/package.ts';
+import { languages } from '../../src/lab/maelstrom/starters.ts';
 import { Lab } from '../commands/lab.ts';
 
 it.each(languages)(

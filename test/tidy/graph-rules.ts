@@ -1,7 +1,7 @@
 // Rules for the graph of imports: no cycles, no unreachable files, no unused exports.
 
 import { targetOf } from './import-rules.ts';
-import { entries, folderOf } from './import-table.ts';
+import { entries, isSourceCode } from './layers.ts';
 import {
   lineAt,
   type Node,
@@ -37,8 +37,7 @@ export const noCycles: Rule = (tree) => {
     if (file !== undefined) for (const next of targets(tree, file)) visit(next, [...trail, path]);
     state.set(path, 'done');
   };
-  for (const path of [...tree.keys()].filter((each) => folderOf(each) !== null).sort())
-    visit(path, []);
+  for (const path of [...tree.keys()].filter((each) => isSourceCode(each)).sort()) visit(path, []);
   return violations;
 };
 
@@ -87,7 +86,6 @@ export const noDeadExports: Rule = (tree) => {
   return [...tree.values()]
     .filter(
       (file) =>
-        folderOf(file.path) !== null &&
         file.path.startsWith('src/') &&
         !entries.files.includes(file.path as (typeof entries.files)[number]),
     )

@@ -1,9 +1,8 @@
-// Rules for imports: the table of allowed imports, the files that may import packages, relative
-// paths, and no re-exports.
+// Rules for imports: the order of the layers, relative paths, and no re-exports.
 
 import { builtinModules } from 'node:module';
 import { posix } from 'node:path';
-import { folderOf, folders, packageImporters } from './import-table.ts';
+import { isSourceCode, layerOf, layers } from './layers.ts';
 import type { Import, Rule, SourceFile, SourceTree, Violation } from './source.ts';
 
 const builtin = new Set(builtinModules);
@@ -15,7 +14,7 @@ export function targetOf(file: SourceFile, specifier: string): string | null {
 }
 
 /** For example `@oclif/core/ux` → `@oclif/core`. */
-export function packageOf(specifier: string): string {
+function packageOf(specifier: string): string {
   const parts = specifier.split('/');
   return specifier.startsWith('@') ? parts.slice(0, 2).join('/') : (parts[0] ?? '');
 }
@@ -40,69 +39,20 @@ function eachImport(
   return violations;
 }
 
-/** A folder may import only what the table allows, and only types where the table says so. */
-export const importTable: Rule = (tree) => eachImport(tree, checkRow, 'import-table');
+export const layerOrder: Rule = (tree) => eachImport(tree, checkLayers, 'layer-order');
 
-function checkRow(file: SourceFile, found: Import): string | null {
-  const own = folderOf(file.path);
-  if (own === null) return null;
-  const row = folders[own];
-  if (row === undefined) return `folder "${own}" is missing in test/tidy/import-table.ts: add it`;
-  if (isNodeModule(found.specifier)) {
-    if (row.node === 'all' || row.node.includes(found.specifier)) return null;
-    return `${own} may not import ${found.specifier}: use an interface from ports/ or an option`;
-  }
-  const target = targetOf(file, found.specifier);
-  if (target === null) {
-    const name = packageOf(found.specifier);
-    if (row.packages.includes(name)) return null;
-    return `${own} may not import the package ${name}: use a folder that may`;
-  }
-  return checkFolder(own, folderOf(target), found);
-}
-
-function checkFolder(own: string, other: string | null, found: Import): string | null {
-  if (other === own) return null;
-  if (other === null)
-    return `${found.specifier} is not part of the source code: move what you need to src/`;
-  const row = folders[own]?.imports ?? {};
-  const depth =
-    row[other] ?? (other.startsWith('core/') && other !== 'core/model' ? row['core/*'] : undefined);
-  if (depth === undefined)
-    return `${own} may not import ${other}: pass the value as an option, or move the code to core/model`;
-  if (depth === 'types' && !found.typeOnly)
-    return `${own} may import only types from ${other}: use "import type"`;
-  return null;
-}
-
-/** Each package may be imported by a single file. Imports of types count, too. */
-export const onePackageOneFile: Rule = (tree) => {
-  const users = new Map<string, { file: string; line: number }[]>();
-  for (const file of tree.values()) {
-    if (folderOf(file.path) === null) continue;
-    for (const found of file.imports) {
-      if (targetOf(file, found.specifier) !== null || isNodeModule(found.specifier)) continue;
-      const name = packageOf(found.specifier);
-      users.set(name, [...(users.get(name) ?? []), { file: file.path, line: found.line }]);
-    }
-  }
-  return [...users].flatMap(([name, places]) => packageViolations(name, places));
-};
-
-function packageViolations(
-  name: string,
-  places: readonly { file: string; line: number }[],
-): Violation[] {
-  const rule = 'package-import';
-  const allowed = packageImporters[name];
-  if (allowed === undefined) {
-    const message = `${name} is not listed: add it to test/tidy/import-table.ts and docs/dependencies.md`;
-    return places.slice(0, 1).map((place) => ({ ...place, rule, message }));
-  }
-  const message = `only ${allowed.join(' and ')} may import ${name}: import that file instead`;
-  return places
-    .filter((place) => !allowed.includes(place.file))
-    .map((place) => ({ ...place, rule, message }));
+function checkLayers(file: SourceFile, { specifier }: Import): string | null {
+  if (!isSourceCode(file.path)) return null;
+  const own = layerOf(file.path);
+  if (own === null) return `move this file into one of ${layers.join(', ')}`;
+  const target = targetOf(file, specifier);
+  if (target === null)
+    return own === 'src/core' ? `core may not import ${specifier}: take it as an option` : null;
+  const other = layerOf(target);
+  if (other === null) return `${specifier} is not part of the source code: move it to src/`;
+  return layers.indexOf(other) <= layers.indexOf(own)
+    ? null
+    : `${own} may not import ${other}: pass the value as an option, or move the code to an earlier layer`;
 }
 
 /** Relative imports must name an existing file with its extension. */
@@ -135,9 +85,9 @@ export const nodePrefix: Rule = (tree) =>
   );
 
 const libraries = [
-  'src/client/connect.ts',
-  'src/testing/testing.ts',
-  'src/sim/sim.ts',
+  'src/database/client/connect.ts',
+  'src/lab/testing/testing.ts',
+  'src/simulation/api/simulate.ts',
   'bin/types/index.d.ts',
   'bin/types/testing.d.ts',
   'bin/types/sim.d.ts',

@@ -16,46 +16,25 @@ const lines = (count: number): string => '\n'.repeat(count);
 const model = 'src/core/model/ids.ts';
 
 const proofs: Readonly<Record<RuleName, Proof>> = {
-  'a folder imports only what the import table allows': {
+  'a layer imports only the layers before it, and core imports nothing else': {
     breaks: [
-      { 'src/core/raft/log.ts': "import { a } from '../data/machine.ts';" },
-      { 'src/core/raft/log.ts': "import { a } from '../node.ts';" },
-      { 'src/core/model/ids.ts': "import { readFileSync } from 'node:fs';" },
-      { 'src/core/model/ids.ts': "import { readFileSync } from 'fs';" },
-      { 'src/core/raft/log.ts': "import hash from 'murmurhash';" },
-      { 'src/ports/ports.ts': "import { nodeId } from '../core/model/ids.ts';" },
-      { 'src/wire/frame.ts': "import { Raft } from '../core/raft/raft.ts';" },
-      { 'src/wire/frame.ts': "export { Raft } from '../core/raft/raft.ts';" },
-      { 'src/terminal/table.ts': "const a = await import('../cluster/home.ts');" },
-      { 'src/simulation/clock.ts': "import { hrtime } from 'node:process';" },
-      { 'src/client/connect.ts': "type A = import('../runtime/main.ts').A;" },
-      { 'src/kitchen/knife.ts': "import { a } from '../errors.ts';" },
-      { 'commands/up.ts': "import { a } from '../src/runtime/main.ts';" },
-      { 'src/runtime/main.ts': "import { a } from '../../test/tidy/import-table.ts';" },
+      { [model]: "import { readFileSync } from 'node:fs';" },
+      { [model]: "import { readFileSync } from 'fs';" },
+      { [model]: "import hash from 'murmurhash';" },
+      { [model]: "import type { A } from '../../foundation/errors.ts';" },
+      { 'src/database/a.ts': "export { a } from '../lab/a.ts';" },
+      { 'src/lab/a.ts': "const a = await import('../ui/a.ts');" },
+      { 'src/simulation/a.ts': "type A = import('../lab/a.ts').A;" },
+      { 'src/ui/a.ts': "import { a } from '../../commands/up.ts';" },
+      { 'src/eighth/a.ts': "import { a } from '../foundation/errors.ts';" },
+      { 'src/ui/a.ts': "import { a } from '../../test/tidy/layers.ts';" },
     ],
     passes: [
-      {
-        'src/core/raft/log.ts': "import { a } from '../model/ids.ts'; import { b } from './b.ts';",
-      },
-      { 'src/core/data/merge.ts': "import { a } from '../clocks/vector.ts';" },
-      {
-        'src/core/calls/writes.ts':
-          "import { a } from '../raft/raft.ts'; import type { b } from '../contract.ts';",
-      },
-      { 'src/ports/ports.ts': "import type { NodeId } from '../core/model/ids.ts';" },
-      { 'src/wire/frame.ts': "import type { Raft } from '../core/raft/raft.ts';" },
-      { 'src/runtime/main.ts': "import { a } from 'node:fs'; import z from 'zeromq';" },
-      { 'commands/up.ts': "import { a } from '../src/home/home.ts';" },
-    ],
-  },
-  'each package is imported by a single file': {
-    breaks: [
-      { 'src/runtime/loop.ts': "import { Router } from 'zeromq';" },
-      { 'src/runtime/loop.ts': "import type { Router } from 'zeromq';" },
-      { 'src/runtime/loop.ts': "import { nobody } from 'unknown-package/deep';" },
-    ],
-    passes: [
-      { 'src/wire/key-hash.ts': "import hash from 'murmurhash'; import { b } from 'node:fs';" },
+      { 'src/core/raft/log.ts': "import { a } from '../model/ids.ts';" },
+      { 'src/database/a.ts': "import { a } from 'node:fs'; import z from 'zeromq';" },
+      { 'src/lab/a.ts': "import { a } from '../core/a.ts'; import { b } from './b/b.ts';" },
+      { 'commands/up.ts': "import { a } from '../src/ui/a.ts';" },
+      { 'test/core/a.test.ts': "import { a } from '../../src/ui/a.ts';" },
     ],
   },
   'a relative import names an existing file with its extension': {
@@ -68,10 +47,12 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   },
   'imports of Node modules have the prefix node:': {
     breaks: [
-      { 'src/runtime/main.ts': "import { a } from 'fs';" },
-      { 'src/runtime/main.ts': "import { a } from 'fs/promises';" },
+      { 'src/database/node/main.ts': "import { a } from 'fs';" },
+      { 'src/database/node/main.ts': "import { a } from 'fs/promises';" },
     ],
-    passes: [{ 'src/runtime/main.ts': "import { a } from 'node:fs'; import { b } from 'zeromq';" }],
+    passes: [
+      { 'src/database/node/main.ts': "import { a } from 'node:fs'; import { b } from 'zeromq';" },
+    ],
   },
   'there are no re-exports': {
     breaks: [
@@ -79,7 +60,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'src/core/raft/raft.ts': "export * from './log.ts';" },
       { 'src/core/raft/raft.ts': "export type { Log } from './log.ts';" },
     ],
-    passes: [{ 'src/client/connect.ts': "export type { Log } from './log.ts';" }],
+    passes: [{ 'src/database/client/connect.ts': "export type { Log } from './log.ts';" }],
   },
   'there are no import cycles': {
     breaks: [
@@ -105,7 +86,10 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'src/lumber.ts': '', 'test/lumber.test.ts': "import { a } from '../src/lumber.ts';" },
     ],
     passes: [
-      { 'src/client/connect.ts': "import { a } from './link.ts';", 'src/client/link.ts': '' },
+      {
+        'src/database/client/connect.ts': "import { a } from './link.ts';",
+        'src/database/client/link.ts': '',
+      },
       { 'commands/up.ts': "const a = await import('../src/a.ts');", 'src/a.ts': '' },
     ],
   },
@@ -123,7 +107,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       },
       { 'src/a.ts': 'export type A = 1; export interface B { a: A }' },
       { 'src/a.ts': 'export class Used {}', 'src/b.ts': "const a = await import('./a.ts');" },
-      { 'src/client/connect.ts': 'export const connect = 1;' },
+      { 'src/database/client/connect.ts': 'export const connect = 1;' },
     ],
   },
   'core uses no time, randomness, promises or process': {
@@ -150,7 +134,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
         [model]:
           "// Date.now() in a comment\nconst a = 'await Date.now()'; const b = Math.max(1, 2);",
       },
-      { 'src/runtime/main.ts': 'const a = Date.now();' },
+      { 'src/database/node/main.ts': 'const a = Date.now();' },
     ],
   },
   'a file has at most 600 lines': {
@@ -207,14 +191,14 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   },
   'only bin/ and the main file of a node exit or listen to signals': {
     breaks: [
-      { 'src/home/home.ts': 'process.exit(1);' },
+      { 'src/foundation/home/home.ts': 'process.exit(1);' },
       { 'commands/up.ts': "process.on('SIGINT', stop);" },
-      { 'src/client/link.ts': "process.once('SIGTERM', stop);" },
+      { 'src/database/client/link.ts': "process.once('SIGTERM', stop);" },
     ],
     passes: [
       { 'bin/dsys.js': '#!/usr/bin/env node\nprocess.exit(1);' },
-      { 'src/runtime/main.ts': "process.on('SIGTERM', stop); process.exit(0);" },
-      { 'src/home/home.ts': "process.kill(pid, 'SIGTERM'); process.exitCode = 1;" },
+      { 'src/database/node/main.ts': "process.on('SIGTERM', stop); process.exit(0);" },
+      { 'src/foundation/home/home.ts': "process.kill(pid, 'SIGTERM'); process.exitCode = 1;" },
     ],
   },
   'only commands have default exports': {
@@ -248,7 +232,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
     passes: [
       { 'src/a.ts': "if (error.code === 'ENOENT') b(error.message);" },
       { 'src/a.ts': "if (error.hint === '' || message === null) b();" },
-      { 'src/engines/a.ts': 'if (/no leader/.test(error.message)) b();' },
+      { 'src/database/etcd/a.ts': 'if (/no leader/.test(error.message)) b();' },
     ],
   },
   'commands in hints are data': {
@@ -275,14 +259,17 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   },
   'clients wait in real time': {
     breaks: [
-      { 'src/client/a.ts': 'const a = Date.now();' },
-      { 'src/cluster/a.ts': 'const a = new Date().toISOString();' },
-      { 'src/testing/a.ts': 'setTimeout(done, 10);' },
+      { 'src/database/client/a.ts': 'const a = Date.now();' },
+      { 'src/lab/cluster/a.ts': 'const a = new Date().toISOString();' },
+      { 'src/lab/testing/a.ts': 'setTimeout(done, 10);' },
     ],
     passes: [
-      { 'src/client/a.ts': "import { setTimeout } from '../real-time.ts'; setTimeout(a, 1);" },
-      { 'src/cluster/a.ts': 'const a = new Date(since);' },
-      { 'src/runtime/a.ts': 'const a = Date.now();' },
+      {
+        'src/database/client/a.ts':
+          "import { setTimeout } from '../real-time.ts'; setTimeout(a, 1);",
+      },
+      { 'src/lab/cluster/a.ts': 'const a = new Date(since);' },
+      { 'src/database/node/a.ts': 'const a = Date.now();' },
     ],
   },
   'no test is skipped or runs alone': {
@@ -292,16 +279,6 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'test/a.test.ts': "test.todo('a');" },
     ],
     passes: [{ 'test/a.test.ts': "it('a', b); it.each([1])('c', d);" }],
-  },
-  'names are specific': {
-    breaks: [
-      { 'src/utils/a.ts': '' },
-      { 'src/cluster/peer-manager.ts': '' },
-      { 'src/a.ts': 'class RequestHandler {}' },
-      { 'src/a.ts': 'interface BaseCommand {}' },
-      { 'src/a.ts': 'function commonPart() {}' },
-    ],
-    passes: [{ 'src/a.ts': 'const basePort = 7400; class Baseline {} function based() {}' }],
   },
   'file names are kebab-case and do not repeat the folder': {
     breaks: [

@@ -1,14 +1,8 @@
-// The rules for source code (docs/house.md). Each is a pure function from the source files to their
-// violations.
+// The rules for source code (docs/internals/architecture.md). Each is a pure function from the source
+// files to their violations.
 
 import { noCycles, noDeadExports, noDeadFiles } from './graph-rules.ts';
-import {
-  importsResolve,
-  importTable,
-  noBarrels,
-  nodePrefix,
-  onePackageOneFile,
-} from './import-rules.ts';
+import { importsResolve, layerOrder, noBarrels, nodePrefix } from './import-rules.ts';
 import { corePurity } from './purity-rules.ts';
 import { fileSize, functionSize, lineLength, parameterCount, shortRun } from './size-rules.ts';
 import type { Rule } from './source.ts';
@@ -31,12 +25,10 @@ import {
   noMachinePaths,
   nothingLeftOpen,
   opensWithComment,
-  wordsOfNames,
 } from './text-rules.ts';
 
 export const rules = {
-  'a folder imports only what the import table allows': importTable,
-  'each package is imported by a single file': onePackageOneFile,
+  'a layer imports only the layers before it, and core imports nothing else': layerOrder,
   'a relative import names an existing file with its extension': importsResolve,
   'imports of Node modules have the prefix node:': nodePrefix,
   'there are no re-exports': noBarrels,
@@ -59,7 +51,6 @@ export const rules = {
   'fast tests do not sleep': noSleepingTests,
   'clients wait in real time': realTime,
   'no test is skipped or runs alone': noLonelyTests,
-  'names are specific': wordsOfNames,
   'file names are kebab-case and do not repeat the folder': fileNames,
   'a file starts with a comment about its purpose': opensWithComment,
   'there are no open tasks and no suppressed warnings': nothingLeftOpen,

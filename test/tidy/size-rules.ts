@@ -1,6 +1,6 @@
 // Limits for the size of files, functions and lines.
 
-import { folderOf } from './import-table.ts';
+import { isSourceCode } from './layers.ts';
 import {
   lineAt,
   type Node,
@@ -82,10 +82,10 @@ function functionName(node: Node, parent: Node | null): string {
     : 'a function';
 }
 
-const isSourceCode = (file: SourceFile): boolean => folderOf(file.path) !== null;
+const isSource = (file: SourceFile): boolean => isSourceCode(file.path);
 
 export const functionSize: Rule = (tree) =>
-  [...tree.values()].filter(isSourceCode).flatMap((file) =>
+  [...tree.values()].filter(isSource).flatMap((file) =>
     functionsOf(file)
       .filter(({ lines }) => lines > sizes.functionLines)
       .map(
@@ -100,7 +100,7 @@ export const functionSize: Rule = (tree) =>
 
 /** What a constructor needs are plain parameters; what callers choose are named options. */
 export const parameterCount: Rule = (tree) =>
-  [...tree.values()].filter(isSourceCode).flatMap((file) =>
+  [...tree.values()].filter(isSource).flatMap((file) =>
     functionsOf(file).flatMap(({ node, name, parameters }): readonly Violation[] => {
       const most = name === 'constructor' ? sizes.constructorParameters : sizes.parameters;
       if (parameters <= most) return [];

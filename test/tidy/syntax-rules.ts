@@ -1,5 +1,6 @@
 // Rules for constructs that must not be used, found in the syntax tree.
 
+import { isSourceCode } from './layers.ts';
 import {
   lineAt,
   type Node,
@@ -28,7 +29,6 @@ const everyNode =
       });
 
 const everywhere = (): boolean => true;
-const isSourceCode = (path: string): boolean => /^(src|commands|bench)\//.test(path);
 
 /** `a.b` in a call or property access, otherwise null. */
 function dotted(node: Node): string | null {
@@ -53,7 +53,8 @@ export const noEmptyCatch = everyNode('empty-catch', everywhere, (node) => {
 
 /** The files that may exit the process: the programs in bin/ and the main files of other processes. */
 const ownsProcess = (path: string): boolean =>
-  path.startsWith('bin/') || /^src\/(runtime|proxy|gateways\/redis)\/main\.ts$/.test(path);
+  path.startsWith('bin/') ||
+  /^src\/(database\/node|database\/redis|lab\/proxy)\/main\.ts$/.test(path);
 
 export const exitOnlyAtTheEdge = everyNode(
   'process-exit',
@@ -73,7 +74,7 @@ export const exitOnlyAtTheEdge = everyNode(
 );
 
 const mayExportDefault = (path: string): boolean =>
-  path.startsWith('commands/') || /\.config\.ts$/.test(path);
+  /^commands\/[^/]+$/.test(path) || /\.config\.ts$/.test(path);
 
 export const namedExportsOnly = everyNode(
   'default-export',
@@ -102,8 +103,8 @@ export const erasableSyntax = everyNode('erasable', everywhere, (node) => {
 
 /** etcd, oclif and the assertions of the simulator say what happened only in words. */
 const hasOnlyWords = (path: string): boolean =>
-  path.startsWith('src/engines/') ||
-  ['commands/cli/usage-error.ts', 'src/simulation/story.ts'].includes(path);
+  path.startsWith('src/database/etcd/') ||
+  ['src/ui/cli/usage-error.ts', 'src/simulation/cluster/observers/event-log.ts'].includes(path);
 const sentences = /^(message|hint|advice|summary|sentence|sentences)$/;
 const readers = /^(includes|startsWith|endsWith|match|matchAll|indexOf|search|replace|replaceAll)$/;
 
@@ -148,7 +149,7 @@ export const commandsAreData = everyNode('command-in-text', isSourceCode, (node)
     if (each.type === 'TemplateElement') texts.push(each.value.raw);
   });
   return texts.some((text) => /(^|[^\w.-])dsys (--)?[a-z]+ ?(--|[A-Z]{2}|$|[;,)])/.test(text))
-    ? 'write the command as data, with the functions `advice` and `dsys` of src/errors.ts'
+    ? 'write the command as data, with the functions `advice` and `dsys` of src/foundation/errors.ts'
     : null;
 });
 
@@ -181,9 +182,9 @@ const clocks = new Set(['Date.now', 'performance.now']);
 /** Tests of other programs replace the global clocks and timers while they use a cluster. */
 export const realTime = everyNode(
   'real-time',
-  (path) => /^src\/(client|cluster|testing)\//.test(path),
+  (path) => /^src\/(database\/client|lab\/(bench|cluster|runs|servers|testing))\//.test(path),
   (node, file) => {
-    const message = 'a test may have replaced it: import it from src/real-time.ts';
+    const message = 'a test may have replaced it: import it from src/foundation/real-time.ts';
     if (node.type === 'NewExpression' && nameOf(node.callee) === 'Date')
       return node.arguments.length === 0 ? message : null;
     if (node.type === 'MemberExpression') return clocks.has(dotted(node) ?? '') ? message : null;

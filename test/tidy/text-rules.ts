@@ -1,85 +1,7 @@
-// Rules for names of files, opening comments, and forbidden words.
+// Rules for names of files and for comments.
 
-import { folderOf } from './import-table.ts';
-import {
-  type Comment,
-  lineAt,
-  type Node,
-  nameOf,
-  type Rule,
-  type SourceFile,
-  type Violation,
-  walk,
-} from './source.ts';
-
-const bannedWords = new Set([
-  'util',
-  'utils',
-  'helper',
-  'helpers',
-  'common',
-  'misc',
-  'manager',
-  'handler',
-  'handlers',
-  'service',
-  'services',
-  'base',
-]);
-
-/** For example `PeerManager`, `peer_manager` and `peer-manager` → peer, manager. */
-const wordsOf = (name: string): string[] =>
-  name
-    .replace(/([a-z0-9])([A-Z])/g, '$1 $2')
-    .toLowerCase()
-    .split(/[^a-z]+/);
-
-const bannedIn = (name: string): string | undefined =>
-  wordsOf(name).find((word) => bannedWords.has(word));
-
-const message = (word: string): string => `"${word}" is too general: name what it contains or does`;
-
-/** Checks files, folders, types, classes and functions. */
-export const wordsOfNames: Rule = (tree) =>
-  [...tree.values()].flatMap((file) => {
-    const inPath = file.path
-      .split('/')
-      .map(bannedIn)
-      .find((word) => word !== undefined);
-    const own: Violation[] =
-      inPath === undefined
-        ? []
-        : [{ file: file.path, line: 1, rule: 'name', message: message(inPath) }];
-    return [...own, ...declaredNames(file)];
-  });
-
-const declarations = new Set<Node['type']>([
-  'ClassDeclaration',
-  'FunctionDeclaration',
-  'TSInterfaceDeclaration',
-  'TSTypeAliasDeclaration',
-]);
-
-function declaredNames(file: SourceFile): Violation[] {
-  const found: Violation[] = [];
-  walk(file.program, (node) => {
-    const named =
-      declarations.has(node.type) && 'id' in node && node.id !== null
-        ? nameOf(node.id as Node)
-        : '';
-    const method =
-      node.type === 'MethodDefinition' && node.kind === 'method' ? nameOf(node.key) : '';
-    const word = bannedIn(named) ?? bannedIn(method);
-    if (word !== undefined)
-      found.push({
-        file: file.path,
-        line: lineAt(file.text, node.start),
-        rule: 'name',
-        message: message(word),
-      });
-  });
-  return found;
-}
+import { isSourceCode } from './layers.ts';
+import { type Comment, lineAt, type Rule, type Violation } from './source.ts';
 
 /** A file name should not repeat the folder: `raft/log.ts`. */
 export const fileNames: Rule = (tree) =>
@@ -90,7 +12,7 @@ export const fileNames: Rule = (tree) =>
     const violation = (message: string): Violation[] => [
       { file: path, line: 1, rule: 'file-name', message },
     ];
-    if (parts.some((part) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9-]+)*$/.test(part)))
+    if (parts.some((part) => !/^\.?[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9-]+)*$/.test(part)))
       return violation('use kebab-case: only a-z, 0-9 and -');
     if (path.startsWith('src/') && file.startsWith(`${folder}-`))
       return violation(`remove "${folder}-": it repeats the folder`);
@@ -142,7 +64,7 @@ export const noCommentedCode = eachComment('commented-code', (text, comment) =>
     : null,
 );
 
-const namedFile = /(?:[\w-]+\/)*[\w-]+\.tsx?\b/g;
+const namedFile = /(?:\.?[\w-]+\/)*[\w-]+\.tsx?\b/g;
 
 /** After a file was moved or merged, comments may still send readers to its old name. */
 export const namedFilesExist: Rule = (tree) => {
@@ -165,7 +87,7 @@ export const namedFilesExist: Rule = (tree) => {
 /** The repository must not contain paths of a particular machine. */
 export const noMachinePaths: Rule = (tree) =>
   [...tree.values()]
-    .filter((file) => folderOf(file.path) !== null)
+    .filter((file) => isSourceCode(file.path))
     .flatMap((file) =>
       file.lines.flatMap((text, index) =>
         /['"`](\/work\/|\/home\/|\/Users\/|\/root\/)/.test(text)

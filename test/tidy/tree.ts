@@ -7,8 +7,8 @@ import { parseSource, type SourceTree } from './source.ts';
 export const root = new URL('../..', import.meta.url).pathname;
 
 /** Made by `npm run etcd:messages`. */
-const generated = 'src/engines/etcd/rpc.ts';
-const folders = ['bin', 'src', 'commands', 'bench', 'test', 'docs'];
+const generated = 'src/database/etcd/rpc.ts';
+const folders = ['.build', 'bin', 'src', 'commands', 'bench', 'test', 'docs'];
 
 export function readTree(): SourceTree {
   const paths = folders.flatMap((folder) => filesBelow(folder)).sort();

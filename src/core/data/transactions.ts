@@ -6,7 +6,7 @@
 //            abort:  still open? remember that it never commits
 //
 // An outcome is final: a `decided` row keeps it until the others have it, and the session refuses late
-// copies afterwards. Rules and their proofs: docs/transactions.md.
+// copies afterwards. Rules and their proofs: docs/internals/transactions.md.
 
 import {
   type DecidedRow,

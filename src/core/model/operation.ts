@@ -93,7 +93,7 @@ export type NodeQuery =
   | { readonly kind: 'hashes' }
   /** The state of the control group, as far as this node has applied it. */
   | { readonly kind: 'control' }
-  /** What the node has recorded about itself from this time on (timeline/recorder.ts). */
+  /** What the node has recorded about itself from this time on (database/timeline/recorder.ts). */
   | { readonly kind: 'records'; readonly since: number };
 
 /**
@@ -137,7 +137,8 @@ export type Operation =
 
 /**
  * Which operations are alike. Clients, nodes and the simulator ask for the family and not for names, so a
- * new operation needs a line here, a schema (wire/client-message.ts), and the code that executes it.
+ * new operation needs a line here, a schema (foundation/wire/client-message.ts), and the code that
+ * executes it.
  */
 const families = {
   put: 'write',
@@ -334,7 +335,7 @@ export type Result =
   | { readonly kind: 'administered'; readonly index: LogIndex }
   | { readonly kind: 'refused'; readonly refusal: Refusal };
 
-/** Events from the requested time up to `until`, exclusive, in the format of timeline/event.ts. */
+/** Events from the requested time up to `until`, exclusive, in the format of database/timeline/event.ts. */
 export interface Records {
   readonly until: number;
   readonly text: string;

@@ -18,7 +18,9 @@ import type {
   ViewChange,
 } from '../model/statement.ts';
 
-/** Signatures and digests, which are handed in because core has no dependencies (wire/seals.ts). */
+/**
+ * Signatures and digests, which are handed in because core has no dependencies (foundation/wire/seals.ts).
+ */
 export interface Seals {
   sign(statement: Statement): Uint8Array;
   isSignedBy(node: NodeId, statement: Statement, signature: Uint8Array): boolean;

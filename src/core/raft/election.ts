@@ -239,7 +239,7 @@ function mayCampaign(state: RaftState): boolean {
 /**
  * Members may vote, including learners: a candidate with a newer configuration may already count
  * this node as a voter, and need its vote. Nodes that a committed configuration does not contain
- * may not vote. docs/raft.md explains why this is safe when a wiped disk returns under its old
+ * may not vote. docs/internals/raft.md explains why this is safe when a wiped disk returns under its old
  * name.
  */
 function mayVote(state: RaftState): boolean {

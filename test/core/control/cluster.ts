@@ -12,7 +12,7 @@ import type {
 } from '../../../src/core/model/control-row.ts';
 import { groupId, incarnation, nodeId, storageId } from '../../../src/core/model/ids.ts';
 import { planPlacement } from '../../../src/core/placement/planner.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 const addresses = {
   peer: 'tcp://127.0.0.1:1',

@@ -71,7 +71,7 @@ export function referenceState(log: readonly ReferenceEntry[]): ReferenceState {
   return { items, outcomes };
 }
 
-/** The rule for conflicts (docs/consistency.md), on sets. */
+/** The rule for conflicts (docs/guide/consistency.md), on sets. */
 export function mergeInto(
   current: ReferenceItem | null,
   entry: Tentative,

@@ -1,5 +1,5 @@
-// The rules by which a partition applies transactions (docs/transactions.md). Each test of the first group
-// is one of the counterexamples that the model of the protocol has found for a simpler rule.
+// The rules by which a partition applies transactions (docs/internals/transactions.md). Each test of the
+// first group is one of the counterexamples that the model of the protocol has found for a simpler rule.
 
 import { describe, expect, it } from 'vitest';
 import type { Partition } from '../../../src/core/data/partition.ts';

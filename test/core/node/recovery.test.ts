@@ -14,7 +14,7 @@ import {
 } from '../../../src/core/model/ids.ts';
 import { GroupReplay, type RecoveredGroup } from '../../../src/core/model/records.ts';
 import { Node } from '../../../src/core/node.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 const group = groupId(1);
 const names = ['node1', 'node2', 'node3'].map(nodeId);

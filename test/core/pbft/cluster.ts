@@ -21,7 +21,12 @@ import {
   pbftBounds,
 } from '../../../src/core/pbft/contract.ts';
 import { Pbft } from '../../../src/core/pbft/pbft.ts';
-import { Seals, StateDigest, sealRequest, signingKeyOf } from '../../../src/wire/seals.ts';
+import {
+  Seals,
+  StateDigest,
+  sealRequest,
+  signingKeyOf,
+} from '../../../src/foundation/wire/seals.ts';
 
 export const cluster = clusterId('00000000-0000-4000-8000-000000000001');
 const client = signingKeyOf('client');

@@ -10,8 +10,13 @@ import {
 } from '../../../src/core/model/ids.ts';
 import type { Consistency, Request } from '../../../src/core/model/operation.ts';
 import { PbftNode } from '../../../src/core/pbft-node.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
-import { Seals, StateDigest, sealRequest, signingKeyOf } from '../../../src/wire/seals.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
+import {
+  Seals,
+  StateDigest,
+  sealRequest,
+  signingKeyOf,
+} from '../../../src/foundation/wire/seals.ts';
 import { memberOf } from '../node/world.ts';
 import { cluster as clusterId } from './cluster.ts';
 

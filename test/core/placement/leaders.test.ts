@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { Draft, leadingOrder, spreadLeads } from '../../../src/core/placement/planner.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 const names = ['a', 'b', 'c', 'd', 'e'];
 const members = names.map((name) => ({ node: nodeId(name), zone: '' }));

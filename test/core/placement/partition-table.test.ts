@@ -6,7 +6,7 @@ import { features } from '../../../src/core/model/control-row.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { movesBetween, placeAll } from '../../../src/core/placement/partition-table.ts';
 import { controlVotersMax, electorate } from '../../../src/core/placement/planner.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 import { membersOf } from './tables.ts';
 
 function place(nodes: number, options: { featureLevel?: number; zones?: string[] } = {}) {

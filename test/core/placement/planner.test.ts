@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { placeAll } from '../../../src/core/placement/partition-table.ts';
 import type { PlacementTable } from '../../../src/core/placement/ring.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 import {
   additionsOf,
   fewestMoves,

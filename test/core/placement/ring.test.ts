@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { Ring } from '../../../src/core/placement/ring.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 import { hasExternalData, readExternal } from '../../external-data.ts';
 
 function members(count: number, prefix = 'node') {

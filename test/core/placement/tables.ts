@@ -4,7 +4,7 @@ import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import { movesBetween } from '../../../src/core/placement/partition-table.ts';
 import { planPlacement } from '../../../src/core/placement/planner.ts';
 import type { PlacementTable, RingMember } from '../../../src/core/placement/ring.ts';
-import { hashText } from '../../../src/wire/key-hash.ts';
+import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 export interface Setting {
   readonly members: readonly RingMember[];

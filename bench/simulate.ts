@@ -1,0 +1,109 @@
+// `npm run bench:simulate`: the programs of users in the simulator. Every sample mistake must be found
+// within 200 seeds, no corrected program may fail in `--rounds` seeds, and a seed should be cheap.
+
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { DsysError } from '../src/foundation/errors.ts';
+import { packageRoot } from '../src/foundation/package.ts';
+import { runDsys } from '../src/lab/cluster/processes/workers.ts';
+import { type Program, type SimulateOptions, simulate } from '../src/simulation/api/simulate.ts';
+import { type Outcome, runProgram } from './program.ts';
+
+const sample = (file: string): string => join(packageRoot(), 'templates/samples', file);
+const mistakes: Record<string, (isRight: boolean) => [SimulateOptions, Program]> = await import(
+  pathToFileURL(sample('mistakes.mjs')).href
+);
+const raftMistakes = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
+/** Of raft.mjs. samples.ts looks for them in real time, where finding them takes luck. */
+const splitMistakes = ['stale-cache', 'split-brain'];
+
+const seedsMax = 200;
+const secondsMax = 60;
+const seedsPerSecondMin = 20;
+
+interface Searched {
+  readonly verdict?: unknown;
+  readonly seeds?: unknown;
+  readonly story?: readonly string[] | undefined;
+}
+
+async function ofFunction(
+  [options, test]: [SimulateOptions, Program],
+  seed: string,
+  seeds: number,
+): Promise<Searched> {
+  try {
+    return { verdict: 'valid', ...(await simulate({ ...options, seed, seeds }, test)) };
+  } catch (error) {
+    if (error instanceof DsysError && error.code === 'not-as-expected') return error.details;
+    throw error;
+  }
+}
+
+async function ofRaft(
+  flags: string,
+  mistake: string,
+  file = 'textbook-raft.cjs',
+): Promise<Searched> {
+  const { json } = await runDsys([
+    ...`test lin-kv --simulate ${flags}`.split(' '),
+    sample(file),
+    mistake,
+  ]);
+  const { failures = [], ...found } = json as Searched & { failures?: readonly Searched[] };
+  return { ...found, story: failures[0]?.story };
+}
+
+const hundredOperations: Program = async ({ connect }) => {
+  const db = await connect();
+  for (let at = 0; at < 100; at++) {
+    const key = `k${at % 7}`;
+    await (at % 2 === 0 ? db.put(key, 'v') : db.get(key)).catch(() => null);
+  }
+};
+
+await runProgram({
+  defaults: { seconds: secondsMax, rounds: 1000, seed: '1', nodes: 3 },
+  async run({ rounds, seed, nodes, seconds }, { say, cleanup }): Promise<Outcome> {
+    const home = mkdtempSync(join(tmpdir(), 'dsys-simulate-'));
+    cleanup(() => rm(home, { recursive: true, force: true }));
+    process.env.DSYS_HOME = home;
+    const [lines, broken, missed]: [string[], string[], string[]] = [[], [], []];
+    /** Returns how many seconds it took. */
+    const expect = async (name: string, wanted: string, work: () => Promise<Searched>) => {
+      say(name);
+      const startedAt = performance.now();
+      const { verdict, seeds, story } = await work();
+      const took = (performance.now() - startedAt) / 1000;
+      const told = story === undefined ? '' : `, a story of ${story.length} lines`;
+      lines.push(`${name}: ${verdict} after ${seeds} seeds and ${took.toFixed(1)} s${told}`);
+      if (verdict !== wanted)
+        broken.push([`${name} is not ${wanted}`, ...(story ?? [])].join('\n'));
+      if (wanted === 'invalid' && took > seconds) missed.push(`${name} was found late`);
+      return took;
+    };
+    const took = await expect('100 operations', 'valid', () =>
+      ofFunction([{ nodes }, hundredOperations], seed, rounds),
+    );
+    if (rounds / took < seedsPerSecondMin)
+      missed.push(`fewer than ${seedsPerSecondMin} seeds per second`);
+    for (const [name, make] of Object.entries(mistakes)) {
+      await expect(name, 'invalid', () => ofFunction(make(false), seed, seedsMax));
+      await expect(`${name}, corrected`, 'valid', () => ofFunction(make(true), seed, rounds));
+    }
+    const flags = `--nodes ${nodes} --seed ${seed}`;
+    for (const mistake of raftMistakes)
+      await expect(`Raft, ${mistake}`, 'invalid', () =>
+        ofRaft(`${flags} --seeds ${seedsMax}`, mistake),
+      );
+    for (const mistake of splitMistakes)
+      await expect(`raft.mjs, ${mistake}`, 'invalid', () =>
+        ofRaft(`--seed ${seed} --seeds ${seedsMax} --faults split`, mistake, 'raft.mjs'),
+      );
+    await expect('Raft', 'valid', () => ofRaft(`${flags} --seeds ${rounds} --faults all`, 'none'));
+    return { json: { lines }, text: lines.join('\n'), broken, missed };
+  },
+});

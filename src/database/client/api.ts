@@ -1,0 +1,359 @@
+// The types of the library: options, results, and the database object. Durations are in
+// milliseconds. Every rejection is a DsysError; its `outcome` says whether the operation may still
+// take effect.
+
+import type { ControlRow, Member } from '../../core/model/control-row.ts';
+import type { Version, VersionVector } from '../../core/model/ids.ts';
+import type { Consistency, Records, TentativeWrite, Topology } from '../../core/model/operation.ts';
+import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+
+export interface KeyPair {
+  /** Z85, 40 characters. */
+  readonly publicKey: string;
+  readonly secretKey: string;
+}
+
+/** Where one node listens for clients. */
+export interface NodeAddress {
+  readonly node: string;
+  /** `tcp://127.0.0.1:7401` */
+  readonly address: string;
+  /** Z85 public key of the node. */
+  readonly publicKey: string;
+}
+
+export interface ConnectOptions {
+  /** `dsys://NAME` for a cluster in DSYS_HOME, or `etcd://HOST:PORT` (docs/guide/etcd.md). */
+  readonly url?: string;
+  /** Name of a cluster in DSYS_HOME. Default: DSYS_CLUSTER, the last used one, or the only one. */
+  readonly cluster?: string;
+  /** Default: the environment variable DSYS_HOME, or `~/.dsys`. */
+  readonly home?: string;
+  /** Nodes on other hosts. Requires `keys` and `clusterId`; nothing is read from DSYS_HOME. */
+  readonly addresses?: readonly NodeAddress[];
+  readonly keys?: KeyPair;
+  readonly clusterId?: string;
+  /**
+   * How the nodes at `addresses` agree. Default `raft`. For `pbft`, give the addresses of all nodes: how many
+   * of them may lie depends on their number.
+   */
+  readonly consensus?: 'raft' | 'pbft';
+  /** Put before the random part of the client id, to recognize this client. */
+  readonly name?: string;
+}
+
+export interface ReadOptions {
+  /** Default `quorum`. */
+  readonly consistency?: Consistency;
+  /** For the whole operation, including retries. Default 1000 for reads, 2000 for writes. */
+  readonly timeoutMs?: number;
+  /** Ask only this node, which forwards the request if necessary. */
+  readonly via?: string;
+  /** A lock that the caller holds. Fails with `fenced` if another client has held it since. */
+  readonly fence?: Fence;
+  /** Ends the operation early, with the error `interrupted` or `outcome-unknown`. */
+  readonly signal?: AbortSignal;
+}
+
+/** Any `Lock` is one. */
+export interface Fence {
+  readonly name: string;
+  readonly token: number;
+}
+
+export interface IncrementOptions extends ReadOptions {}
+
+export interface DeleteOptions extends ReadOptions {
+  /** Write only if the key has this version (its log index); 0: only if the key does not exist. */
+  readonly ifVersion?: number;
+  /** `version.vector` of an earlier read: the write replaces exactly what that read returned. */
+  readonly context?: VersionVector;
+}
+
+export interface PutOptions extends DeleteOptions {
+  /** The value is deleted after this time. */
+  readonly ttlMs?: number;
+}
+
+export interface ScanOptions extends ReadOptions {
+  readonly prefix?: string;
+  /** Continues after this key, which need not exist. */
+  readonly after?: string;
+  /** Maximum number of entries; default all. */
+  readonly limit?: number;
+}
+
+export interface WriteResult {
+  readonly version: Version;
+  /** Replicas that had the write when it was acknowledged. */
+  readonly acks: readonly string[];
+  /** Node that answered. */
+  readonly via: string;
+}
+
+export interface IncrementResult extends WriteResult {
+  readonly value: number;
+}
+
+export interface ReadResult {
+  readonly found: boolean;
+  readonly value: Uint8Array | null;
+  /** The value as text; null if there is none or if it is not valid UTF-8. */
+  readonly text: string | null;
+  /** Version of the value, or of its deletion; null if the key never had a value. */
+  readonly version: Version | null;
+  /** Absent: the value does not expire. */
+  readonly expiresAt?: Date;
+  readonly via: string;
+  /**
+   * All values that were written concurrently, the latest first. Absent if there is only one. A write
+   * with `context: version.vector` replaces them.
+   */
+  readonly siblings?: readonly Pick<ReadResult, 'value' | 'text'>[];
+}
+
+export interface Entry extends Pick<ReadResult, 'siblings' | 'expiresAt'> {
+  readonly key: string;
+  readonly value: Uint8Array;
+  readonly text: string | null;
+  readonly version: Version;
+}
+
+export interface TransactionOptions extends Pick<ReadOptions, 'fence' | 'signal'> {
+  /** For all attempts together. Default 5000. */
+  readonly timeoutMs?: number;
+  /** How often the callback may run. Default: until the time is over. */
+  readonly attempts?: number;
+}
+
+/** The keys as one transaction sees them. Nothing is written before the callback has ended. */
+export interface Transaction {
+  /** Identifies the transaction, as in `Change.txn`. null until it is committed. */
+  readonly id: string | null;
+  get(key: string): Promise<TransactionValue>;
+  put(key: string, value: string | Uint8Array, options?: TransactionPutOptions): void;
+  del(key: string): void;
+  /** Returns the new number. */
+  incr(key: string, delta?: number): Promise<number>;
+}
+
+export interface TransactionPutOptions {
+  /** The value is deleted after this time; `keep`: at the same time as the previous value. */
+  readonly ttlMs?: number | 'keep';
+}
+
+export interface TransactionValue {
+  readonly found: boolean;
+  readonly value: Uint8Array | null;
+  readonly text: string | null;
+  /** null for a value that this transaction has written, and for a missing key. */
+  readonly version: Version | null;
+  /** Absent: the value does not expire. */
+  readonly expiresAt?: Date;
+}
+
+export type BatchOperation =
+  | { readonly get: string }
+  /** The batch fails with `condition-failed` if the key has another version (0: no value). */
+  | { readonly check: string; readonly version: number }
+  | { readonly put: string; readonly value: string | Uint8Array; readonly ttlMs?: number }
+  | { readonly del: string };
+
+export interface BatchResult {
+  readonly id: string;
+  /** Of each `get`, in their order, before the writes of the batch. */
+  readonly values: readonly (TransactionValue & { readonly key: string })[];
+}
+
+export interface LockOptions extends Pick<ReadOptions, 'signal'> {
+  /** How long the lock survives if this client stops answering. Default 10,000. */
+  readonly ttlMs?: number;
+  /** How long to wait for the lock; 0: not at all. Default: without limit. */
+  readonly waitMs?: number;
+}
+
+/** A lock that this client holds. It is renewed until it is released. */
+export interface Lock extends Fence, AsyncDisposable {
+  readonly lease: number;
+  /** This client, as others see it. */
+  readonly holder: string;
+  /**
+   * Aborted when the lock may have been lost. Another client gets it only later, and writes with
+   * `fence` are refused from then on.
+   */
+  readonly lost: AbortSignal;
+  /** Rejects with `lock-lost` if the lock was not held until now. */
+  release(): Promise<void>;
+}
+
+/** The lock of an election, whose holder shows its value to everybody. */
+export interface Office extends Lock {
+  readonly value: string;
+  /** Lets the next candidate win. The same as `release`. */
+  resign(): Promise<void>;
+}
+
+export interface Holder {
+  readonly value: string;
+  readonly token: number;
+  /** When it was elected, by the clock of the node. */
+  readonly since: Date;
+}
+
+export interface LockInfo {
+  readonly name: string;
+  /** null for a moment after the holder was lost. */
+  readonly holder: { readonly client: string; readonly value: string } | null;
+  readonly token: number | null;
+  readonly ageMs: number | null;
+  /** Clients that wait for it. */
+  readonly waiting: number;
+}
+
+export interface WatchOptions extends Pick<ReadOptions, 'signal'> {
+  /** Either one key, or all keys with a prefix. Default: all keys. */
+  readonly key?: string;
+  readonly prefix?: string;
+  /** The cursor of an earlier change: continues after it. Default: from now on. */
+  readonly from?: string;
+}
+
+export interface Change {
+  readonly key: string;
+  /** null: the key was deleted, or its time was over. */
+  readonly value: Uint8Array | null;
+  readonly text: string | null;
+  readonly version: Version;
+  readonly partition: number;
+  /** Pass as `from` to continue after this change. */
+  readonly cursor: string;
+  /** The transaction that it belongs to; absent for other writes. */
+  readonly txn?: string;
+}
+
+export interface Changes extends AsyncIterableIterator<Change> {
+  /** Resolves when the watch has begun: every later write is delivered. */
+  readonly ready: Promise<void>;
+  /** Pass as `from` to continue after what was delivered so far. Known when `ready` resolves. */
+  readonly cursor: string;
+}
+
+export interface ConflictOptions extends ReadOptions {
+  /** Only conflicts of this key. */
+  readonly key?: string;
+}
+
+/** Two writes of a key, neither of which had seen the other. */
+export interface Conflict {
+  readonly key: string;
+  readonly winner: ConflictingWrite;
+  readonly loser: ConflictingWrite;
+  /** The winner has been overwritten since, and its value is no longer known. */
+  readonly isOverwritten: boolean;
+}
+
+export interface ConflictingWrite {
+  /** null: a delete. */
+  readonly value: Uint8Array | null;
+  readonly text: string | null;
+  /** `index` is 0 for a write made at `one`. */
+  readonly version: Pick<Version, 'index' | 'hlc'>;
+}
+
+/** The answer of one node, or the reason why there is none. */
+export type NodeAnswer<What> =
+  | { readonly node: string; readonly ok: true; readonly answer: What; readonly tookMs: number }
+  | { readonly node: string; readonly ok: false; readonly error: DsysError };
+
+export interface QueryOptions {
+  /** Default 250. */
+  readonly timeoutMs?: number;
+}
+
+/** State of the control group at one applied index. */
+export interface ControlState {
+  readonly index: number;
+  readonly row: ControlRow;
+  /** Locks that are held, sorted by name. */
+  readonly locks: readonly LockInfo[];
+  /** Node that answered. */
+  readonly from: string;
+}
+
+export interface AdministerOptions {
+  /** For the whole operation, including retries. Default 5000. */
+  readonly timeoutMs?: number;
+}
+
+export interface LeaveOptions extends AdministerOptions {
+  /** `leaving` (default): the node runs and hands over its data. `lost`: its disk is gone. */
+  readonly how?: 'leaving' | 'lost';
+  /** Even if fewer members remain than the replication factor. */
+  readonly force?: boolean;
+  /** The data directory that the member must have; otherwise the error is `node-not-found`. */
+  readonly storageId?: string;
+}
+
+export interface ConfigureOptions extends AdministerOptions {
+  readonly replicationFactor?: number;
+  readonly deadNodeTimeoutMs?: number;
+}
+
+/**
+ * A client of one cluster. Thousands of operations may be in flight; concurrent ones are batched.
+ */
+export interface Db extends AsyncDisposable {
+  put(key: string, value: string | Uint8Array, options?: PutOptions): Promise<WriteResult>;
+  get(key: string, options?: ReadOptions): Promise<ReadResult>;
+  del(key: string, options?: DeleteOptions): Promise<WriteResult>;
+  /** Adds to an integer. A key without a value counts as 0. */
+  incr(key: string, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
+  /** All partitions, in key order. Pages are read at different times. */
+  scan(options?: ScanOptions): AsyncIterable<Entry>;
+  /**
+   * Runs the callback, then writes what it has put at one moment, in which everything that it has
+   * read was still true. Runs it again when another client got in the way, so it must not have
+   * other effects.
+   */
+  transaction<Result>(
+    callback: (tx: Transaction) => Promise<Result> | Result,
+    options?: TransactionOptions,
+  ): Promise<Result>;
+  /** Checks, reads and writes of any keys, at one moment and in one request. */
+  batch(operations: readonly BatchOperation[], options?: TransactionOptions): Promise<BatchResult>;
+  /** Waits for the lock and keeps it until it is released. */
+  lock(name: string, options?: LockOptions): Promise<Lock>;
+  /** Waits until this client is elected. */
+  elect(name: string, value: string, options?: LockOptions): Promise<Office>;
+  /** The holder of a lock or office, now and after each change. null: there is none. */
+  observe(name: string, options?: Pick<ReadOptions, 'signal'>): AsyncIterable<Holder | null>;
+  /**
+   * Every change of a key or prefix, without gaps. Changes of one partition come in order.
+   */
+  watch(options?: WatchOptions): Changes;
+  /** The latest conflicts between writes, oldest first within each partition. */
+  conflicts(options?: ConflictOptions): Promise<Conflict[]>;
+  /** Asks every node. */
+  status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[]>;
+  /** State hashes of every replica of every node. */
+  hashes(options?: QueryOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
+  /** What every node has recorded about itself since this time on the machine's monotonic clock. */
+  records(since: number, options?: QueryOptions): Promise<NodeAnswer<Records>[]>;
+  /** As one of the nodes knows it. */
+  topology(options?: QueryOptions): Promise<Topology>;
+  /** Members, settings and placement, from the node that has applied the most. */
+  control(options?: QueryOptions): Promise<ControlState>;
+  /**
+   * The next three change the cluster. They resolve to the log index at which the control group has
+   * committed the change; moving data takes longer (see `control` and `status`). Repeating one is
+   * safe.
+   */
+  join(member: Member, options?: AdministerOptions): Promise<{ readonly index: number }>;
+  leave(node: string, options?: LeaveOptions): Promise<{ readonly index: number }>;
+  configure(options: ConfigureOptions): Promise<{ readonly index: number }>;
+  /** Merges a write that a removed node still had. Used by `dsys start`; repeating it is safe. */
+  handIn(write: TentativeWrite, options?: AdministerOptions): Promise<void>;
+  /** Rejects all open operations. Afterwards the client no longer keeps the process alive. */
+  close(): Promise<void>;
+}

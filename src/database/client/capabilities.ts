@@ -1,0 +1,191 @@
+// What the kinds of clusters cannot do, as data. The library and the commands ask here before anything is
+// sent or changed, and the answer "no" is the error `unsupported`. A cluster of dsys nodes with Raft can do
+// everything.
+
+import type { Consistency, Operation } from '../../core/model/operation.ts';
+import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Asked, isWrite } from './dispatch/call.ts';
+
+/**
+ * `attached`: servers of etcd that others have started. They can do what etcd can. `servers`: a program of
+ * the user, of which dsys knows only the processes and the connections.
+ */
+export type ClusterKind = 'raft' | 'pbft' | 'etcd' | 'attached' | 'servers';
+
+const names: Readonly<Record<ClusterKind, string>> = {
+  raft: 'this cluster',
+  pbft: 'a PBFT cluster',
+  etcd: 'an etcd cluster',
+  attached: 'an etcd cluster that was attached',
+  servers: 'a cluster of your own servers',
+};
+
+/** What is missing, in words that follow `does not support`, and what works instead. */
+type Missing = string | readonly [what: string, instead: Advice];
+
+const quorum = 'use quorum, which is the default';
+const locks = 'locks and elections';
+const mayLie = 'changes of its members, because their number decides how many may lie';
+const versions = 'use ifVersion to replace only the value that you have read';
+
+const inside = [
+  'faults of single messages, clocks or disks',
+  'use kill, pause, split, isolate, slow, flaky or clients',
+] as const;
+const uncounted = [
+  'counting requests, because its proxy sees only bytes',
+  'use --for instead of --first',
+] as const;
+
+const missing = {
+  store: {
+    servers: [
+      'this, because dsys does not know their protocol',
+      advice`use their own client, at the addresses in ${dsys`status`}`,
+    ],
+  },
+  roles: {
+    servers: [
+      'roles, because dsys does not know which of them leads',
+      'name a node, such as node1; wait for all-up',
+    ],
+  },
+  transactions: { pbft: 'transactions' },
+  watching: { pbft: 'watching keys' },
+  conflicts: { pbft: 'conflicts, because it orders all writes' },
+  siblings: { pbft: 'concurrent values', etcd: 'concurrent values' },
+  contexts: {
+    pbft: ['a context', versions],
+    etcd: ['a context, because it has no concurrent values', versions],
+  },
+  locks: { pbft: locks },
+  fences: { pbft: [locks, 'leave out the fence'] },
+  expiry: { pbft: ['values that expire', 'leave out the TTL'] },
+  'time jumps': {
+    pbft: 'jumps of time, because nothing in it expires',
+    etcd: 'jumps of time, because its servers use the clock of the machine',
+  },
+  'reads at one': { pbft: ['consistency one', quorum] },
+  'writes at one': {
+    pbft: ['consistency one', quorum],
+    etcd: ['writes at consistency one', quorum],
+  },
+  all: { pbft: ['consistency all', quorum], etcd: ['consistency all', quorum] },
+  levels: { pbft: ['other levels than quorum', advice`measure this one: ${dsys`bench`}`] },
+  'single nodes': {
+    pbft: ['requests to a single node', 'do not name a node: all nodes are asked'],
+  },
+  members: {
+    pbft: mayLie,
+    etcd: ['changes of its members with dsys', 'use etcdctl member'],
+  },
+  redis: { pbft: 'Redis clients, because their commands need transactions' },
+  'network faults': {
+    attached: [
+      'faults, because others have started its servers',
+      advice`start a local one: ${dsys`up --engine etcd --name other`}`,
+    ],
+  },
+  'inner faults': { etcd: inside, servers: inside },
+  'counted faults': { etcd: uncounted, servers: uncounted },
+  'unsynced writes': { etcd: 'losing what is not synced', servers: inside },
+  memory: { etcd: 'this, because its servers do not remember what they do' },
+  metrics: { etcd: 'this, because its servers serve their metrics at their own addresses' },
+  emptying: {
+    attached: [
+      'deleting all keys, because they may belong to others',
+      advice`delete your own keys: ${dsys`del KEY`}`,
+    ],
+  },
+  processes: {
+    attached: [
+      'starting and stopping its servers, because others have started them',
+      advice`use the tools that started them; ${dsys`rm`} only forgets the address`,
+    ],
+  },
+} as const satisfies Record<string, Partial<Record<ClusterKind, Missing>>>;
+
+export type Ability = keyof typeof missing;
+
+/** All other abilities need a store. */
+const ofServers: readonly Ability[] = ['processes', 'network faults'];
+
+function missingIn(kind: ClusterKind, ability: Ability): Missing | undefined {
+  const found: Partial<Record<ClusterKind, Missing>> = missing[ability];
+  if (kind === 'servers' && !ofServers.includes(ability))
+    return found.servers ?? missing.store.servers;
+  return found[kind] ?? (kind === 'attached' ? found.etcd : undefined);
+}
+
+export function can(kind: ClusterKind, ability: Ability): boolean {
+  return missingIn(kind, ability) === undefined;
+}
+
+/** Throws `unsupported`. */
+export function expectAbility(kind: ClusterKind, ability: Ability): void {
+  const found = missingIn(kind, ability);
+  if (found === undefined) return;
+  const [what, instead = elsewhere] = typeof found === 'string' ? [found] : found;
+  throw unsupported(kind, what, instead);
+}
+
+const elsewhere = advice`create a cluster with Raft: ${dsys`up --consensus raft --name other`}`;
+
+export function unsupported(kind: ClusterKind, what: string, instead: Advice): DsysError {
+  return new DsysError({
+    code: 'unsupported',
+    message: `${names[kind]} does not support ${what}`,
+    hint: instead,
+  });
+}
+
+const faultAbilities: Readonly<Record<string, Ability>> = {
+  kill: 'processes',
+  pause: 'processes',
+  restart: 'processes',
+  split: 'network faults',
+  partition: 'network faults',
+  isolate: 'network faults',
+  slow: 'network faults',
+  flaky: 'network faults',
+  clients: 'network faults',
+  'lose-answers': 'network faults',
+};
+
+/** `fault`: as commands, workloads or scenarios call it. */
+export function abilityFor(fault: string): Ability {
+  return faultAbilities[fault] ?? 'inner faults';
+}
+
+const abilities: Readonly<Partial<Record<Operation['kind'], Ability>>> = {
+  transact: 'transactions',
+  watch: 'watching',
+  conflicts: 'conflicts',
+  'lease-begin': 'locks',
+  'lease-renew': 'locks',
+  'lease-end': 'locks',
+  'lock-ask': 'locks',
+  observe: 'locks',
+  join: 'members',
+  leave: 'members',
+  configure: 'members',
+  'hand-in': 'writes at one',
+};
+
+/** Throws `unsupported` if the cluster can never do what is asked. */
+export function expectOperation(kind: ClusterKind, asked: Asked): void {
+  const { operation, consistency = 'quorum', via, fence } = asked;
+  const level: Readonly<Partial<Record<Consistency, Ability>>> = {
+    one: isWrite(asked) ? 'writes at one' : 'reads at one',
+    all: 'all',
+  };
+  const needed = [
+    abilities[operation.kind],
+    level[consistency],
+    via ? 'single nodes' : undefined,
+    fence === undefined ? undefined : 'fences',
+    'ttlMs' in operation ? 'expiry' : undefined,
+    'context' in operation && operation.context !== null ? 'contexts' : undefined,
+  ] as const;
+  for (const ability of needed) if (ability !== undefined) expectAbility(kind, ability);
+}

@@ -1,0 +1,109 @@
+// What a client must know before it can connect: read from DSYS_HOME (cluster.json and
+// keys/client.json), or taken from the options for nodes on other hosts.
+
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { isPbftSize } from '../../core/model/configuration.ts';
+import { type ClusterId, clusterId } from '../../core/model/ids.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { followJumps } from '../../foundation/home/clock-file.ts';
+import { type ClusterPaths, readClusterFile, resolveCluster } from '../../foundation/home/home.ts';
+import { wallMs } from '../../foundation/real-time.ts';
+import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
+import { parseKeyFile } from '../../foundation/wire/json-file.ts';
+import type { ConnectOptions, KeyPair, NodeAddress } from './api.ts';
+import { expectAbility } from './capabilities.ts';
+import { invalid } from './dispatch/requests.ts';
+
+export interface ClusterAccess {
+  readonly clusterId: ClusterId;
+  readonly nodes: readonly NodeAddress[];
+  readonly keys: KeyPair;
+  /** null: a node must be asked. */
+  readonly partitions: number | null;
+  /** The nodes that cluster.json lists now; empty when it cannot be read. */
+  readonly readNodes: () => readonly NodeAddress[];
+  /** `nodes` are all nodes of a PBFT cluster. */
+  readonly pbft?: boolean;
+  /** Set if it is an etcd cluster. */
+  readonly etcd?: EtcdFacts;
+  /** The directory for the calls of this client. It exists while they are to be recorded. */
+  readonly recording?: string;
+  /** How far the time of the cluster has jumped. */
+  readonly aheadMs?: () => number;
+}
+
+export async function clusterAccess(options: ConnectOptions): Promise<ClusterAccess> {
+  return options.addresses === undefined
+    ? accessFromHome(options)
+    : accessFromOptions(options, options.addresses);
+}
+
+function accessFromOptions(
+  { keys, clusterId: id, consensus }: ConnectOptions,
+  nodes: readonly NodeAddress[],
+): ClusterAccess {
+  if (nodes.length === 0) throw invalid('addresses is empty: give at least one');
+  if (keys === undefined || id === undefined)
+    throw invalid(
+      'addresses needs keys and clusterId as well: copy them from keys/client.json and cluster.json',
+    );
+  const pbft = consensus === 'pbft';
+  if (pbft && !isPbftSize(nodes.length))
+    throw invalid(
+      `a PBFT cluster has 4, 7, 10, … nodes, not ${nodes.length}: give the addresses of all of them`,
+    );
+  return { clusterId: clusterId(id), nodes, keys, partitions: null, readNodes: () => nodes, pbft };
+}
+
+async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
+  const home = options.home === undefined ? undefined : resolve(options.home);
+  const paths = await resolveCluster(options.cluster, home);
+  const cluster = readClusterFile(paths);
+  if (cluster.servers !== undefined) expectAbility('servers', 'store');
+  return {
+    clusterId: cluster.clusterId,
+    nodes: addressesIn(cluster),
+    keys: options.keys ?? readKeys(join(paths.keys, 'client.json')),
+    partitions: cluster.settings.partitions,
+    readNodes: () => nodesIn(paths, cluster.clusterId),
+    pbft: cluster.birth.pbft !== undefined,
+    ...(cluster.etcd === undefined ? {} : { etcd: cluster.etcd }),
+    recording: paths.recording,
+    aheadMs: followJumps(paths.root, wallMs),
+  };
+}
+
+function addressesIn({ members }: ClusterFile): readonly NodeAddress[] {
+  return members.map(({ node, addresses, publicKey }) => ({
+    node,
+    address: addresses.client,
+    publicKey,
+  }));
+}
+
+/** Empty if the file is gone, damaged, or of another cluster. */
+function nodesIn(paths: ClusterPaths, id: ClusterId): readonly NodeAddress[] {
+  try {
+    const cluster = readClusterFile(paths);
+    return cluster.clusterId === id ? addressesIn(cluster) : [];
+  } catch (error) {
+    if (error instanceof DsysError) return [];
+    throw error;
+  }
+}
+
+function readKeys(path: string): KeyPair {
+  try {
+    return parseKeyFile(readFileSync(path, 'utf8'), path);
+  } catch (cause) {
+    if (cause instanceof DsysError) throw cause;
+    throw new DsysError({
+      code: 'unauthorized',
+      message: `cannot read the keys of this client from ${path}`,
+      hint: 'restore the file from a backup: the nodes accept no other keys',
+      details: { path },
+      cause,
+    });
+  }
+}

@@ -1,0 +1,85 @@
+// The library: `import { connect, DsysError } from 'dsys'`.
+//
+//   Database ──► Dispatcher ──► ConnectionPool ──► Connection (one for each node)
+//   validation    retries,        reachability       batching
+//   and results   deadlines
+//
+// Guarantee: every operation ends in a result, in a DsysError with the outcome `failed` (it
+// certainly had no effect), or in one with the outcome `unknown`.
+
+import type { ConnectOptions, Db } from './api.ts';
+import { checkName } from './dispatch/requests.ts';
+import { openClient } from './open-client.ts';
+import { detour } from './platform/platform.ts';
+import { anArray, anObject, aString, optionsOf } from './validation/arguments.ts';
+import { withCallerErrors } from './validation/caller-errors.ts';
+import { checkedDb } from './validation/checked-client.ts';
+
+export type { ControlRow, Member } from '../../core/model/control-row.ts';
+export type { Timestamp, Version, VersionVector } from '../../core/model/ids.ts';
+export type { Consistency, Topology } from '../../core/model/operation.ts';
+export type { GroupStatus, NodeStatus, PeerStatus, ReplicaHash } from '../../core/model/status.ts';
+export type { ErrorCode, FailureOutcome } from '../../foundation/errors.ts';
+export { DsysError } from '../../foundation/errors.ts';
+export type {
+  AdministerOptions,
+  BatchOperation,
+  BatchResult,
+  Change,
+  Changes,
+  ConfigureOptions,
+  Conflict,
+  ConflictingWrite,
+  ConflictOptions,
+  ConnectOptions,
+  ControlState,
+  Db,
+  DeleteOptions,
+  Entry,
+  Fence,
+  Holder,
+  IncrementOptions,
+  IncrementResult,
+  KeyPair,
+  LeaveOptions,
+  Lock,
+  LockInfo,
+  LockOptions,
+  NodeAddress,
+  NodeAnswer,
+  Office,
+  PutOptions,
+  QueryOptions,
+  ReadOptions,
+  ReadResult,
+  ScanOptions,
+  Transaction,
+  TransactionOptions,
+  TransactionPutOptions,
+  TransactionValue,
+  WatchOptions,
+  WriteResult,
+} from './api.ts';
+
+const checkOptions = optionsOf<ConnectOptions>({
+  url: aString,
+  cluster: aString,
+  home: aString,
+  addresses: anArray,
+  keys: anObject,
+  clusterId: aString,
+  consensus: aString,
+  name: aString,
+});
+
+/**
+ * Opens a cluster in DSYS_HOME, or the nodes at `addresses`. Rejects with `cluster-not-found`,
+ * `config-invalid` or `invalid-argument`. Connects to a node when the first operation needs it.
+ */
+export async function connect(options: ConnectOptions = {}): Promise<Db> {
+  checkName(options?.name);
+  const simulated = detour.connect?.();
+  if (simulated !== undefined) return simulated;
+  checkOptions(options, 'options', 'connect');
+  return withCallerErrors(checkedDb(await openClient(options)));
+}

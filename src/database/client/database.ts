@@ -1,0 +1,395 @@
+// The database object that `connect` returns: turns each operation into a call, and its result into
+// plain values. Values are copied out of the received frame, so the caller owns them.
+
+import type { Member } from '../../core/model/control-row.ts';
+import {
+  controlGroup,
+  type GroupId,
+  logIndex,
+  logOrigin,
+  type NodeId,
+  nodeId,
+  storageId,
+} from '../../core/model/ids.ts';
+import type {
+  AdminOperation,
+  ConflictingWrite,
+  LockStatus,
+  NodeQuery,
+  Operation,
+  Records,
+  Stored,
+  TentativeWrite,
+  Topology,
+} from '../../core/model/operation.ts';
+import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type {
+  AdministerOptions,
+  BatchOperation,
+  BatchResult,
+  Changes,
+  ConfigureOptions,
+  Conflict,
+  ConflictOptions,
+  ControlState,
+  Db,
+  DeleteOptions,
+  Entry,
+  Holder,
+  IncrementOptions,
+  IncrementResult,
+  LeaveOptions,
+  Lock,
+  LockInfo,
+  LockOptions,
+  NodeAnswer,
+  Office,
+  PutOptions,
+  QueryOptions,
+  ReadOptions,
+  ReadResult,
+  ScanOptions,
+  Transaction,
+  TransactionOptions,
+  WatchOptions,
+  WriteResult,
+} from './api.ts';
+import type { CallOptions, Engine, Success } from './dispatch/call.ts';
+import {
+  checkCondition,
+  checkDelta,
+  checkedContext,
+  checkKey,
+  checkLimit,
+  checkTimeout,
+  checkTtl,
+  checkValue,
+  expectKind,
+  expiryOf,
+  ownValue,
+  Requests,
+  type ResultOf,
+  textOf,
+} from './dispatch/requests.ts';
+import type { RoutingTable } from './dispatch/routing.ts';
+import { LeasedLocks } from './operations/leased-locks.ts';
+import {
+  MonotonicReads,
+  mergePartitions,
+  type Page,
+  type PageQuery,
+  readMs,
+} from './operations/monotonic-reads.ts';
+import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
+import { Watch } from './operations/watch.ts';
+import type { ClientPlatform } from './platform/platform.ts';
+
+const writeMs = 2000;
+const queryMs = 250;
+const administerMs = 5000;
+
+export interface DatabaseOptions {
+  readonly engine: Engine;
+  readonly platform: ClientPlatform;
+  readonly routing: RoutingTable;
+  /** Tells this client apart from all others. */
+  readonly id: string;
+  readonly scanEntriesMax: number;
+}
+
+export class Database implements Db {
+  readonly #requests: Requests;
+  readonly #transactions: OptimisticTransactions;
+  readonly #locks: LeasedLocks;
+  readonly #engine: Engine;
+  readonly #reads: MonotonicReads;
+  readonly #scanEntriesMax: number;
+
+  constructor({ engine, platform, routing, id, scanEntriesMax }: DatabaseOptions) {
+    this.#engine = engine;
+    this.#requests = new Requests(platform, engine, routing);
+    this.#reads = new MonotonicReads(this.#requests);
+    this.#transactions = new OptimisticTransactions(this.#requests);
+    this.#locks = new LeasedLocks(this.#requests, id);
+    this.#scanEntriesMax = scanEntriesMax;
+  }
+
+  async put(
+    key: string,
+    value: string | Uint8Array,
+    options: PutOptions = {},
+  ): Promise<WriteResult> {
+    const bytes = checkValue(value);
+    const { ifVersion, context } = conditionOf(key, options);
+    const ttlMs = checkTtl(options);
+    const put = { kind: 'put', key, value: bytes, ifVersion, context } as const;
+    return this.#write(ttlMs === undefined ? put : { ...put, ttlMs }, options);
+  }
+
+  async get(key: string, options: ReadOptions = {}): Promise<ReadResult> {
+    checkKey(key);
+    const result = await this.#reads.get(key, options);
+    const { value, version, via } = result;
+    return { found: value !== null, ...ownValue(value), version, via, ...extrasOf(result) };
+  }
+
+  async del(key: string, options: DeleteOptions = {}): Promise<WriteResult> {
+    const { ifVersion, context } = conditionOf(key, options);
+    return this.#write({ kind: 'delete', key, ifVersion, context }, options);
+  }
+
+  async incr(key: string, delta = 1, options: IncrementOptions = {}): Promise<IncrementResult> {
+    checkKey(key);
+    checkDelta(delta);
+    const result = await this.#requests.run({ kind: 'increment', key, delta }, options, writeMs);
+    const { version, acks, via, number } = expectKind(result, 'written');
+    this.#reads.seen.note(key, version);
+    return { version, acks, via, value: number ?? Number.NaN };
+  }
+
+  async *scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
+    const limit = checkLimit(options);
+    const { after = null } = options;
+    if (after !== null) checkKey(after);
+    const partitions = await this.#requests.partitions();
+    const pageEntriesMax = this.#scanEntriesMax;
+    const fetchPage = (query: PageQuery): Promise<Page> => this.#fetchPage(query, options);
+    const entries = mergePartitions({ partitions, after, limit, pageEntriesMax, fetchPage });
+    for await (const entry of entries) {
+      const { key, value, version } = entry;
+      const own = new Uint8Array(value);
+      yield { key, value: own, version, text: textOf(own), ...extrasOf(entry) };
+    }
+  }
+
+  transaction<Result>(
+    callback: (tx: Transaction) => Promise<Result> | Result,
+    options: TransactionOptions = {},
+  ): Promise<Result> {
+    return this.#transactions.run(callback, options);
+  }
+
+  batch(
+    operations: readonly BatchOperation[],
+    options: TransactionOptions = {},
+  ): Promise<BatchResult> {
+    return this.#transactions.batch(operations, options);
+  }
+
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return this.#locks.acquire(name, '', options);
+  }
+
+  elect(name: string, value: string, options: LockOptions = {}): Promise<Office> {
+    return this.#locks.acquire(name, value, options);
+  }
+
+  observe(
+    name: string,
+    options: Pick<ReadOptions, 'signal'> = {},
+  ): AsyncGenerator<Holder | null, void, undefined> {
+    return this.#locks.observe(name, options);
+  }
+
+  watch(options: WatchOptions = {}): Changes {
+    return new Watch(this.#requests, options);
+  }
+
+  async conflicts(options: ConflictOptions = {}): Promise<Conflict[]> {
+    const { key } = options;
+    if (key !== undefined) checkKey(key);
+    const groups =
+      key === undefined
+        ? await this.#requests.allPartitions()
+        : [await this.#requests.partitionOf(key)];
+    const found = await Promise.all(groups.map((group) => this.#conflictsOf(group, options)));
+    return found.flat().filter((conflict) => key === undefined || conflict.key === key);
+  }
+
+  status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[]> {
+    return this.#askAll(
+      { kind: 'status' },
+      options,
+      (result) => expectKind(result, 'status').status,
+    );
+  }
+
+  hashes(options: QueryOptions = {}): Promise<NodeAnswer<readonly ReplicaHash[]>[]> {
+    return this.#askAll(
+      { kind: 'hashes' },
+      options,
+      (result) => expectKind(result, 'hashes').hashes,
+    );
+  }
+
+  records(since: number, options: QueryOptions = {}): Promise<NodeAnswer<Records>[]> {
+    return this.#askAll(
+      { kind: 'records', since },
+      options,
+      (result) => expectKind(result, 'records').records,
+    );
+  }
+
+  topology(options: QueryOptions = {}): Promise<Topology> {
+    return this.#requests.topology(options, readMs);
+  }
+
+  async control(options: QueryOptions = {}): Promise<ControlState> {
+    const answers = await this.#askAll({ kind: 'control' }, options, (result) =>
+      expectKind(result, 'control'),
+    );
+    const states = answers.flatMap((one) => (one.ok ? [{ ...one.answer, from: one.node }] : []));
+    const [newest] = states.sort((a, b) => b.index - a.index);
+    if (newest === undefined) throw firstError(answers);
+    const { index, row, locks, from } = newest;
+    return { index, row, from, locks: locks.map((lock) => lockInfo(lock, this.#requests)) };
+  }
+
+  join(member: Member, options: AdministerOptions = {}): Promise<{ index: number }> {
+    return this.#administer({ kind: 'join', member }, options);
+  }
+
+  leave(node: string, options: LeaveOptions = {}): Promise<{ index: number }> {
+    const { how = 'leaving', force = false, storageId: id } = options;
+    const leave = { kind: 'leave', node: nodeId(node), how, force } as const;
+    return this.#administer(
+      id === undefined ? leave : { ...leave, storageId: storageId(id) },
+      options,
+    );
+  }
+
+  configure(options: ConfigureOptions): Promise<{ index: number }> {
+    const { replicationFactor = null, deadNodeTimeoutMs = null } = options;
+    return this.#administer({ kind: 'configure', replicationFactor, deadNodeTimeoutMs }, options);
+  }
+
+  async handIn(write: TentativeWrite, options: AdministerOptions = {}): Promise<void> {
+    const result = await this.#engine.submit({
+      operation: { kind: 'hand-in', write },
+      consistency: 'quorum',
+      group: null,
+      via: null,
+      timeoutMs: checkTimeout(options, administerMs),
+    });
+    expectKind(result, 'handed-in');
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+
+  async #write(
+    operation: Operation & { readonly key: string },
+    options: PutOptions,
+  ): Promise<WriteResult> {
+    const result = await this.#requests.run(operation, options, writeMs);
+    const { version, acks, via } = expectKind(result, 'written');
+    this.#reads.seen.note(operation.key, version);
+    return { version, acks, via };
+  }
+
+  async #administer(
+    operation: AdminOperation,
+    options: AdministerOptions,
+  ): Promise<{ index: number }> {
+    const timeoutMs = checkTimeout(options, administerMs);
+    const result = await this.#engine.submit({
+      operation,
+      consistency: 'quorum',
+      group: controlGroup,
+      via: null,
+      timeoutMs,
+    });
+    return { index: expectKind(result, 'administered').index };
+  }
+
+  async #fetchPage({ group, after, limit }: PageQuery, options: ScanOptions): Promise<Page> {
+    const prefix = options.prefix ?? '';
+    const operation: Operation = { kind: 'scan', group, prefix, after, limit };
+    return expectKind(await this.#requests.run(operation, options, readMs), 'scanned');
+  }
+
+  async #conflictsOf(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {
+    const conflicts: Conflict[] = [];
+    for (let after: number | null = 0; after !== null; ) {
+      const result = await this.#requests.run({ kind: 'conflicts', group, after }, options, readMs);
+      const page: ResultOf<'conflicts'> = expectKind(result, 'conflicts');
+      for (const { key, winner, loser, isOverwritten } of page.conflicts)
+        conflicts.push({ key, winner: writeOf(winner), loser: writeOf(loser), isOverwritten });
+      after = page.next;
+    }
+    return conflicts;
+  }
+
+  /** Asks all members. Those that joined since the members were last learned are asked later. */
+  async #askAll<What>(
+    query: NodeQuery,
+    options: QueryOptions,
+    answerOf: (result: Success) => What,
+  ): Promise<NodeAnswer<What>[]> {
+    const { nowMs } = this.#requests.platform;
+    const engine = this.#engine;
+    const end = nowMs() + checkTimeout(options, queryMs);
+    const ask = async (node: NodeId): Promise<NodeAnswer<What>> => {
+      const start = nowMs();
+      const timeoutMs = Math.max(1, end - start);
+      try {
+        const result = await this.#engine.submit(queryCall(query, node, timeoutMs));
+        return { node, ok: true, answer: answerOf(result), tookMs: nowMs() - start };
+      } catch (error) {
+        if (error instanceof DsysError) return { node, ok: false, error };
+        throw error;
+      }
+    };
+    const asked = new Map(engine.nodes.map((node) => [node, ask(node)]));
+    await engine.refreshNodes(Math.max(1, end - nowMs()));
+    return Promise.all(engine.nodes.map((node) => asked.get(node) ?? ask(node)));
+  }
+}
+
+/** What only few keys have. */
+function extrasOf(
+  stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
+): Pick<ReadResult, 'siblings' | 'expiresAt'> {
+  const { value, siblings = [] } = stored;
+  const expiry = expiryOf(stored);
+  return siblings.length === 0
+    ? expiry
+    : { ...expiry, siblings: [value, ...siblings].map(ownValue) };
+}
+
+/** The value is copied out of the received frame. */
+function writeOf({ value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
+  const index = logIndex(dot?.origin === logOrigin ? dot.counter : 0);
+  return { ...ownValue(value), version: { index, hlc } };
+}
+
+function queryCall(operation: NodeQuery, via: NodeId | null, timeoutMs: number): CallOptions {
+  return { operation, consistency: 'one', group: null, via, timeoutMs };
+}
+
+/** No node answered: the reason of the first one. */
+function firstError(answers: readonly NodeAnswer<unknown>[]): DsysError {
+  for (const answer of answers) if (!answer.ok) return answer.error;
+  return new DsysError({ code: 'not-running', message: 'the cluster has no known node' });
+}
+
+function conditionOf(key: string, options: DeleteOptions) {
+  checkKey(key);
+  checkCondition(options);
+  const { ifVersion } = options;
+  const context = checkedContext(options);
+  return { ifVersion: ifVersion === undefined ? null : logIndex(ifVersion), context };
+}
+
+function lockInfo({ name, holder, client, waiting }: LockStatus, { platform }: Requests): LockInfo {
+  if (holder === null) return { name, holder, token: null, ageMs: null, waiting };
+  const { value, token, since } = holder;
+  const ageMs = Math.max(0, platform.wallMs() - since);
+  return { name, holder: { client, value }, token, ageMs, waiting };
+}

@@ -1,0 +1,313 @@
+// The connections to the nodes of the cluster, one for each node, opened when a call first needs
+// it. Knows how well each node can be reached at the moment.
+
+import type { Member } from '../../../core/model/control-row.ts';
+import { type ClusterId, controlGroup, type NodeId, nodeId } from '../../../core/model/ids.ts';
+import type { NodeQuery, Result } from '../../../core/model/operation.ts';
+import type { KeyPair, NodeAddress } from '../api.ts';
+import type { ClientPlatform, ConnectionFault } from '../platform/platform.ts';
+import type { Attempt, Call, CallOptions, Success } from './call.ts';
+import { NodeConnection } from './node-connection.ts';
+import type { Reachability, RoutingTable } from './routing.ts';
+
+/** A handshake takes 3 ms on one machine. After this time other nodes are tried as well. */
+const handshakeMsMax = 100;
+/** A node that owes answers and sends nothing for this long is paused or cut off … */
+const silenceMsMax = 500;
+/** … unless it is writing large values, for which a busy disk gets this much time. */
+const bytesPerMs = 10_000;
+
+interface PoolEvents {
+  onUp(node: NodeId): void;
+  onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void;
+  onAnswer(attempt: Attempt, result: Result): void;
+}
+
+export interface PoolOptions {
+  readonly nodes: readonly NodeAddress[];
+  readonly keys: KeyPair;
+  readonly clusterId: ClusterId;
+  readonly platform: ClientPlatform;
+}
+
+/** Why nodes cannot be used, for error messages. */
+export type NodeFaults = ReadonlyMap<
+  NodeId,
+  { readonly address: string; readonly fault: ConnectionFault | null }
+>;
+
+export class ConnectionPool {
+  readonly #options: PoolOptions;
+  readonly #addresses: Map<NodeId, NodeAddress>;
+  readonly #connections = new Map<NodeId, NodeConnection>();
+  readonly #events: PoolEvents;
+  /** To nodes that have left the cluster and still owe answers. */
+  readonly #leaving = new Set<NodeConnection>();
+
+  constructor(options: PoolOptions, events: PoolEvents) {
+    this.#options = options;
+    this.#events = events;
+    this.#addresses = new Map(options.nodes.map((address) => [nodeId(address.node), address]));
+  }
+
+  /** All known nodes, sorted. */
+  get nodes(): NodeId[] {
+    return [...this.#addresses.keys()].sort();
+  }
+
+  knows(node: NodeId): boolean {
+    return this.#addresses.has(node);
+  }
+
+  /** Was there a connection that broke, or has another node taken its place? */
+  isLost(node: NodeId): boolean {
+    const fault = this.#connections.get(node)?.fault ?? null;
+    return fault !== null && fault !== 'unreachable';
+  }
+
+  /** Adds the nodes that are not known yet. */
+  learn(nodes: readonly NodeAddress[]): void {
+    for (const address of nodes)
+      if (!this.knows(nodeId(address.node))) this.#addresses.set(nodeId(address.node), address);
+  }
+
+  /**
+   * Adds and updates nodes from cluster.json; true when there was anything new. Nodes that the file
+   * does not have are kept, because only the cluster itself knows who has left.
+   */
+  update(nodes: readonly NodeAddress[]): boolean {
+    const changed = nodes.filter((address) => {
+      const known = this.#addresses.get(nodeId(address.node));
+      return known === undefined || !isSame(known, address);
+    });
+    for (const address of changed) {
+      this.#addresses.set(nodeId(address.node), address);
+      this.#disconnect(nodeId(address.node), 'now');
+    }
+    return changed.length > 0;
+  }
+
+  /**
+   * Replaces all nodes by the members of the cluster. A node that has left gets no more requests
+   * but may still answer old ones; a node with a new key or address is connected again.
+   */
+  setMembers(nodes: readonly NodeAddress[]): void {
+    const members = new Map(nodes.map((address) => [nodeId(address.node), address]));
+    for (const [node, known] of this.#addresses) {
+      const next = members.get(node);
+      if (next !== undefined && isSame(known, next)) continue;
+      this.#addresses.delete(node);
+      this.#disconnect(node, next === undefined ? 'when answered' : 'now');
+    }
+    this.learn(nodes);
+  }
+
+  reachabilityOf(node: NodeId): Reachability {
+    if (!this.knows(node)) return 'down';
+    const connection = this.#connections.get(node);
+    if (connection === undefined) return 'fresh';
+    if (connection.fault !== null) return 'down';
+    const { platform } = this.#options;
+    const waitedMs = connection.isAwaited ? platform.nowMs() - connection.heardAt : 0;
+    if (!connection.isUp) return waitedMs > handshakeMsMax ? 'slow' : 'fresh';
+    return waitedMs > silenceMsMax + connection.bytesInFlight / bytesPerMs ? 'slow' : 'up';
+  }
+
+  /** Nodes that owe an answer and send nothing. */
+  slowNodes(): ReadonlySet<NodeId> {
+    const nodes = [...this.#connections.keys()];
+    return new Set(nodes.filter((node) => this.reachabilityOf(node) === 'slow'));
+  }
+
+  /** The connection to a known node, which is opened if there is none. */
+  connection(node: NodeId): NodeConnection {
+    return this.#connections.get(node) ?? this.#open(node);
+  }
+
+  faults(nodes: readonly NodeId[]): NodeFaults {
+    const faultOf = (node: NodeId) => ({
+      address: this.#addresses.get(node)?.address ?? 'an unknown address',
+      fault: this.#connections.get(node)?.fault ?? null,
+    });
+    return new Map(nodes.map((node) => [node, faultOf(node)]));
+  }
+
+  async close(): Promise<void> {
+    const connections = [...this.#connections.values(), ...this.#leaving];
+    await Promise.all(connections.map((connection) => connection.close()));
+  }
+
+  #disconnect(node: NodeId, when: 'now' | 'when answered'): void {
+    const connection = this.#connections.get(node);
+    if (connection === undefined) return;
+    this.#connections.delete(node);
+    if (when === 'now' || connection.fault !== null || !connection.isAwaited) {
+      connection.giveUp();
+      void connection.close();
+    } else this.#leaving.add(connection);
+  }
+
+  #open(node: NodeId): NodeConnection {
+    const { keys, clusterId, platform } = this.#options;
+    const address = this.#addresses.get(node) ?? { node, address: '', publicKey: '' };
+    const connection: NodeConnection = new NodeConnection({
+      address,
+      keys,
+      clusterId,
+      platform,
+      events: {
+        onUp: () => this.#events.onUp(node),
+        onDown: (unsent, lost) => {
+          if (this.#leaving.delete(connection)) void connection.close();
+          this.#events.onDown(node, unsent, lost);
+        },
+        onAnswer: (attempt, result) => this.#events.onAnswer(attempt, result),
+      },
+    });
+    this.#connections.set(node, connection);
+    return connection;
+  }
+}
+
+function isSame(a: NodeAddress, b: NodeAddress): boolean {
+  return a.address === b.address && a.publicKey === b.publicKey;
+}
+
+const queryMs = 1000;
+/** Members that were learned this recently need not be asked for again. */
+const freshMs = 1000;
+/** While no node answers, cluster.json is read this often. */
+const rereadMs = 500;
+
+type ControlState = Extract<Success, { readonly kind: 'control' }>;
+
+export interface DiscoveryOptions {
+  readonly platform: ClientPlatform;
+  readonly routing: RoutingTable;
+  readonly pool: ConnectionPool;
+  /** Reads cluster.json again, or returns the addresses that the program gave. */
+  readonly readNodes: () => readonly NodeAddress[];
+  readonly submit: (options: CallOptions) => Promise<Success>;
+  readonly onMembersChanged: () => void;
+}
+
+/**
+ * Queries that the client makes for itself, to know which nodes there are and which of them leads
+ * what:
+ *
+ *   when                                   query
+ *   the first node is connected            its topology, in the frame of the first operation
+ *   a node is silent                       its topology, to see whether it is alive
+ *   a connection broke                     the members, from any node
+ *   a refusal names an unreachable leader  the members, from the node that refused
+ *   no known node can be reached           cluster.json, because all known nodes may have left
+ *
+ * The control group decides who is a member. Its answers carry an index, and older ones are
+ * ignored.
+ */
+export class Discovery {
+  readonly #options: DiscoveryOptions;
+  readonly #askedForTopology = new Set<NodeId>();
+  readonly #askedForMembers = new Set<NodeId | null>();
+  #refreshedAt: number;
+  /** When the last question about the members was over, also without an answer. */
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #rereadAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: DiscoveryOptions) {
+    this.#options = options;
+    this.#refreshedAt = options.platform.nowMs();
+  }
+
+  onConnected(node: NodeId): void {
+    if (!this.#options.routing.isLearned) this.#askForTopology(node);
+  }
+
+  /**
+   * Any answer shows that the node is usable again, and without a query it would get no request.
+   */
+  onSlow(node: NodeId): void {
+    this.#askForTopology(node);
+  }
+
+  /** The node may have left, or its name may belong to another one. */
+  onDisconnected(): void {
+    void this.#askForMembersOnce(null);
+  }
+
+  onUnreachableLeader(from: NodeId): void {
+    void this.#askForMembersOnce(from);
+  }
+
+  /** Asks for the members. False if that was done since the call began. */
+  mayKnowMore({ startedAt }: Pick<Call, 'startedAt'>): boolean {
+    if (Math.max(this.#refreshedAt, this.#askedAt) > startedAt) return false;
+    this.onDisconnected();
+    return true;
+  }
+
+  /** No known node can be reached. True when cluster.json had others to try. */
+  findNodes(): boolean {
+    const { platform, pool, routing, readNodes } = this.#options;
+    const now = platform.nowMs();
+    if (now - this.#rereadAt < rereadMs) return false;
+    this.#rereadAt = now;
+    const nodes = readNodes();
+    if (!pool.update(nodes)) return false;
+    routing.addNodes(nodes.map(({ node }) => nodeId(node)));
+    this.onDisconnected();
+    return true;
+  }
+
+  /** Asks for the members unless that was done recently. Never rejects. */
+  async refresh(timeoutMs: number, ageMsMax = freshMs): Promise<void> {
+    if (this.#options.platform.nowMs() - this.#refreshedAt >= ageMsMax)
+      await this.#askForMembers(null, timeoutMs);
+  }
+
+  /** From every answer that has them, also to queries of the caller. */
+  learnMembers({ index, row }: ControlState): void {
+    const { platform, pool, routing, onMembersChanged } = this.#options;
+    this.#refreshedAt = platform.nowMs();
+    const nodes = row.members.map(({ node }) => node);
+    if (!routing.learnMembers(index, nodes)) return;
+    pool.setMembers(row.members.map(addressOf));
+    onMembersChanged();
+  }
+
+  #askForTopology(node: NodeId): void {
+    const { pool, routing } = this.#options;
+    if (this.#askedForTopology.has(node)) return;
+    this.#askedForTopology.add(node);
+    void this.#ask({ kind: 'topology' }, node, queryMs).then((result) => {
+      this.#askedForTopology.delete(node);
+      if (result?.kind !== 'topology' || routing.isLearned) return;
+      routing.learn(result.topology);
+      if (!routing.hasMembers) pool.learn(result.topology.members.map(addressOf));
+    });
+  }
+
+  /** `node` null: any node. Does nothing while such a query is open. */
+  async #askForMembersOnce(node: NodeId | null): Promise<void> {
+    if (this.#askedForMembers.has(node)) return;
+    this.#askedForMembers.add(node);
+    await this.#askForMembers(node, queryMs);
+    this.#askedForMembers.delete(node);
+    if (node === null) this.#askedAt = this.#options.platform.nowMs();
+  }
+
+  async #askForMembers(node: NodeId | null, timeoutMs: number): Promise<void> {
+    await this.#ask({ kind: 'control' }, node, timeoutMs);
+  }
+
+  /** null when there was no answer. */
+  #ask(operation: NodeQuery, via: NodeId | null, timeoutMs: number): Promise<Success | null> {
+    const group = operation.kind === 'control' ? controlGroup : null;
+    const options = { operation, consistency: 'one', group, via, timeoutMs } as const;
+    return this.#options.submit(options).catch(() => null);
+  }
+}
+
+function addressOf({ node, addresses, publicKey }: Member): NodeAddress {
+  return { node, address: addresses.client, publicKey };
+}

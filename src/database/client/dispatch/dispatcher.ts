@@ -1,0 +1,380 @@
+// Runs the operations of a client: chooses a node, sends the request, follows redirects, retries
+// where that is safe, and ends every call by its deadline with a truthful outcome.
+//
+//              ┌───────── dispatch ◄── back-off ◄───┐
+//   submit ──► │ waiting ──► in an outbox ──► sent ─┼──► resolved or rejected
+//              └─────◄──── connection lost ◄────────┘
+//
+// Guarantees: a retried write carries the same session; a `one` write is never sent twice; a call
+// ends once.
+
+import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
+import type { Refusal, Request, Result } from '../../../core/model/operation.ts';
+import type { DsysError } from '../../../foundation/errors.ts';
+import type { ClientPlatform } from '../platform/platform.ts';
+import {
+  type Attempt,
+  type Call,
+  type CallOptions,
+  type Engine,
+  isChange,
+  isPatient,
+  isRepeatable,
+  isWrite,
+  mayHaveEffect,
+  newCall,
+  onAbort,
+  type Success,
+} from './call.ts';
+import {
+  ConnectionPool,
+  Discovery,
+  type DiscoveryOptions,
+  type PoolOptions,
+} from './connection-pool.ts';
+import {
+  aborted,
+  callsMax,
+  closed,
+  expired,
+  noNodeAnswers,
+  outcomeUnknown,
+  tooManyCalls,
+} from './failures.ts';
+import { isPermanent, type Session } from './node-connection.ts';
+import { failoverMs, leaderNamedBy, reactTo } from './retry-policy.ts';
+import type { RoutingTable } from './routing.ts';
+
+/** How long a call waits for the address of a leader that is not known yet. */
+const newLeaderMs = 50;
+/** While calls are open, deadlines, back-offs and silent nodes are checked this often. */
+const sweepMs = 10;
+/** A node must answer before our own deadline, or its precise refusal becomes a vague timeout. */
+const answerMarginMs = 30;
+/** A node that forwards waits for an election if it must; asking another node is then better. */
+const forwardMsMax = 400;
+
+export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
+  readonly routing: RoutingTable;
+  readonly session: Session;
+}
+
+export class Dispatcher implements Engine {
+  readonly clusterId: string;
+  readonly #pool: ConnectionPool;
+  readonly #discovery: Discovery;
+  readonly #platform: ClientPlatform;
+  readonly #routing: RoutingTable;
+  readonly #session: Session;
+  readonly #calls = new Set<Call>();
+  /** Writes that wait for a session number, because too many are open. */
+  readonly #unnamed: Call[] = [];
+  /** Starting a write may end it, which starts the next one: that must not recurse. */
+  #isStartingUnnamed = false;
+  #nextRequestId = 1;
+  #stopSweeping: (() => void) | null = null;
+  #isClosed = false;
+
+  constructor(options: DispatcherOptions) {
+    this.clusterId = options.clusterId;
+    this.#platform = options.platform;
+    this.#routing = options.routing;
+    this.#session = options.session;
+    this.#pool = new ConnectionPool(options, {
+      onUp: (node) => {
+        for (const call of this.#calls) if (call.withoutNodeSince !== null) this.#dispatch(call);
+        this.#discovery.onConnected(node);
+      },
+      onDown: (node, unsent, lost) => this.#onDown(node, unsent, lost),
+      onAnswer: (attempt, result) => this.#onAnswer(attempt, result),
+    });
+    this.#discovery = new Discovery({
+      ...options,
+      pool: this.#pool,
+      submit: (query) => this.submit(query),
+      onMembersChanged: () => this.#onMembersChanged(),
+    });
+  }
+
+  submit(options: CallOptions): Promise<Success> {
+    return new Promise((resolve, reject) => {
+      const call = newCall(options, { resolve, reject }, this.#platform.nowMs());
+      if (this.#isClosed) return reject(closed(call));
+      if (this.#calls.size >= callsMax) return reject(tooManyCalls());
+      if (options.signal?.aborted) return reject(aborted(call));
+      this.#calls.add(call);
+      if (options.signal !== undefined)
+        call.stopListening = onAbort(options.signal, () => this.#reject(call, aborted(call)));
+      this.#startSweeping();
+      this.#dispatch(call);
+    });
+  }
+
+  get nodes(): readonly NodeId[] {
+    return this.#pool.nodes;
+  }
+
+  refreshNodes(timeoutMs: number, ageMsMax?: number): Promise<void> {
+    return this.#discovery.refresh(timeoutMs, ageMsMax);
+  }
+
+  /** Rejects every open call and closes every connection. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#unnamed.length = 0;
+    for (const call of [...this.#calls]) this.#reject(call, closed(call));
+    this.#stopSweeping?.();
+    await this.#pool.close();
+  }
+
+  /** Sends the call to the best node, or leaves it waiting for one. */
+  #dispatch(call: Call): void {
+    if (!this.#hasSession(call)) return;
+    const { operation } = call;
+    if ('key' in operation) call.group ??= this.#routing.groupOf(operation.key);
+    else if (operation.kind === 'hand-in')
+      call.group ??= this.#routing.groupOf(operation.write.key);
+    const node = this.#choose(call);
+    if (node !== null) this.#send(call, node);
+    else if (call.via === null && this.#discovery.findNodes()) this.#dispatch(call);
+    else this.#waitForNode(call);
+  }
+
+  /** False: the write waits for a session number, and is dispatched again when it gets one. */
+  #hasSession(call: Call): boolean {
+    if (!isWrite(call) || call.session !== null) return true;
+    call.session = this.#session.begin();
+    if (call.session === null) this.#unnamed.push(call);
+    return call.session !== null;
+  }
+
+  #choose(call: Call): NodeId | null {
+    return this.#routing.choose(call, (node) => this.#pool.reachabilityOf(node));
+  }
+
+  #send(call: Call, node: NodeId): void {
+    const startedAt = this.#platform.nowMs();
+    const connection = this.#pool.connection(node);
+    const request = this.#requestOf(call, node, startedAt);
+    const attempt: Attempt = {
+      request,
+      call,
+      connection,
+      startedAt,
+      isPatient: isPatient(call),
+      sent: false,
+    };
+    call.withoutNodeSince = null;
+    call.attempt = attempt;
+    call.tries += 1;
+    connection.send(attempt);
+  }
+
+  #requestOf(call: Call, node: NodeId, now: number): Request {
+    const { operation, consistency, session } = call;
+    const leftMs = Math.max(1, call.deadline - now);
+    const answerMs = leftMs - Math.min(answerMarginMs, leftMs / 10);
+    // While no leader is known, forwarding saves a short-lived program its second connection.
+    const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
+    const leader = this.#routing.leaderOf(call.group);
+    const forward =
+      call.via !== null || (isFirst && leader === null) || this.#isCutOff(call, node, leader);
+    const timeoutMs =
+      forward && consistency === 'quorum' ? Math.min(answerMs, forwardMsMax) : answerMs;
+    const id = this.#nextRequestId;
+    this.#nextRequestId += 1;
+    const request = {
+      id,
+      operation,
+      consistency,
+      session,
+      forward,
+      timeoutMs: Math.ceil(timeoutMs),
+    };
+    return call.fence === undefined ? request : { ...request, fence: call.fence };
+  }
+
+  /** The other nodes may reach a leader that this client cannot reach. */
+  #isCutOff({ consistency }: Call, node: NodeId, leader: NodeId | null): boolean {
+    if (leader === null || leader === node || consistency === 'one') return false;
+    const reachability = this.#pool.reachabilityOf(leader);
+    return reachability === 'down' || reachability === 'slow';
+  }
+
+  /**
+   * Rejects the call if no node becomes reachable within the time of a failover. If only one node may be
+   * asked, it may have been replaced, which the others know.
+   */
+  #waitForNode(call: Call): void {
+    const now = this.#platform.nowMs();
+    call.withoutNodeSince ??= now;
+    call.retryAt = now + sweepMs;
+    const faults = this.#pool.faults(this.#routing.candidates(call));
+    const isPermanentFor = [...faults.values()].every(({ fault }) => isPermanent(fault));
+    const waitedMs = now - call.withoutNodeSince;
+    if (call.via === null && !isPermanentFor && waitedMs < failoverMs) return;
+    const isOfGroup = call.via !== null && call.group !== null;
+    if (isOfGroup && this.#discovery.mayKnowMore(call)) return;
+    if (!mayHaveEffect(call)) this.#reject(call, noNodeAnswers(call, faults));
+    else if (call.via !== null)
+      this.#reject(call, outcomeUnknown(call, 'the connection was lost before an answer arrived'));
+  }
+
+  #onAnswer(attempt: Attempt, result: Result): void {
+    const { call } = attempt;
+    if (!this.#calls.has(call)) return;
+    if (result.kind === 'control') this.#discovery.learnMembers(result);
+    if (result.kind === 'refused') this.#onRefusal(attempt, result.refusal);
+    else if (this.#end(call)) call.resolve(result);
+  }
+
+  #onRefusal(attempt: Attempt, refusal: Refusal): void {
+    const { call, startedAt } = attempt;
+    const from = attempt.connection.node;
+    const isEarlier = call.attempt !== attempt;
+    this.#learnFrom(call, from, refusal);
+    if (isEarlier && refusal.effect === 'none' && isChange(call)) call.unresolved -= 1;
+    if (isEarlier) return;
+    call.attempt = null;
+    if (refusal.effect === 'unknown' && isChange(call)) call.unresolved += 1;
+    call.lastRefusal = refusal;
+    call.refusedBy = from;
+    const now = this.#platform.nowMs();
+    const { random } = this.#platform;
+    const openCalls = this.#calls.size;
+    const reaction = reactTo({ call, from, refusal, openCalls, startedAt, now, random });
+    if (reaction.kind === 'fail') this.#reject(call, reaction.error);
+    else if (reaction.kind === 'rename') this.#rename(call, reaction.issueAfter);
+    else if (this.#namesUnknownLeader(refusal, from)) call.retryAt = now + newLeaderMs;
+    else if (reaction.delayMs === 0) this.#dispatch(call);
+    else call.retryAt = now + reaction.delayMs;
+  }
+
+  #rename(call: Call, issueAfter: Timestamp): void {
+    if (call.session !== null) this.#session.end(call.session);
+    this.#session.issueAfter(issueAfter);
+    call.session = null;
+    this.#dispatch(call);
+  }
+
+  /**
+   * True when the leader is a member that the client has not heard of. Asks for the members then,
+   * and also when the leader cannot be reached: it may have been replaced by a node with another
+   * address.
+   */
+  #namesUnknownLeader(refusal: Refusal, from: NodeId): boolean {
+    const leader = leaderNamedBy(refusal, from);
+    if (leader === null || this.#pool.reachabilityOf(leader) !== 'down') return false;
+    this.#discovery.onUnreachableLeader(from);
+    return !this.#pool.knows(leader);
+  }
+
+  /** A new leader also gets the other calls that wait for one. */
+  #learnFrom({ group }: Call, from: NodeId, refusal: Refusal): void {
+    if (refusal.reason === 'stopping') this.#routing.forgetLeader(from);
+    if (group === null || refusal.reason !== 'not-leader') return;
+    const { replicas } = refusal;
+    const leader = leaderNamedBy(refusal, from);
+    const isNew = this.#routing.learnLeader({ group, from, replicas, leader });
+    if (!isNew || this.#namesUnknownLeader(refusal, from)) return;
+    for (const call of this.#calls)
+      if (call.group === group && isPausing(call)) this.#dispatch(call);
+  }
+
+  #onMembersChanged(): void {
+    for (const call of this.#calls) {
+      const leader = isPausing(call) ? this.#routing.leaderOf(call.group) : null;
+      if (leader !== null && this.#pool.reachabilityOf(leader) === 'fresh') this.#dispatch(call);
+    }
+  }
+
+  #onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void {
+    this.#routing.forgetLeader(node);
+    // Attempts that the call has given up before are counted already.
+    for (const attempt of lost)
+      if (attempt.call.attempt === attempt && isChange(attempt.call)) attempt.call.unresolved += 1;
+    for (const { call } of [...lost, ...unsent]) {
+      if (!this.#calls.has(call) || call.attempt?.connection.node !== node) continue;
+      call.attempt = null;
+      if (call.unresolved > 0 && !isRepeatable(call))
+        this.#reject(call, outcomeUnknown(call, `the connection to ${node} was lost`));
+      else this.#dispatch(call);
+    }
+    if (!this.#isClosed && this.#pool.isLost(node)) this.#discovery.onDisconnected();
+  }
+
+  #startSweeping(): void {
+    this.#stopSweeping ??= this.#platform.startTimer(sweepMs, () => {
+      this.#stopSweeping = null;
+      this.#sweep();
+      if (this.#calls.size > 0) this.#startSweeping();
+    });
+  }
+
+  #sweep(): void {
+    const now = this.#platform.nowMs();
+    const slow = this.#pool.slowNodes();
+    if (slow.size > 0 && this.#hasCallers()) for (const node of slow) this.#discovery.onSlow(node);
+    for (const call of this.#calls) {
+      if (now >= call.deadline) this.#expire(call);
+      else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
+      else if (slow.size > 0) this.#avoid(call, slow);
+    }
+  }
+
+  /** Is there any call besides the topology queries of the client itself? */
+  #hasCallers(): boolean {
+    for (const { operation, via } of this.#calls)
+      if (operation.kind !== 'topology' || via === null) return true;
+    return false;
+  }
+
+  /** A silent node may be paused, so another one is asked as well, where that does no harm. */
+  #avoid(call: Call, slow: ReadonlySet<NodeId>): void {
+    const { attempt, via, consistency } = call;
+    if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
+    if (attempt.sent && (!isRepeatable(call) || consistency === 'all')) return;
+    const next = this.#choose(call);
+    if (next === null || slow.has(next)) return;
+    if (attempt.sent) call.earlier.push(attempt);
+    else attempt.connection.withdraw(attempt);
+    if (attempt.sent && isChange(call)) call.unresolved += 1;
+    call.attempt = null;
+    this.#dispatch(call);
+  }
+
+  #expire(call: Call): void {
+    this.#reject(call, expired(call, this.#pool.faults(this.#routing.candidates(call))));
+  }
+
+  #reject(call: Call, error: DsysError): void {
+    if (this.#end(call)) call.reject(error);
+  }
+
+  /** False when the call had ended before. */
+  #end(call: Call): boolean {
+    if (!this.#calls.delete(call)) return false;
+    call.stopListening?.();
+    const { attempt } = call;
+    for (const one of attempt === null ? call.earlier : [...call.earlier, attempt])
+      one.connection.withdraw(one);
+    if (call.session !== null) this.#session.end(call.session);
+    this.#startUnnamed();
+    return true;
+  }
+
+  #startUnnamed(): void {
+    if (this.#isStartingUnnamed) return;
+    this.#isStartingUnnamed = true;
+    while (this.#unnamed.length > 0 && this.#session.hasRoom) {
+      const call = this.#unnamed.shift();
+      if (call !== undefined && this.#calls.has(call)) this.#dispatch(call);
+    }
+    this.#isStartingUnnamed = false;
+  }
+}
+
+/** Does the call wait for its next attempt or for a node, and not for a session number? */
+function isPausing(call: Call): boolean {
+  return call.attempt === null && (call.session !== null || !isWrite(call));
+}

@@ -1,0 +1,331 @@
+// Every error that an operation may end with. Each says what failed, why, and what to do about it,
+// and `outcome` says whether the operation may still take effect.
+
+import { majority } from '../../../core/model/configuration.ts';
+import type { Consistency, Refusal } from '../../../core/model/operation.ts';
+import {
+  type Advice,
+  advice,
+  DsysError,
+  type DsysErrorOptions,
+  dsys,
+  type ErrorCode,
+} from '../../../foundation/errors.ts';
+import type { Ballot } from '../pbft/reply-quorum.ts';
+import type { ConnectionFault } from '../platform/platform.ts';
+import { type Call, isAdministration, isWrite, mayHaveEffect } from './call.ts';
+import type { NodeFaults } from './connection-pool.ts';
+
+/** Open calls of one client. Beyond it callers get `overloaded` at once. */
+export const callsMax = 65_536;
+
+export function tooManyCalls(): DsysError {
+  return new DsysError({
+    code: 'overloaded',
+    message: `this client already has ${callsMax} operations in flight, the maximum`,
+    hint: 'await some of them before you start more',
+  });
+}
+
+/** Names the operation, the key and the write, whatever went wrong. */
+function failureOf(call: Call, options: DsysErrorOptions): DsysError {
+  const key = 'key' in call.operation ? call.operation.key : null;
+  const { clientId: client = null, seq = null } = call.session ?? {};
+  const details = { operation: verbOf(call), key, client, seq, ...options.details };
+  return new DsysError({ ...options, details });
+}
+
+/** How the reader of an error sets an option. */
+interface Notation {
+  consistency(level: Consistency): string;
+  ifVersion(index: number | null): string;
+  timeout(seconds: number): string;
+}
+
+const flags: Notation = {
+  consistency: (level) => `--consistency ${level}`,
+  ifVersion: (index) => `--if-version ${index}`,
+  timeout: (seconds) => `--timeout ${seconds}s`,
+};
+
+const libraryOptions: Notation = {
+  consistency: (level) => `{ consistency: '${level}' }`,
+  ifVersion: (index) => `ifVersion ${index}`,
+  timeout: (seconds) => `{ timeoutMs: ${seconds * 1000} }`,
+};
+
+/** For an error that names options. */
+function failureIn(call: Call, describe: (notation: Notation) => DsysErrorOptions): DsysError {
+  return failureOf(call, { ...describe(flags), libraryWording: describe(libraryOptions) });
+}
+
+/** Too few replicas are reachable for the consistency level, as the node that refused sees it. */
+export function unavailable(call: Call, refusal: Refusal): DsysError {
+  const { replicas, reachable } = refusal;
+  const needed = neededOf(call, replicas.length);
+  const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
+  const found = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
+  return failureIn(call, (notation) => ({
+    code: 'unavailable',
+    message:
+      `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
+      `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
+    hint: advice`start a node (${dsys`start ${missing}`})${alternativeTo(call, refusal, notation)}`,
+    details: { needed, replicas, reachable, partition: call.group },
+  }));
+}
+
+function leaderless(call: Call, { message, replicas, reachable }: Refusal): DsysError {
+  return failureOf(call, {
+    code: 'unavailable',
+    message: `${verbOf(call)} found no leader of ${partitionOf(call)} in ${timeoutOf(call)}: ${message}`,
+    hint: advice`an election takes less than a second: try again, or see ${dsys`status --view raft`}`,
+    details: { replicas, reachable, partition: call.group },
+  });
+}
+
+/** The deadline passed. */
+export function expired(call: Call, faults: NodeFaults): DsysError {
+  const refusal = call.lastRefusal;
+  if (mayHaveEffect(call)) {
+    const reason = refusal?.reason === 'timeout' ? ` (${refusal.message})` : '';
+    return outcomeUnknown(call, `no answer arrived in ${timeoutOf(call)}${reason}`);
+  }
+  if (call.attempt?.sent !== true && refusal !== null) {
+    if (lacksReplicas(call, refusal)) return unavailable(call, refusal);
+    if (refusal.reason === 'not-leader') return leaderless(call, refusal);
+    if (refusal.reason === 'overloaded') return refused(call, refusal);
+  }
+  if (call.attempt === null && refusal === null) return noNodeAnswers(call, faults);
+  return failureIn(call, (notation) => ({
+    code: 'timeout',
+    message: `${verbOf(call)}: no answer${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
+    hint: [
+      advice`see ${dsys`status`}, `,
+      advice`or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
+    ],
+    details: { timeoutMs: call.timeoutMs },
+  }));
+}
+
+/** PBFT: too few nodes gave the same answer in time. */
+export function undecided(
+  call: Call,
+  { ballot, faults }: { readonly ballot: Ballot; readonly faults: NodeFaults },
+): DsysError {
+  const { length } = ballot.answered;
+  const count = length === 0 ? 'no node' : `only ${length} of ${faults.size} nodes`;
+  const down = [...faults].filter(([, { fault }]) => fault !== null).map(([node]) => node);
+  const reason = [
+    `${count} answered in ${timeoutOf(call)}`,
+    ...(down.length === 0 ? [] : [`${down.join(', ')} cannot be reached`]),
+    ...(ballot.disagreement === null ? [] : [ballot.disagreement]),
+  ].join('; ');
+  if (mayHaveEffect(call)) return outcomeUnknown(call, reason);
+  const [first] = down;
+  const start =
+    first === undefined
+      ? advice`see ${dsys`status`}`
+      : advice`start ${first}: ${dsys`start ${first}`}`;
+  return failureIn(call, (notation) => ({
+    code: 'timeout',
+    message: `${verbOf(call)}: ${reason}`,
+    hint: advice`${start}, or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
+    details: { timeoutMs: call.timeoutMs, answered: ballot.answered, unreachable: down },
+  }));
+}
+
+/** The request was sent, and no node can say whether it was executed. */
+export function outcomeUnknown(call: Call, reason: string): DsysError {
+  return failureOf(call, {
+    code: 'outcome-unknown',
+    outcome: 'unknown',
+    message: `${verbOf(call)} was sent${nodeOf(call, 'to')}, but ${reason}: it may still take effect`,
+    hint: isAdministration(call)
+      ? 'run it again: a change that was already made is not made twice'
+      : 'read the key before you write it again',
+  });
+}
+
+/** No node that could answer is reachable. */
+export function noNodeAnswers(call: Call, faults: NodeFaults): DsysError {
+  for (const [node, { address, fault }] of faults) {
+    const permanent = fault === null ? undefined : permanentFaults[fault];
+    if (permanent === undefined) continue;
+    const { code, reason, hint } = permanent;
+    const message = `${node} at ${address} ${reason}`;
+    return failureOf(call, { code, message, hint, details: { node, address } });
+  }
+  if (call.via !== null)
+    return failureOf(call, {
+      code: 'not-running',
+      message: `${call.via} does not answer at ${faults.get(call.via)?.address ?? 'its address'}`,
+      hint: advice`see ${dsys`status`}, or start it: ${dsys`start ${call.via}`}`,
+    });
+  const list = [...faults].map(([node, { address }]) => `${node} ${address}`).join(', ');
+  return failureOf(call, {
+    code: 'not-running',
+    message: `${verbOf(call)} reached no node of the cluster: no node is listening at ${list}`,
+    hint: advice`start the cluster: ${dsys`up`}`,
+    details: { nodes: [...faults.keys()] },
+  });
+}
+
+const permanentFaults: Readonly<
+  Partial<Record<ConnectionFault, { code: ErrorCode; reason: string; hint: Advice }>>
+> = {
+  'key-refused': {
+    code: 'unauthorized',
+    reason: 'does not accept the key of this client',
+    hint: 'use the keys of this cluster: keys/client.json next to its cluster.json',
+  },
+  'wrong-node': {
+    code: 'unauthorized',
+    reason:
+      'does not have the key that cluster.json lists for it; another program may be listening',
+    hint: advice`find out what listens there: ${dsys`doctor`}`,
+  },
+  'no-sockets': {
+    code: 'overloaded',
+    reason: 'cannot be reached, because this process has too many open files',
+    hint: 'close clients that you no longer need, or raise the limit: ulimit -n',
+  },
+  'protocol-mismatch': {
+    code: 'protocol-mismatch',
+    reason: 'speaks another version of the protocol than this client',
+    hint: 'use the version of dsys that started the cluster, or restart the nodes with this one',
+  },
+};
+
+/** The client was closed while the call was open. */
+export function closed(call: Call): DsysError {
+  if (mayHaveEffect(call))
+    return outcomeUnknown(call, 'the client was closed before an answer arrived');
+  return failureOf(call, {
+    code: 'interrupted',
+    message: `${verbOf(call)} was canceled because the client was closed`,
+    hint: 'await all operations before close()',
+  });
+}
+
+/** The caller's AbortSignal ended the call. */
+export function aborted(call: Call): DsysError {
+  if (mayHaveEffect(call)) return outcomeUnknown(call, 'it was aborted before an answer arrived');
+  return failureOf(call, {
+    code: 'interrupted',
+    message: `${verbOf(call)} was aborted by its AbortSignal`,
+    hint: 'nothing was changed',
+  });
+}
+
+const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
+  overloaded: 'overloaded',
+  'condition-failed': 'condition-failed',
+  'not-a-number': 'not-a-number',
+  'session-expired': 'session-expired',
+  timeout: 'timeout',
+  'not-at-all': 'not-at-all',
+  invalid: 'invalid-argument',
+  'clock-ahead': 'clock-ahead',
+  'member-exists': 'already-exists',
+  'member-unknown': 'node-not-found',
+  'member-needed': 'member-needed',
+  'feature-missing': 'feature-missing',
+  fenced: 'fenced',
+  'lease-gone': 'lock-lost',
+  'lock-held': 'lock-held',
+  compacted: 'compacted',
+};
+
+const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
+  overloaded: 'nothing was changed: send fewer requests at once, or try again later',
+  'condition-failed': 'read the key again and decide with its new version',
+  'not-a-number': advice`the value and the sum must be integers within ±(2^53 - 1); see ${dsys`get`}`,
+  invalid: 'correct the request',
+  'session-expired': 'read the key before you write it again',
+  'not-at-all': 'the write is committed; the missing replicas get it when they are back',
+  'clock-ahead': 'set the clock of this machine',
+  'member-exists': 'choose another name',
+  'member-unknown': advice`see the nodes with ${dsys`status`}`,
+  'feature-missing': 'wait until all nodes run the same version of dsys',
+  fenced: 'stop: another client holds the lock now; take the lock again before you continue',
+  'lease-gone': 'take the lock again',
+  'lock-held': advice`wait for it, or see who holds it: ${dsys`locks`}`,
+  compacted: 'read the present values with scan, then watch without a cursor',
+};
+
+const invalidHints: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
+  watch: 'use the cursor of an earlier change, or none to begin with the next one',
+};
+
+/** The refusal of a node is the final answer. */
+export function refused(call: Call, refusal: Refusal): DsysError {
+  const { reason, effect, message, version, replicas, missing } = refusal;
+  const isCommitted = effect === 'committed';
+  const acks = isCommitted ? { acks: replicas.filter((node) => !missing.includes(node)) } : {};
+  const why = (notation: Notation): string =>
+    reason === 'condition-failed' ? conditionOf(call, refusal, notation) : message;
+  return failureIn(call, (notation) => ({
+    code: codes[reason] ?? 'unavailable',
+    message: `${verbOf(call)}: ${why(notation)}`,
+    hint: (reason === 'invalid' ? invalidHints[call.operation.kind] : null) ?? hints[reason] ?? '',
+    outcome: effect === 'none' ? 'failed' : 'unknown',
+    details: { version, missing, committed: isCommitted, ...acks },
+  }));
+}
+
+function conditionOf({ operation }: Call, { version }: Refusal, notation: Notation): string {
+  const expected = 'ifVersion' in operation ? operation.ifVersion : null;
+  const found =
+    version === null || version.index === 0 ? 'does not exist' : `has version ${version.index}`;
+  return `${notation.ifVersion(expected)} does not match: the key ${found}`;
+}
+
+/** Does the node that refused reach fewer replicas than the consistency level needs? */
+export function lacksReplicas(call: Call, { replicas, reachable }: Refusal): boolean {
+  return replicas.length > 0 && reachable.length < neededOf(call, replicas.length);
+}
+
+function neededOf({ consistency }: Call, replicas: number): number {
+  if (consistency === 'one') return 1;
+  return consistency === 'all' ? replicas : majority(replicas);
+}
+
+const verbs: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
+  delete: 'del',
+  increment: 'incr',
+  transact: 'transaction',
+  'lease-begin': 'lock',
+  'lease-renew': 'lock',
+  'lease-end': 'release',
+  'lock-ask': 'lock',
+};
+
+/** As the command line and the library call the operation. */
+export function verbOf({ operation: { kind } }: Call): string {
+  return verbs[kind] ?? kind;
+}
+
+function timeoutOf({ timeoutMs }: Call): string {
+  return `${Math.round(timeoutMs)} ms`;
+}
+
+function nodeOf({ attempt, via }: Call, preposition: 'to' | 'from'): string {
+  const node = attempt?.connection.node ?? via;
+  return node === null ? '' : ` ${preposition} ${node}`;
+}
+
+function partitionOf({ group }: Call): string {
+  if (group === null) return 'the partition';
+  return group === 0 ? 'the control group' : `partition ${group}`;
+}
+
+/** A consistency level that could be reached now, if there is one for this operation. */
+function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: Notation): string {
+  if ('group' in call.operation || isAdministration(call)) return '';
+  if ('ifVersion' in call.operation && call.operation.ifVersion !== null) return '';
+  if (call.consistency === 'all' && reachable.length >= majority(replicas.length))
+    return `, or use ${notation.consistency('quorum')}`;
+  if (reachable.length === 0 || call.operation.kind === 'increment') return '';
+  return `, or ${isWrite(call) ? 'write' : 'read'} with ${notation.consistency('one')}`;
+}

@@ -1,0 +1,401 @@
+// The connection to one node: an outbox, the requests in flight, and a socket that reconnects by
+// itself.
+//
+// Requests are gathered as Nagle's algorithm gathers bytes (RFC 896): while most of the last frame
+// is unanswered, new requests wait, and leave together with those that the answers cause. A node
+// then serves many callers in a few large frames (docs/internals/decisions/009). Requests never wait for
+// longer than `gatherMsMax`, and not at all while only a few are unanswered.
+//
+// Guarantees: an attempt is marked `sent` before its bytes leave. Each attempt ends once: answered,
+// withdrawn, or reported by `onDown`.
+
+import {
+  type ClientId,
+  type ClusterId,
+  laterOf,
+  type NodeId,
+  nodeId,
+  successor,
+  type Timestamp,
+} from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import type { Request, Result, SessionRef } from '../../../core/model/operation.ts';
+import { type GroupPart, partBytes } from '../../../core/model/transaction.ts';
+import { decodeReplies, encodeRequests } from '../../../foundation/wire/frame.ts';
+import type { KeyPair, NodeAddress } from '../api.ts';
+import type { ClientPlatform, ClientSocket, ConnectionFault } from '../platform/platform.ts';
+import type { Attempt } from './call.ts';
+
+interface ConnectionEvents {
+  onUp(): void;
+  /** `unsent` certainly had no effect; `lost` may have arrived. */
+  onDown(unsent: readonly Attempt[], lost: readonly Attempt[]): void;
+  onAnswer(attempt: Attempt, result: Result): void;
+}
+
+interface ConnectionOptions {
+  readonly address: NodeAddress;
+  readonly keys: KeyPair;
+  readonly clusterId: ClusterId;
+  readonly platform: ClientPlatform;
+  readonly events: ConnectionEvents;
+}
+
+/** A client that sends no requests still reports this often how much it has read. */
+const unreportedBytesMax = limits.clientCreditBytes / 8;
+/** Unanswered requests that do not hold up others. */
+const stragglersMax = 3;
+/**
+ * Some requests take long (no quorum, a paused node); they hold up others for no longer than this.
+ */
+const gatherMsMax = 10;
+
+export class NodeConnection {
+  readonly node: NodeId;
+  readonly #clusterId: ClusterId;
+  readonly #platform: ClientPlatform;
+  readonly #events: ConnectionEvents;
+  readonly #socket: ClientSocket;
+  readonly #outbox = new Outbox();
+  readonly #inFlight = new Map<number, Attempt>();
+  #bytesInFlight = 0;
+  #patientInFlight = 0;
+  /** Unanswered attempts of the last frame. */
+  readonly #lastFrame = new Set<Attempt>();
+  #isUp = false;
+  #fault: ConnectionFault | null = null;
+  #isWriting = false;
+  /** Cancels the timer that runs while requests wait for the answers to the last frame. */
+  #stopGathering: (() => void) | null = null;
+  #heardAt: number;
+  /** Bytes of large replies that the node has not been told about. */
+  #bytesRead = 0;
+  /** Attempts were withdrawn unanswered since the node was last heard. */
+  #owesAnswers = false;
+
+  constructor({ address, keys, clusterId, platform, events }: ConnectionOptions) {
+    this.node = nodeId(address.node);
+    this.#clusterId = clusterId;
+    this.#platform = platform;
+    this.#events = events;
+    this.#heardAt = platform.nowMs();
+    this.#socket = platform.openSocket({
+      address,
+      keys,
+      events: {
+        onUp: () => this.#onUp(),
+        onDown: (fault) => this.#onDown(fault),
+        onFrame: (frame) => this.#onFrame(frame),
+      },
+    });
+  }
+
+  get isUp(): boolean {
+    return this.#isUp;
+  }
+
+  /** null while the connection is established or being established for the first time. */
+  get fault(): ConnectionFault | null {
+    return this.#fault;
+  }
+
+  /** When the node was last heard, or when we began to wait for it. */
+  get heardAt(): number {
+    return this.#heardAt;
+  }
+
+  /** Should the node answer something, or at least complete its handshake? */
+  get isAwaited(): boolean {
+    const isOwed = this.#inFlight.size > this.#patientInFlight;
+    return this.#owesAnswers || isOwed || !this.#outbox.isEmpty;
+  }
+
+  /** Size of the requests that were sent and not answered. */
+  get bytesInFlight(): number {
+    return this.#bytesInFlight;
+  }
+
+  send(attempt: Attempt): void {
+    if (!this.isAwaited) this.#heardAt = this.#platform.nowMs();
+    this.#outbox.add(attempt);
+    this.#schedule();
+  }
+
+  /** An unsent request is never sent. The answer to a sent one is ignored. */
+  withdraw(attempt: Attempt): void {
+    this.#outbox.remove(attempt);
+    if (!this.#takeInFlight(attempt.request.id)) return;
+    this.#owesAnswers = true;
+    this.#lastFrame.delete(attempt);
+    this.#schedule();
+  }
+
+  /** Reports everything that is open as lost. */
+  giveUp(): void {
+    if (this.isAwaited) this.#onDown('lost');
+  }
+
+  close(): Promise<void> {
+    this.#isUp = false;
+    this.#cancelGathering();
+    return this.#socket.close();
+  }
+
+  /** Sends in the next turn of the event loop, or waits for more requests. */
+  #schedule(): void {
+    if (!this.#isUp || this.#isWriting || !this.#hasSomethingToSend) return;
+    if (!this.#isFrameDue) {
+      this.#stopGathering ??= this.#platform.startTimer(gatherMsMax, () => this.#onGathered());
+      return;
+    }
+    this.#cancelGathering();
+    this.#isWriting = true;
+    this.#platform.nextTurn(() => {
+      this.#write().catch((error: unknown) => this.#throwUncaught(error));
+    });
+  }
+
+  get #hasSomethingToSend(): boolean {
+    return !this.#outbox.isEmpty || this.#bytesRead > unreportedBytesMax;
+  }
+
+  get #isFrameDue(): boolean {
+    const isWaiting = this.#lastFrame.size > stragglersMax && !this.#outbox.fillsFrame;
+    return !isWaiting || this.#bytesRead > unreportedBytesMax;
+  }
+
+  #onGathered(): void {
+    this.#stopGathering = null;
+    this.#lastFrame.clear();
+    this.#schedule();
+  }
+
+  #cancelGathering(): void {
+    this.#stopGathering?.();
+    this.#stopGathering = null;
+  }
+
+  async #write(): Promise<void> {
+    while (this.#isUp && this.#hasSomethingToSend && this.#isFrameDue)
+      await this.#socket.send(this.#nextFrame());
+    this.#isWriting = false;
+    this.#schedule();
+  }
+
+  /** A bug must not vanish in a promise that nobody awaits. */
+  #throwUncaught(error: unknown): void {
+    this.#platform.nextTurn(() => {
+      throw error;
+    });
+  }
+
+  #nextFrame(): Uint8Array {
+    const attempts = this.#outbox.takeFrame();
+    this.#lastFrame.clear();
+    for (const attempt of attempts) {
+      this.#inFlight.set(attempt.request.id, attempt);
+      this.#bytesInFlight += sizeOf(attempt.request);
+      if (attempt.isPatient) this.#patientInFlight += 1;
+      else this.#lastFrame.add(attempt);
+      attempt.sent = true;
+    }
+    const requests = attempts.map(({ request }) => request);
+    const bytesRead = this.#bytesRead;
+    this.#bytesRead = 0;
+    return encodeRequests({ clusterId: this.#clusterId, requests, bytesRead });
+  }
+
+  #onFrame(frame: Uint8Array): void {
+    this.#heardAt = this.#platform.nowMs();
+    this.#owesAnswers = false;
+    if (frame.length >= limits.countedReplyBytes) this.#bytesRead += frame.length;
+    const decoded = decodeReplies(frame, { clusterId: this.#clusterId });
+    if (decoded.kind === 'dropped') {
+      if (decoded.reason === 'protocol-version') this.#onDown('protocol-mismatch');
+      return;
+    }
+    for (const { id, result } of decoded.replies) {
+      const attempt = this.#takeInFlight(id);
+      if (attempt === undefined) continue;
+      this.#lastFrame.delete(attempt);
+      this.#events.onAnswer(attempt, result);
+    }
+    this.#schedule();
+  }
+
+  #takeInFlight(id: number): Attempt | undefined {
+    const attempt = this.#inFlight.get(id);
+    if (attempt === undefined) return undefined;
+    this.#inFlight.delete(id);
+    this.#bytesInFlight -= sizeOf(attempt.request);
+    if (attempt.isPatient) this.#patientInFlight -= 1;
+    return attempt;
+  }
+
+  #onUp(): void {
+    this.#isUp = true;
+    this.#fault = null;
+    this.#bytesRead = 0;
+    this.#heardAt = this.#platform.nowMs();
+    this.#owesAnswers = false;
+    this.#schedule();
+    this.#events.onUp();
+  }
+
+  /** Of several faults in a row the first is the cause and the others follow from it. */
+  #onDown(fault: ConnectionFault): void {
+    const wasDown = this.#fault !== null;
+    if (!wasDown || isPermanent(fault)) this.#fault = fault;
+    this.#isUp = false;
+    this.#owesAnswers = false;
+    if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;
+    const [unsent, lost] = [this.#outbox.takeAll(), [...this.#inFlight.values()]];
+    this.#inFlight.clear();
+    this.#bytesInFlight = 0;
+    this.#patientInFlight = 0;
+    this.#lastFrame.clear();
+    this.#cancelGathering();
+    // A node that does not understand our frames has not executed them either.
+    if (fault === 'protocol-mismatch') this.#events.onDown([...unsent, ...lost], []);
+    else this.#events.onDown(unsent, lost);
+  }
+}
+
+/** Reconnecting does not help. */
+export function isPermanent(fault: ConnectionFault | null): boolean {
+  return fault === 'key-refused' || fault === 'wrong-node' || fault === 'protocol-mismatch';
+}
+
+/** Size up to which requests share a frame. A larger request gets a frame of its own. */
+const frameBytesGoal = 256 << 10;
+
+/**
+ * Requests that wait to be sent to one node. Requests share frames because a node handles each frame in
+ * one turn, with one disk write and one message to each peer.
+ */
+class Outbox {
+  readonly #attempts = new Set<Attempt>();
+  #bytes = 0;
+
+  get isEmpty(): boolean {
+    return this.#attempts.size === 0;
+  }
+
+  /** Waiting for more requests would not make the next frame larger. */
+  get fillsFrame(): boolean {
+    return this.#bytes >= frameBytesGoal;
+  }
+
+  add(attempt: Attempt): void {
+    this.#attempts.add(attempt);
+    this.#bytes += sizeOf(attempt.request);
+  }
+
+  remove(attempt: Attempt): void {
+    if (this.#attempts.delete(attempt)) this.#bytes -= sizeOf(attempt.request);
+  }
+
+  /** Takes the oldest requests that fit into one frame, and at least one. */
+  takeFrame(): readonly Attempt[] {
+    const taken: Attempt[] = [];
+    let bytes = 0;
+    for (const attempt of this.#attempts) {
+      const size = sizeOf(attempt.request);
+      if (taken.length > 0 && bytes + size > frameBytesGoal) break;
+      bytes += size;
+      taken.push(attempt);
+      this.#attempts.delete(attempt);
+    }
+    this.#bytes -= bytes;
+    return taken;
+  }
+
+  takeAll(): readonly Attempt[] {
+    const attempts = [...this.#attempts];
+    this.#attempts.clear();
+    this.#bytes = 0;
+    return attempts;
+  }
+}
+
+/** Approximate size of the request in a frame. */
+function sizeOf({ operation }: Request): number {
+  if (operation.kind === 'put') return operation.value.length + 128;
+  if (operation.kind === 'transact') return 128 + partsBytes(operation.parts);
+  return operation.kind === 'hand-in' ? (operation.write.value?.length ?? 0) + 128 : 128;
+}
+
+function partsBytes(parts: readonly GroupPart[]): number {
+  return parts.reduce((sum, { part }) => sum + partBytes(part), 0);
+}
+
+/** Clients whose clocks are behind round the difference up to this. See issueAfter. */
+const roundMs = 60_000;
+
+interface SessionOptions {
+  readonly clientId: ClientId;
+  readonly wallMs: () => number;
+  /** Writes that may be open at once: the results that a node remembers for one client. */
+  readonly openMax: number;
+}
+
+/**
+ * The session of one client: a unique name for each of its writes, so that a retry is never executed
+ * twice. Guarantees: a sequence number is used once; `firstUnanswered` never passes an open write; no more
+ * writes are open than a node remembers results for.
+ */
+export class Session {
+  readonly #options: SessionOptions;
+  /** Writes that have ended while an earlier one is still open. */
+  readonly #endedEarly = new Set<number>();
+  #lastSeq = 0;
+  #firstUnanswered = 1;
+  #lastIssued: Timestamp = { wallMs: 0, logical: 0 };
+  /** How far this clock is behind that of the fastest client that a partition remembers. */
+  #behindMs = 0;
+
+  constructor(options: SessionOptions) {
+    this.#options = options;
+  }
+
+  get hasRoom(): boolean {
+    return this.#lastSeq + 1 - this.#firstUnanswered < this.#options.openMax;
+  }
+
+  /** The name of a new write; null while too many are open. */
+  begin(): SessionRef | null {
+    if (!this.hasRoom) return null;
+    this.#lastSeq += 1;
+    return {
+      clientId: this.#options.clientId,
+      seq: this.#lastSeq,
+      firstUnanswered: this.#firstUnanswered,
+      issuedAt: this.#issue(),
+    };
+  }
+
+  /** The write will not be sent again, whatever its outcome. */
+  end({ seq }: SessionRef): void {
+    this.#endedEarly.add(seq);
+    while (this.#endedEarly.delete(this.#firstUnanswered)) this.#firstUnanswered += 1;
+  }
+
+  /**
+   * A partition remembers clients with later clocks, so new writes are issued after `timestamp`.
+   * The difference is rounded up for all clients to agree: their writes then expire in order of
+   * age.
+   */
+  issueAfter(timestamp: Timestamp): void {
+    this.#lastIssued = laterOf(this.#lastIssued, timestamp);
+    const { wallMs } = this.#options;
+    const behindMs = Math.ceil((timestamp.wallMs - wallMs()) / roundMs) * roundMs;
+    this.#behindMs = Math.max(this.#behindMs, behindMs);
+  }
+
+  /** A hybrid clock of a single process: it never goes back and never repeats a reading. */
+  #issue(): Timestamp {
+    const now = { wallMs: this.#options.wallMs() + this.#behindMs, logical: 0 };
+    this.#lastIssued = laterOf(now, successor(this.#lastIssued));
+    return this.#lastIssued;
+  }
+}

@@ -1,0 +1,308 @@
+// Sends single requests on behalf of all features of the library, and converts values.
+
+import { hasFeature } from '../../../core/model/control-row.ts';
+import {
+  type GroupId,
+  groupId,
+  logIndex,
+  type NodeId,
+  nodeId,
+  type VersionVector,
+} from '../../../core/model/ids.ts';
+import { limits, utf8Length } from '../../../core/model/limits.ts';
+import {
+  type Consistency,
+  consistencies,
+  needsCoordination,
+  type Operation,
+  type Topology,
+} from '../../../core/model/operation.ts';
+import { type Fence, type Part, partBytes } from '../../../core/model/transaction.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import { MalformedError } from '../../../foundation/wire/msgpack.ts';
+import { clientContext } from '../../../foundation/wire/schema.ts';
+import type { DeleteOptions, PutOptions, QueryOptions, ReadOptions } from '../api.ts';
+import type { ClientPlatform } from '../platform/platform.ts';
+import type { CallOptions, Engine, Success } from './call.ts';
+import type { RoutingTable } from './routing.ts';
+export type ResultOf<Kind extends Success['kind']> = Extract<Success, { readonly kind: Kind }>;
+
+interface RequestOptions extends ReadOptions {
+  /** Default: the partition of the key. */
+  readonly group?: GroupId;
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+export class Requests {
+  readonly platform: ClientPlatform;
+  readonly engine: Engine;
+  readonly #routing: RoutingTable;
+  /** Do all nodes know transactions and locks? Once they do, they always will. */
+  #hasCoordination = false;
+
+  constructor(platform: ClientPlatform, engine: Engine, routing: RoutingTable) {
+    this.platform = platform;
+    this.engine = engine;
+    this.#routing = routing;
+  }
+
+  run(operation: Operation, options: RequestOptions, msDefault: number): Promise<Success> {
+    const { group, signal, via } = options;
+    if (via !== undefined && !this.engine.nodes.includes(nodeId(via)))
+      return this.#runAtNewcomer(operation, { ...options, via }, msDefault);
+    const fence = options.fence === undefined ? undefined : checkFence(options);
+    const call: CallOptions = {
+      operation,
+      consistency: checkConsistency(options),
+      group: group ?? ('group' in operation ? operation.group : null),
+      via: via === undefined ? null : nodeId(via),
+      timeoutMs: checkTimeout(options, msDefault),
+      fence,
+      signal,
+    };
+    const isReady =
+      this.#hasCoordination || !needsCoordination(fence ? { operation, fence } : { operation });
+    return isReady ? this.engine.submit(call) : this.#runWithCoordination(call);
+  }
+
+  /** The node may have joined since the members were last learned. */
+  async #runAtNewcomer(
+    operation: Operation,
+    options: RequestOptions & { readonly via: string },
+    msDefault: number,
+  ): Promise<Success> {
+    const { engine } = this;
+    const { via } = options;
+    await engine.refreshNodes(checkTimeout(options, msDefault), 0);
+    if (engine.nodes.includes(nodeId(via))) return this.run(operation, options, msDefault);
+    throw new DsysError({
+      code: 'node-not-found',
+      message: `the cluster has no node ${via}; its nodes are ${engine.nodes.join(', ')}`,
+      hint: advice`see the nodes with ${dsys`status`}`,
+    });
+  }
+
+  /** A node of an older version would ignore the options that it does not know. */
+  async #runWithCoordination(call: CallOptions): Promise<Success> {
+    this.engine.assertSupported?.(call);
+    const { timeoutMs } = call;
+    const query = { consistency: 'one', group: null, via: null, timeoutMs } as const;
+    const answer = await this.engine.submit({ ...query, operation: { kind: 'control' } });
+    this.#hasCoordination = hasFeature(
+      expectKind(answer, 'control').row.featureLevel,
+      'coordination',
+    );
+    if (this.#hasCoordination) return this.engine.submit(call);
+    throw new DsysError({
+      code: 'feature-missing',
+      message: 'some nodes run a version without transactions, locks and expiring values',
+      hint: 'wait until all nodes run the same version of dsys',
+    });
+  }
+
+  async topology(options: QueryOptions, msDefault: number): Promise<Topology> {
+    const timeoutMs = checkTimeout(options, msDefault);
+    const query: CallOptions = {
+      operation: { kind: 'topology' },
+      consistency: 'one',
+      group: null,
+      via: null,
+      timeoutMs,
+    };
+    return expectKind(await this.engine.submit(query), 'topology').topology;
+  }
+
+  /** The number of partitions; asks a node if it is not known yet. */
+  async partitions(timeoutMs = 1000): Promise<number> {
+    return this.#routing.partitions ?? (await this.topology({}, timeoutMs)).partitions;
+  }
+
+  async allPartitions(): Promise<GroupId[]> {
+    return Array.from({ length: await this.partitions() }, (_, at) => groupId(at + 1));
+  }
+
+  async partitionOf(key: string): Promise<GroupId> {
+    return groupOfKey(key, await this.partitions());
+  }
+
+  /** As far as they are known. */
+  replicasOf(key: string): readonly NodeId[] {
+    return this.#routing.replicasOf(this.#routing.groupOf(key));
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.platform.startTimer(ms, resolve);
+    });
+  }
+}
+
+export function asFence({ name, token }: { name: string; token: number }): Fence {
+  return { name, token: logIndex(token) };
+}
+
+/** Values are bytes, and most of them are text. null when the bytes are not valid UTF-8. */
+export function textOf(bytes: Uint8Array): string | null {
+  try {
+    return utf8.decode(bytes);
+  } catch {
+    return null;
+  }
+}
+
+/** As an option, because most values do not expire. */
+export function expiryOf({ expiresAt }: { readonly expiresAt?: number }): {
+  readonly expiresAt?: Date;
+} {
+  return expiresAt === undefined ? {} : { expiresAt: new Date(expiresAt) };
+}
+
+/** Copies the value out of the received frame, so that the caller owns it. */
+export function ownValue(value: Uint8Array | null): {
+  readonly value: Uint8Array | null;
+  readonly text: string | null;
+} {
+  if (value === null) return { value, text: null };
+  const own = new Uint8Array(value);
+  return { value: own, text: textOf(own) };
+}
+
+export function expectKind<Kind extends Success['kind']>(
+  result: Success,
+  kind: Kind,
+): ResultOf<Kind> {
+  if (result.kind === kind) return result as ResultOf<Kind>;
+  throw new DsysError({
+    code: 'internal',
+    message: `a node answered with ${result.kind} instead of ${kind}`,
+    hint: 'this is a bug in dsys: please report it',
+  });
+}
+
+/** Half a character has no UTF-8 encoding: it would arrive as another key. */
+const loneSurrogate = /\p{Surrogate}/u;
+/** One month. Longer timeouts mean "no limit", and nodes need a number that they can count down. */
+const timeoutMsMax = 30 * 24 * 60 * 60 * 1000;
+const encoder = new TextEncoder();
+
+export function checkKey(key: string): void {
+  if (typeof key !== 'string') throw invalid(`a key must be a string, not ${typeof key}`);
+  if (key === '') throw invalid('the key is empty');
+  if (loneSurrogate.test(key)) throw invalid('the key contains half a Unicode character');
+  if (key.length * 3 <= limits.keyBytesMax) return;
+  const bytes = utf8Length(key);
+  if (bytes > limits.keyBytesMax)
+    throw invalid(`the key has ${bytes} bytes; at most ${limits.keyBytesMax} are allowed`);
+}
+
+/** Returns the value as bytes. */
+export function checkValue(value: string | Uint8Array): Uint8Array {
+  const bytes = typeof value === 'string' ? encoder.encode(value) : value;
+  if (!(bytes instanceof Uint8Array))
+    throw invalid(`a value must be a string or a Uint8Array, not ${typeof value}`);
+  if (bytes.length > limits.valueBytesMax)
+    throw invalid(
+      `the value has ${bytes.length} bytes; at most ${limits.valueBytesMax} are allowed`,
+    );
+  return bytes;
+}
+
+function checkConsistency({ consistency = 'quorum' }: ReadOptions): Consistency {
+  if (!consistencies.includes(consistency))
+    throw invalid(`${consistency} is not a consistency level; use ${consistencies.join(', ')}`);
+  return consistency;
+}
+
+export function checkTimeout({ timeoutMs }: { timeoutMs?: number }, msDefault: number): number {
+  const ms = timeoutMs ?? msDefault;
+  if (typeof ms === 'number' && ms > 0) return Math.min(ms, timeoutMsMax);
+  throw invalid(`timeoutMs must be greater than 0, not ${ms}`);
+}
+
+/** What the writer has read. null: everything that is stored. */
+export function checkedContext({ context }: DeleteOptions): VersionVector | null {
+  if (context === undefined || context === null) return null;
+  try {
+    return clientContext.read(clientContext.write(context), 'context');
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error;
+    throw invalid(`context must be the version.vector of a read: ${error.message}`);
+  }
+}
+
+export function checkCondition({ ifVersion, consistency }: DeleteOptions): void {
+  if (ifVersion === undefined) return;
+  if (!Number.isSafeInteger(ifVersion) || ifVersion < 0)
+    throw invalid(`ifVersion must be the index of a version, or 0 for no value; not ${ifVersion}`);
+  if (consistency === 'one')
+    throw invalid('ifVersion needs quorum or all: writes at one have no order yet');
+}
+
+/** How long the value exists; undefined: without limit. */
+export function checkTtl({ ttlMs, consistency }: Partial<PutOptions>): number | undefined {
+  if (ttlMs === undefined) return undefined;
+  if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs > limits.ttlMsMax)
+    throw invalid(
+      `ttlMs must be a whole number from 1 to ${limits.ttlMsMax} (a year), not ${ttlMs}`,
+    );
+  if (consistency === 'one')
+    throw invalid('ttlMs needs quorum or all: writes at one have no order yet');
+  return ttlMs;
+}
+
+function checkFence({ fence, consistency }: ReadOptions): Fence | undefined {
+  if (fence === undefined) return undefined;
+  const { name, token } = fence;
+  checkLockName(name);
+  if (!Number.isSafeInteger(token) || token < 1)
+    throw invalid(`the token of a lock must be a whole number from 1, not ${token}`);
+  if (consistency === 'one')
+    throw invalid('a fence needs quorum or all: a single node may not know the last holder');
+  return { name, token: logIndex(token) };
+}
+
+export function checkLockName(name: string): void {
+  const bytes = typeof name === 'string' ? utf8Length(name) : 0;
+  if (bytes > 0 && bytes <= limits.lockNameBytesMax && !loneSurrogate.test(name)) return;
+  throw invalid(`the name of a lock must have 1 to ${limits.lockNameBytesMax} bytes, not ${bytes}`);
+}
+
+/** Keys and bytes of a transaction. */
+export function checkSize({ reads, writes }: Pick<Part, 'reads' | 'writes'>): void {
+  const keys = new Set([...reads, ...writes].map(({ key }) => key)).size;
+  if (keys > limits.transactionKeysMax)
+    throw invalid(`a transaction can have ${limits.transactionKeysMax} keys, not ${keys}`);
+  const bytes = partBytes({ reads: [], writes, fences: [] });
+  if (bytes > limits.transactionBytesMax)
+    throw invalid(`a transaction can write ${limits.transactionBytesMax} bytes, not ${bytes}`);
+}
+
+export function checkDelta(delta: number): void {
+  if (!Number.isSafeInteger(delta)) throw invalid(`the increment must be an integer, not ${delta}`);
+}
+
+/** The maximum number of entries of a scan. */
+export function checkLimit({
+  limit = Number.POSITIVE_INFINITY,
+  consistency,
+}: ReadOptions & { limit?: number }): number {
+  if (consistency === 'one')
+    throw invalid('scan needs quorum or all: a single node may not have all partitions');
+  if (limit >= 1 && (Number.isSafeInteger(limit) || limit === Number.POSITIVE_INFINITY))
+    return limit;
+  throw invalid(`limit must be an integer of at least 1, not ${limit}`);
+}
+
+/** The name becomes part of the client id, which nodes store with every write. */
+export function checkName(name: string | undefined): void {
+  if (name === undefined || /^[\w.:-]{1,64}$/.test(name)) return;
+  throw invalid(
+    `the name ${JSON.stringify(name)} is not valid: use 1 to 64 letters, digits and . : _ -`,
+  );
+}
+
+export function invalid(message: string): DsysError {
+  return new DsysError({ code: 'invalid-argument', message, hint: 'nothing was sent' });
+}

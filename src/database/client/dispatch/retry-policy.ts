@@ -1,0 +1,125 @@
+// What happens to a call that a node refused: the caller gets an error, or there is another
+// attempt. Guarantee: another attempt follows only if the refused one certainly had no effect, or
+// if the session prevents a second execution.
+
+import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
+import type { Refusal } from '../../../core/model/operation.ts';
+import type { DsysError } from '../../../foundation/errors.ts';
+import type { Call } from './call.ts';
+import { isRepeatable, mayHaveEffect } from './call.ts';
+import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.ts';
+
+export type Reaction =
+  | { readonly kind: 'fail'; readonly error: DsysError }
+  | { readonly kind: 'retry'; readonly delayMs: number }
+  /** The write was never executed, and may start again under a name issued after this time. */
+  | { readonly kind: 'rename'; readonly issueAfter: Timestamp };
+
+/**
+ * A failover takes 300 to 600 ms. Replicas that are missing for longer will not return by
+ * themselves.
+ */
+export const failoverMs = 800;
+const backoffMsMin = 20;
+const backoffMsMax = 1000;
+/** A new leader is elected soon, and asking for it is cheap … */
+const electionBackoffMsMax = 40;
+/** … except for many calls at once, where one answer tells all of them about the leader … */
+const fewCalls = 256;
+/** … and for calls that carry a large value each time. */
+const smallValueBytes = 64 << 10;
+/** Redirects that are followed without a pause. */
+const redirectsMax = 3;
+
+export interface RefusedAttempt {
+  readonly call: Call;
+  readonly from: NodeId;
+  readonly refusal: Refusal;
+  /** Calls of this client that are open now. */
+  readonly openCalls: number;
+  /** When the attempt was made. The node may have waited for a leader since. */
+  readonly startedAt: number;
+  readonly now: number;
+  readonly random: () => number;
+}
+
+/** The attempt must be closed already: counted as unresolved, or known to be without effect. */
+export function reactTo(attempt: RefusedAttempt): Reaction {
+  const { call, refusal } = attempt;
+  switch (refusal.reason) {
+    // The log has decided, so another attempt has the same result.
+    case 'condition-failed':
+    case 'not-a-number':
+    case 'fenced':
+    case 'not-at-all':
+      return fail(refused(call, refusal));
+    case 'session-expired':
+      if (refusal.issueAfter !== null && !mayHaveEffect(call))
+        return { kind: 'rename', issueAfter: refusal.issueAfter };
+      return fail(refused(call, { ...refusal, effect: 'unknown' }));
+    case 'invalid':
+    case 'clock-ahead':
+    case 'member-exists':
+    case 'member-unknown':
+    case 'member-needed':
+    case 'feature-missing':
+    case 'lease-gone':
+    case 'lock-held':
+    case 'compacted':
+      return fail(
+        mayHaveEffect(call) ? outcomeUnknown(call, refusal.message) : refused(call, refusal),
+      );
+    case 'timeout':
+      if (!isRepeatable(call)) return fail(outcomeUnknown(call, refusal.message));
+      return pause(attempt, backoffMsMax);
+    case 'overloaded':
+      return pause(attempt, backoffMsMax);
+    case 'stopping':
+      return redirect(attempt);
+    case 'not-leader':
+    case 'unavailable':
+      if (lacksReplicasForGood(attempt)) return fail(unavailable(call, refusal));
+      return leaderNamedBy(refusal, attempt.from) === null
+        ? pause(attempt, electionBackoffMs(attempt))
+        : redirect(attempt);
+  }
+}
+
+/** The leader that the refusal names, if it is another node and reachable from the refusing one. */
+export function leaderNamedBy({ leader, reachable }: Refusal, from: NodeId): NodeId | null {
+  if (leader === null || leader === from) return null;
+  return reachable.length === 0 || reachable.includes(leader) ? leader : null;
+}
+
+/** Has every answer for longer than a failover been that too few replicas are reachable? */
+function lacksReplicasForGood({ call, refusal, startedAt, now }: RefusedAttempt): boolean {
+  if (!lacksReplicas(call, refusal)) {
+    call.lackingReplicasSince = null;
+    return false;
+  }
+  call.lackingReplicasSince ??= startedAt;
+  return now - call.lackingReplicasSince >= failoverMs && !mayHaveEffect(call);
+}
+
+function electionBackoffMs({ call: { operation }, openCalls }: RefusedAttempt): number {
+  const bytes = operation.kind === 'put' ? operation.value.length : 0;
+  return electionBackoffMsMax * Math.max(1, openCalls / fewCalls, bytes / smallValueBytes);
+}
+
+function redirect(attempt: RefusedAttempt): Reaction {
+  attempt.call.redirects += 1;
+  if (attempt.call.redirects > redirectsMax) return pause(attempt, electionBackoffMs(attempt));
+  return { kind: 'retry', delayMs: 0 };
+}
+
+/** Doubles with each pause. Half of it is random, so that clients do not retry at the same time. */
+function pause({ call, random }: RefusedAttempt, msMax: number): Reaction {
+  const fullMs = Math.min(msMax, backoffMsMax, backoffMsMin * 2 ** call.pauses);
+  call.pauses += 1;
+  call.redirects = 0;
+  return { kind: 'retry', delayMs: fullMs * (0.5 + random() / 2) };
+}
+
+function fail(error: DsysError): Reaction {
+  return { kind: 'fail', error };
+}

@@ -1,0 +1,140 @@
+// Which node to ask for what: the members, the replicas and leader of each partition, and the
+// choice of a node for a call. Learned from cluster.json, from topology queries and from every
+// refusal. Wrong information costs a redirect, never more.
+//
+//   consistency   asked first             then
+//   quorum, all   the leader              the other replicas in turn; one of them knows the new leader
+//   one           a connected replica     any that may be up; preferably the leader, which is freshest
+
+import type { GroupId, LogIndex, NodeId } from '../../../core/model/ids.ts';
+import { compareIds, groupId } from '../../../core/model/ids.ts';
+import type { Topology } from '../../../core/model/operation.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import type { Call } from './call.ts';
+
+/** `fresh`: not connected yet. `slow`: owes an answer. `down`: not reachable now. */
+export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
+
+const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
+
+type Asked = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'>;
+
+interface Route {
+  replicas: readonly NodeId[];
+  leader: NodeId | null;
+}
+
+export class RoutingTable {
+  #partitions: number | null;
+  #nodes: readonly NodeId[];
+  #isLearned = false;
+  /** Applied index of the control group that the members are from; 0: another source. */
+  #membersIndex = 0;
+  readonly #routes = new Map<GroupId, Route>();
+
+  constructor(options: { nodes: readonly NodeId[]; partitions: number | null }) {
+    this.#nodes = options.nodes;
+    this.#partitions = options.partitions;
+  }
+
+  /** null until a topology is known, unless cluster.json has the number. */
+  get partitions(): number | null {
+    return this.#partitions;
+  }
+
+  /** Are replicas and leaders known, and not only the members? */
+  get isLearned(): boolean {
+    return this.#isLearned;
+  }
+
+  groupOf(key: string): GroupId | null {
+    return this.#partitions === null ? null : groupOfKey(key, this.#partitions);
+  }
+
+  leaderOf(group: GroupId | null): NodeId | null {
+    return group === null ? null : (this.#routes.get(group)?.leader ?? null);
+  }
+
+  /** Empty if unknown. */
+  replicasOf(group: GroupId | null): readonly NodeId[] {
+    return group === null ? [] : (this.#routes.get(group)?.replicas ?? []);
+  }
+
+  learn(topology: Topology): void {
+    this.#isLearned = true;
+    this.#partitions = topology.partitions;
+    if (!this.hasMembers) this.#nodes = topology.members.map(({ node }) => node).sort(compareIds);
+    for (const [group, route] of topology.groups.entries())
+      this.#routes.set(groupId(group), { ...route });
+  }
+
+  /** The members as the control group has them. False when newer ones are known. */
+  learnMembers(index: LogIndex, nodes: readonly NodeId[]): boolean {
+    if (index < this.#membersIndex) return false;
+    this.#membersIndex = index;
+    this.#nodes = [...nodes].sort(compareIds);
+    return true;
+  }
+
+  /** Are the members known from the control group? */
+  get hasMembers(): boolean {
+    return this.#membersIndex > 0;
+  }
+
+  /** None of the known nodes answers, so these are asked too. Replicas and leaders are outdated. */
+  addNodes(nodes: readonly NodeId[]): void {
+    this.#nodes = [...new Set([...this.#nodes, ...nodes])].sort(compareIds);
+    this.#isLearned = false;
+    this.#routes.clear();
+  }
+
+  /** From the refusal of a node that does not lead the group. True when it names a new leader. */
+  learnLeader(refusal: {
+    group: GroupId;
+    from: NodeId;
+    replicas: readonly NodeId[];
+    leader: NodeId | null;
+  }): boolean {
+    const known = this.#routes.get(refusal.group) ?? { replicas: [], leader: null };
+    const replicas = refusal.replicas.length > 0 ? refusal.replicas : known.replicas;
+    const leader = refusal.leader ?? (known.leader === refusal.from ? null : known.leader);
+    this.#routes.set(refusal.group, { replicas, leader });
+    return leader !== null && leader !== known.leader;
+  }
+
+  /** The node died or is stopping, so it leads no group. */
+  forgetLeader(node: NodeId): void {
+    for (const route of this.#routes.values()) if (route.leader === node) route.leader = null;
+  }
+
+  /** The node to ask next. null: no node that could answer is reachable. */
+  choose(call: Asked, reachabilityOf: (node: NodeId) => Reachability): NodeId | null {
+    const rankOf = (node: NodeId): number => rank[reachabilityOf(node)];
+    const leader = this.leaderOf(call.group);
+    const needsLeader = call.via === null && call.consistency !== 'one';
+    if (needsLeader && leader !== null && rankOf(leader) <= rank.fresh) return leader;
+    const isReachable = (node: NodeId): boolean => rankOf(node) < rank.down;
+    let candidates = this.candidates(call).filter(isReachable);
+    // The partition may have moved. Every node knows where it is now.
+    if (candidates.length === 0 && call.via === null) candidates = this.#nodes.filter(isReachable);
+    const others = candidates.filter(
+      (node) => node !== call.refusedBy && rankOf(node) <= rank.fresh,
+    );
+    const from = others.length > 0 ? others : candidates;
+    return from.sort((a, b) => rankOf(a) - rankOf(b))[0] ?? null;
+  }
+
+  /** Every node that may answer the call. Among equally reachable nodes the first is preferred. */
+  candidates(call: Asked): NodeId[] {
+    if (call.via !== null) return [call.via];
+    const route = call.group === null ? undefined : this.#routes.get(call.group);
+    // A replica that has left the cluster may still be listed while its successor is unknown.
+    const replicas = (route?.replicas ?? []).filter((node) => this.#nodes.includes(node));
+    const nodes = replicas.length > 0 ? replicas : this.#nodes;
+    const at = nodes.length === 0 ? 0 : call.tries % nodes.length;
+    const inTurn = [...nodes.slice(at), ...nodes.slice(0, at)];
+    const leader = route?.leader ?? null;
+    if (leader === null || call.consistency !== 'one' || !nodes.includes(leader)) return inTurn;
+    return [leader, ...inTurn.filter((node) => node !== leader)];
+  }
+}

@@ -1,0 +1,313 @@
+// Locks and elections. A lease proves that this client is alive: it is renewed three times within its
+// duration, and counted from when each renewal was sent. So the client gives the lock up before the nodes
+// do, whatever the network does.
+
+import { controlGroup, type LogIndex, logIndex } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import type { LockOperation } from '../../../core/model/operation.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import type { Holder, LockOptions, Office, ReadOptions } from '../api.ts';
+import type { Success } from '../dispatch/call.ts';
+import { checkLockName, expectKind, invalid, type Requests } from '../dispatch/requests.ts';
+
+export const ttlMsDefault = 10_000;
+/** The lock counts as lost after this share of its duration without a renewal. */
+const trustedShare = 0.9;
+const renewalsPerTtl = 3;
+/** For a single request; waiting is repeated. */
+const requestMs = 5000;
+const retryMs = 50;
+/** How often a holder looks whether the time has jumped. */
+export const lookMs = 50;
+/** How long an election is observed without any answer. */
+const silenceMsMax = 15_000;
+
+export class LeasedLocks {
+  readonly #requests: Requests;
+  /** Shown to people who ask who holds a lock. */
+  readonly #client: string;
+
+  constructor(requests: Requests, client: string) {
+    this.#requests = requests;
+    this.#client = client;
+  }
+
+  async acquire(name: string, value: string, options: LockOptions): Promise<Office> {
+    checkLockName(name);
+    checkOfficeValue(value);
+    const { ttlMs = ttlMsDefault, waitMs = Number.POSITIVE_INFINITY, signal } = options;
+    checkDurations(ttlMs, waitMs);
+    const { platform } = this.#requests;
+    const deadline = platform.nowMs() + waitMs;
+    for (;;) {
+      const leftMs = Math.max(1, deadline - platform.nowMs());
+      const lease = await this.#beginLease(ttlMs, { waitMs: leftMs, signal });
+      const candidate = { name, value, lease, deadline, waits: waitMs > 0, signal };
+      try {
+        const token = await this.#await(candidate);
+        if (token !== null) return new HeldLock(name, value, this.#client, token, lease);
+      } catch (error) {
+        await lease.end().catch(ignoreExpected);
+        throw error;
+      }
+    }
+  }
+
+  /** The holder now, and after each change. */
+  async *observe(
+    name: string,
+    { signal }: Pick<ReadOptions, 'signal'>,
+  ): AsyncGenerator<Holder | null, void, undefined> {
+    checkLockName(name);
+    const { platform } = this.#requests;
+    let after: LogIndex | null = null;
+    let heardAt = platform.nowMs();
+    for (;;) {
+      const found = await this.#ask({ kind: 'observe', name, after }, requestMs, signal).catch(
+        (error: unknown) => {
+          const isOver = platform.nowMs() - heardAt > silenceMsMax;
+          if (isOver || !isTemporary(error)) throw error;
+          return null;
+        },
+      );
+      if (found === null) {
+        await this.#requests.sleep(retryMs);
+        continue;
+      }
+      heardAt = platform.nowMs();
+      const { holder } = expectKind(found, 'holder');
+      const token: LogIndex = holder?.token ?? logIndex(0);
+      if (token === after) continue;
+      after = token;
+      yield holder === null ? null : { value: holder.value, token, since: new Date(holder.since) };
+    }
+  }
+
+  async #beginLease(
+    ttlMs: number,
+    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal | undefined },
+  ): Promise<Lease> {
+    const sentAt = leaseTime(this.#requests);
+    const client = this.#client;
+    const timeoutMs = Math.min(requestMs, Math.max(waitMs, 1000));
+    const result = await this.#ask({ kind: 'lease-begin', ttlMs, client }, timeoutMs, signal);
+    const { lease: id } = expectKind(result, 'lease');
+    const ask = (operation: LockOperation, ms: number) => this.#ask(operation, ms, undefined);
+    return new Lease({ id, ttlMs, sentAt, requests: this.#requests, ask });
+  }
+
+  /** Returns the token. null: the lease has ended meanwhile. */
+  async #await(candidate: {
+    readonly name: string;
+    readonly value: string;
+    readonly lease: Lease;
+    readonly deadline: number;
+    readonly waits: boolean;
+    readonly signal: AbortSignal | undefined;
+  }): Promise<LogIndex | null> {
+    const { name, value, lease, deadline, waits, signal } = candidate;
+    const { platform } = this.#requests;
+    const ask = { kind: 'lock-ask', name, lease: lease.id, value, waits } as const;
+    for (;;) {
+      const leftMs = deadline - platform.nowMs();
+      if (leftMs <= 0 && waits) throw stillHeld(name);
+      const timeoutMs = waits ? Math.min(requestMs, leftMs) : requestMs;
+      try {
+        const result = expectKind(await this.#ask(ask, timeoutMs, signal), 'holder');
+        const { holder } = result;
+        if (holder?.lease !== lease.id) return null;
+        if (!lease.lost.aborted) return holder.token;
+        // Otherwise this client would wait for itself.
+        await lease.end().catch(ignoreExpected);
+        return null;
+      } catch (error) {
+        if (error instanceof DsysError && error.code === 'lock-lost') return null;
+        // Others may hold the lock for long, and nodes may fail meanwhile.
+        if (!waits || !isTemporary(error)) throw error;
+        await this.#requests.sleep(retryMs);
+      }
+    }
+  }
+
+  #ask(
+    operation: LockOperation,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<Success> {
+    const options = { group: controlGroup, timeoutMs, ...(signal && { signal }) };
+    return this.#requests.run(operation, options, requestMs);
+  }
+}
+
+/** Unlike timeouts, leases follow the jumps of the cluster's time. */
+function leaseTime({ platform }: Requests): number {
+  return platform.nowMs() + (platform.aheadMs?.() ?? 0);
+}
+
+interface LeaseOptions {
+  readonly id: LogIndex;
+  readonly ttlMs: number;
+  /** When the lease was asked for. */
+  readonly sentAt: number;
+  readonly requests: Requests;
+  readonly ask: (operation: LockOperation, timeoutMs: number) => Promise<Success>;
+}
+
+/** Renews itself until it is ended or lost. */
+class Lease {
+  readonly #options: LeaseOptions;
+  readonly #lost = new AbortController();
+  #trustedUntil: number;
+  #hasEnded = false;
+  #stopTimer: () => void = () => undefined;
+
+  constructor(options: LeaseOptions) {
+    this.#options = options;
+    this.#trustedUntil = this.#endOf(options.sentAt);
+    this.#schedule();
+  }
+
+  get id(): LogIndex {
+    return this.#options.id;
+  }
+
+  get lost(): AbortSignal {
+    // After a pause or a jump of time, the timer may not have run yet.
+    if (leaseTime(this.#options.requests) > this.#trustedUntil) this.#lose();
+    return this.#lost.signal;
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  /** Releases the lock. It ends by itself if no node can be reached. */
+  async end(): Promise<void> {
+    this.#hasEnded = true;
+    this.#stopTimer();
+    await this.#options.ask({ kind: 'lease-end', lease: this.id }, requestMs);
+  }
+
+  #endOf(sentAt: number): number {
+    return sentAt + this.#options.ttlMs * trustedShare;
+  }
+
+  #schedule(): void {
+    const { requests, ttlMs } = this.#options;
+    this.#renewAt(Math.min(leaseTime(requests) + ttlMs / renewalsPerTtl, this.#trustedUntil));
+  }
+
+  #renewAt(dueMs: number): void {
+    const { requests } = this.#options;
+    const leftMs = Math.max(0, dueMs - leaseTime(requests));
+    const looksFirst = requests.platform.aheadMs !== undefined && leftMs > lookMs;
+    this.#stopTimer = requests.platform.startTimer(looksFirst ? lookMs : leftMs, () => {
+      if (looksFirst && leaseTime(requests) < dueMs) this.#renewAt(dueMs);
+      else this.#renew().catch(ignoreExpected);
+    });
+  }
+
+  async #renew(): Promise<void> {
+    const { requests, ttlMs, ask, id } = this.#options;
+    const sentAt = leaseTime(requests);
+    if (this.#hasEnded) return;
+    if (sentAt >= this.#trustedUntil) {
+      this.#lose();
+      return;
+    }
+    this.#schedule();
+    try {
+      await ask({ kind: 'lease-renew', lease: id }, ttlMs / renewalsPerTtl);
+      this.#trustedUntil = Math.max(this.#trustedUntil, this.#endOf(sentAt));
+    } catch (error) {
+      if (error instanceof DsysError && error.code === 'lock-lost') this.#lose();
+    }
+  }
+
+  #lose(): void {
+    if (this.#hasEnded || this.#lost.signal.aborted) return;
+    this.#stopTimer();
+    this.#lost.abort(lost());
+  }
+}
+
+class HeldLock implements Office {
+  readonly name: string;
+  readonly value: string;
+  readonly holder: string;
+  readonly token: number;
+  readonly #lease: Lease;
+
+  constructor(name: string, value: string, holder: string, token: LogIndex, lease: Lease) {
+    this.name = name;
+    this.value = value;
+    this.holder = holder;
+    this.token = token;
+    this.#lease = lease;
+  }
+
+  get lease(): number {
+    return this.#lease.id;
+  }
+
+  get lost(): AbortSignal {
+    return this.#lease.lost;
+  }
+
+  async release(): Promise<void> {
+    if (this.#lease.hasEnded) throw invalid(`the lock ${this.name} was already released`);
+    if (this.lost.aborted) throw lost();
+    await this.#lease.end();
+  }
+
+  resign(): Promise<void> {
+    return this.release();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (!this.#lease.hasEnded && !this.lost.aborted) await this.#lease.end();
+  }
+}
+
+function checkDurations(ttlMs: number, waitMs: number): void {
+  const { leaseMsMin: least, leaseMsMax: most } = limits;
+  if (!Number.isSafeInteger(ttlMs) || ttlMs < least || ttlMs > most)
+    throw invalid(
+      `the ttlMs of a lock must be a whole number from ${least} to ${most}, not ${ttlMs}`,
+    );
+  if (typeof waitMs !== 'number' || !(waitMs >= 0))
+    throw invalid(`waitMs must be 0 or more, not ${waitMs}`);
+}
+
+function checkOfficeValue(value: string): void {
+  if (typeof value === 'string' && value.length * 3 <= limits.lockValueBytesMax) return;
+  throw invalid(
+    `the value must be text of at most ${Math.floor(limits.lockValueBytesMax / 3)} characters`,
+  );
+}
+
+/** Could the same request succeed soon? */
+function isTemporary(error: unknown): boolean {
+  return error instanceof DsysError && error.retryable;
+}
+
+/** Ending a lease is only a courtesy: it ends by itself. */
+function ignoreExpected(error: unknown): void {
+  if (!(error instanceof DsysError)) throw error;
+}
+
+function lost(): DsysError {
+  return new DsysError({
+    code: 'lock-lost',
+    message: 'the lock was lost, because no node has confirmed it in time',
+    hint: 'check what was written without its fence, then take the lock again',
+  });
+}
+
+function stillHeld(name: string): DsysError {
+  return new DsysError({
+    code: 'lock-held',
+    message: `lock: ${name} did not become free in time`,
+    hint: advice`wait longer, or see who holds it: ${dsys`locks`}`,
+  });
+}

@@ -1,0 +1,426 @@
+// Transactions of callers: reads are remembered with their versions, writes are collected, and all of it is
+// sent at the end. The nodes commit if everything that was read is still true (optimistic concurrency
+// control; Kung and Robinson 1981). Otherwise the transaction waits for its turn with the key that another
+// client has changed, and the callback runs again. It then gets all keys that it has read before at one
+// moment.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
+import type {
+  AbortCause,
+  GroupPart,
+  Part,
+  ReadValue,
+  TransactionRead,
+  TransactionWrite,
+} from '../../../core/model/transaction.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import type {
+  BatchOperation,
+  BatchResult,
+  Transaction,
+  TransactionOptions,
+  TransactionPutOptions,
+  TransactionValue,
+} from '../api.ts';
+import {
+  asFence,
+  checkDelta,
+  checkKey,
+  checkSize,
+  checkTtl,
+  checkValue,
+  expectKind,
+  expiryOf,
+  invalid,
+  ownValue,
+  type Requests,
+  type ResultOf,
+  textOf,
+} from '../dispatch/requests.ts';
+import { budgetMs, fenced, Retries } from './transaction-retries.ts';
+
+/** What is sent to the nodes. */
+interface Content {
+  readonly reads: readonly TransactionRead[];
+  readonly writes: readonly TransactionWrite[];
+}
+
+type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
+type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
+
+/** True inside of a callback. A transaction in it would be repeated with it. */
+const running = new AsyncLocalStorage<true>();
+
+export class OptimisticTransactions {
+  readonly #requests: Requests;
+
+  constructor(requests: Requests) {
+    this.#requests = requests;
+  }
+
+  async run<Result>(callback: Callback<Result>, options: TransactionOptions): Promise<Result> {
+    this.#assertPossible();
+    const retries = new Retries(this.#requests, options);
+    let seen: readonly ReadValue[] = [];
+    let turn: ReadValue | null = null;
+    for (;;) {
+      const requests = this.#requests;
+      const attempt = new Attempt({ requests, seen, options, leftMs: () => retries.leftMs });
+      const ended = await retries
+        .race(running.run(true, () => settle(callback, attempt)))
+        .finally(() => attempt.end());
+      if (attempt.failure !== null) throw attempt.failure;
+      const why = await this.#commit(attempt, ended, retries);
+      if (why === null) {
+        if (turn !== null && attempt.id === null) this.#endTurn(turn, retries);
+        return resultOf(ended);
+      }
+      turn = await retries.next(why, attempt.writes.length > 0);
+      seen = await this.#valuesOf(attempt.keys, turn, retries);
+    }
+  }
+
+  async batch(
+    operations: readonly BatchOperation[],
+    options: TransactionOptions,
+  ): Promise<BatchResult> {
+    this.#assertPossible();
+    const content = contentOf(operations);
+    const retries = new Retries(this.#requests, options);
+    for (;;) {
+      const { txn, why, values } = await this.#send(content, retries);
+      if (why?.reason === 'changed') throw conditionFailed(why);
+      const isComplete = values.length === content.reads.filter(isOpenRead).length;
+      if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
+      // A node remembers that it was committed, but not what it has read.
+      if (why === null && content.writes.length > 0) throw valuesLost(txn);
+      await retries.next(why ?? repeated, content.writes.length > 0);
+    }
+  }
+
+  /** Before the callback runs. */
+  #assertPossible(): void {
+    if (running.getStore() !== undefined)
+      throw invalid(
+        'a transaction cannot start inside the callback of another one; use its tx instead',
+      );
+    this.#requests.engine.assertSupported?.({ operation: { kind: 'transact', parts: [] } });
+  }
+
+  /**
+   * Reads of several keys are committed too, also when the callback has failed: it may have seen
+   * different moments. Returns why the callback must run again; null: its result counts.
+   */
+  async #commit(
+    attempt: Attempt,
+    ended: Ended<unknown>,
+    retries: Retries,
+  ): Promise<AbortCause | null> {
+    const writes = 'error' in ended ? [] : attempt.writes;
+    if (writes.length === 0 && attempt.hasSeenOneMoment) return null;
+    retries.assertTime();
+    const { txn, why } = await this.#send({ reads: attempt.reads, writes }, retries);
+    if (why === null && writes.length > 0) attempt.id = txn;
+    return why;
+  }
+
+  /** The transaction needed to change nothing. Others need not wait until its turn ends by itself. */
+  #endTurn(turn: ReadValue, retries: Retries): void {
+    const reads = [{ key: turn.key, version: versionOf(turn) }];
+    this.#send({ reads, writes: [] }, retries).catch(() => undefined);
+  }
+
+  /** The keys at one moment; nothing if there is none soon. */
+  async #valuesOf(
+    keys: readonly string[],
+    turn: ReadValue | null,
+    retries: Retries,
+  ): Promise<readonly ReadValue[]> {
+    if (turn !== null && keys.every((key) => key === turn.key)) return [turn];
+    if (keys.length === 0) return [];
+    const reads = keys.map((key) => ({ key, version: null }));
+    const { why, values } = await this.#send({ reads, writes: [] }, retries);
+    if (why?.reason === 'fenced') throw fenced(why);
+    return why === null ? values : [];
+  }
+
+  async #send(content: Content, { leftMs, options }: Retries): Promise<ResultOf<'transacted'>> {
+    checkSize(content);
+    const partitions = await this.#requests.partitions(leftMs);
+    const parts = partsOf(content, options, (key) => groupOfKey(key, partitions));
+    const [anchor] = parts;
+    if (anchor === undefined) throw invalid('the transaction is empty');
+    const { signal } = options;
+    const request = { group: anchor.group, timeoutMs: leftMs, ...(signal && { signal }) };
+    const result = await this.#requests.run({ kind: 'transact', parts }, request, budgetMs);
+    return expectKind(result, 'transacted');
+  }
+}
+
+async function settle<Result>(
+  callback: Callback<Result>,
+  attempt: Attempt,
+): Promise<Ended<Result>> {
+  try {
+    return { value: await callback(attempt) };
+  } catch (error) {
+    return { error };
+  }
+}
+
+function resultOf<Result>(ended: Ended<Result>): Result {
+  if ('error' in ended) throw ended.error;
+  return ended.value;
+}
+
+/** Divides the content among the partitions. The first part belongs to the one that decides. */
+function partsOf(
+  { reads, writes }: Content,
+  { fence }: TransactionOptions,
+  groupOf: (key: string) => GroupId,
+): readonly GroupPart[] {
+  const parts = new Map<GroupId, { reads: TransactionRead[]; writes: TransactionWrite[] }>();
+  const partOf = (key: string) => {
+    const group = groupOf(key);
+    const part = parts.get(group) ?? { reads: [], writes: [] };
+    parts.set(group, part);
+    return part;
+  };
+  for (const read of reads) partOf(read.key).reads.push(read);
+  for (const write of writes) partOf(write.key).writes.push(write);
+  const fences: Part['fences'] = fence === undefined ? [] : [asFence(fence)];
+  return [...parts]
+    .sort(([a], [b]) => a - b)
+    .map(([group, part]) => ({ group, part: { ...part, fences } }));
+}
+
+function contentOf(operations: readonly BatchOperation[]): Content {
+  const reads = new Map<string, TransactionRead>();
+  const writes = new Map<string, TransactionWrite>();
+  const addRead = (read: TransactionRead) => {
+    checkKey(read.key);
+    if (reads.has(read.key)) throw invalid(`the batch reads or checks ${read.key} twice`);
+    reads.set(read.key, read);
+  };
+  const addWrite = (write: TransactionWrite) => {
+    checkKey(write.key);
+    if (writes.has(write.key)) throw invalid(`the batch writes ${write.key} twice`);
+    writes.set(write.key, write);
+  };
+  for (const each of operations) {
+    if ('get' in each) addRead({ key: each.get, version: null });
+    else if ('check' in each) addRead({ key: each.check, version: logIndex(each.version) });
+    else if ('put' in each)
+      addWrite({ key: each.put, value: checkValue(each.value), ttlMs: checkTtl(each) ?? 0 });
+    else addWrite({ key: each.del, value: null, ttlMs: 0 });
+  }
+  return { reads: [...reads.values()], writes: [...writes.values()] };
+}
+
+const isOpenRead = ({ version }: TransactionRead): boolean => version === null;
+
+function valuesOf(
+  operations: readonly BatchOperation[],
+  values: readonly ReadValue[],
+): BatchResult['values'] {
+  const byKey = new Map(values.map((value) => [value.key, value]));
+  return operations.flatMap((each) => {
+    if (!('get' in each)) return [];
+    const read: Omit<ReadValue, 'key'> = byKey.get(each.get) ?? { value: null, version: null };
+    const { value, version } = read;
+    return [
+      { key: each.get, found: value !== null, ...ownValue(value), version, ...expiryOf(read) },
+    ];
+  });
+}
+
+/** The answer came from memory, without the values. */
+const repeated: AbortCause = { reason: 'timeout', name: '', issueAfter: null };
+
+function valuesLost(txn: string): DsysError {
+  return new DsysError({
+    code: 'outcome-unknown',
+    outcome: 'unknown',
+    message: `batch: it was committed once, as ${txn}, but the answer with its values was lost`,
+    hint: 'read the keys again; do not repeat the batch',
+    details: { committed: true },
+  });
+}
+
+function conditionFailed({ name }: AbortCause): DsysError {
+  return new DsysError({
+    code: 'condition-failed',
+    message: `batch: ${name} does not have the expected version`,
+    hint: 'nothing was changed: read the key again and decide with its new version',
+    details: { key: name },
+  });
+}
+
+interface AttemptOptions {
+  readonly requests: Requests;
+  /** What a previous attempt has read, at one moment. */
+  readonly seen: readonly ReadValue[];
+  readonly options: TransactionOptions;
+  readonly leftMs: () => number;
+}
+
+type Read = Omit<ReadValue, 'key'>;
+
+const encoder = new TextEncoder();
+const wholeNumber = /^-?\d+$/;
+
+/** 0 when the key does not exist, even if it was deleted. */
+function versionOf({ value, version }: Read): LogIndex {
+  return logIndex(value === null ? 0 : (version?.index ?? 0));
+}
+
+/**
+ * What a callback of a transaction sees and does in one attempt. Reads return the same value each time,
+ * and what the transaction has written itself.
+ */
+class Attempt implements Transaction {
+  id: string | null = null;
+  /** The first read that failed. It ends the transaction, whatever the callback makes of it. */
+  failure: DsysError | null = null;
+  readonly #options: AttemptOptions;
+  readonly #seen: ReadonlyMap<string, Read>;
+  /** By key. Concurrent reads of a key share one request. */
+  readonly #reads = new Map<string, Promise<Read>>();
+  readonly #versions = new Map<string, TransactionRead>();
+  readonly #writes = new Map<string, TransactionWrite>();
+  #hasEnded = false;
+
+  constructor(options: AttemptOptions) {
+    this.#options = options;
+    this.#seen = new Map(options.seen.map(({ key, ...read }) => [key, read]));
+  }
+
+  get keys(): readonly string[] {
+    return [...this.#versions.keys()];
+  }
+
+  get reads(): readonly TransactionRead[] {
+    return [...this.#versions.values()];
+  }
+
+  get writes(): readonly TransactionWrite[] {
+    return [...this.#writes.values()];
+  }
+
+  /** True when all values that were read were present at the same time. */
+  get hasSeenOneMoment(): boolean {
+    return this.#versions.size <= 1 || this.keys.every((key) => this.#seen.has(key));
+  }
+
+  async get(key: string): Promise<TransactionValue> {
+    this.#assertOpen();
+    checkKey(key);
+    const written = this.#writes.get(key);
+    const read = written === undefined ? await this.#read(key) : await this.#pending(written);
+    const { value, version } = read;
+    const found = value !== null;
+    return { found, ...ownValue(value), version: found ? version : null, ...expiryOf(read) };
+  }
+
+  put(
+    key: string,
+    value: string | Uint8Array,
+    { ttlMs }: { ttlMs?: TransactionPutOptions['ttlMs'] } = {},
+  ): void {
+    const bytes = checkValue(value);
+    const isKept = ttlMs === 'keep';
+    const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
+    this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl });
+  }
+
+  del(key: string): void {
+    this.#write({ key, value: null, ttlMs: 0 });
+  }
+
+  async incr(key: string, delta = 1): Promise<number> {
+    checkDelta(delta);
+    this.#assertOpen();
+    checkKey(key);
+    const read = this.#writes.has(key) ? null : await this.#read(key);
+    // Another increment of the same key may have been faster.
+    const { value } = this.#writes.get(key) ?? read ?? { value: null };
+    const text = value === null ? null : textOf(value);
+    const found = value !== null;
+    const before = found && wholeNumber.test(text ?? '') ? Number(text) : found ? Number.NaN : 0;
+    const sum = before + delta;
+    if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) throw notANumber(key);
+    this.#write({ key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) });
+    return sum;
+  }
+
+  /** The callback has ended, or its time is over. */
+  end(): void {
+    this.#hasEnded = true;
+  }
+
+  /** For a write that does not change the time limit of the key. null: the stored one. */
+  #ttlOf(key: string): number | null {
+    return this.#writes.get(key)?.ttlMs ?? null;
+  }
+
+  /** What this transaction has written, as it will be read. */
+  async #pending({ key, value, ttlMs }: TransactionWrite): Promise<Read> {
+    const written = { value, version: null };
+    if (ttlMs === 0) return written;
+    if (ttlMs !== null)
+      return { ...written, expiresAt: this.#options.requests.platform.wallMs() + ttlMs };
+    const { expiresAt } = await this.#read(key);
+    return expiresAt === undefined ? written : { ...written, expiresAt };
+  }
+
+  #write(write: TransactionWrite): void {
+    this.#assertOpen();
+    checkKey(write.key);
+    this.#writes.set(write.key, write);
+    checkSize(this);
+  }
+
+  #read(key: string): Promise<Read> {
+    const known = this.#reads.get(key);
+    if (known !== undefined) return known;
+    const read = this.#fetch(key);
+    this.#reads.set(key, read);
+    return read;
+  }
+
+  async #fetch(key: string): Promise<Read> {
+    const read = this.#seen.get(key) ?? (await this.#ask(key));
+    this.#versions.set(key, { key, version: versionOf(read) });
+    checkSize(this);
+    return read;
+  }
+
+  async #ask(key: string): Promise<Read> {
+    const { requests, options, leftMs } = this.#options;
+    const { fence, signal } = options;
+    const timeoutMs = leftMs();
+    const request = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
+    try {
+      return expectKind(await requests.run({ kind: 'get', key }, request, timeoutMs), 'read');
+    } catch (error) {
+      if (error instanceof DsysError) this.failure ??= error;
+      throw error;
+    }
+  }
+
+  #assertOpen(): void {
+    if (this.#hasEnded)
+      throw invalid('the transaction has ended; await everything in its callback');
+  }
+}
+
+function notANumber(key: string): DsysError {
+  return new DsysError({
+    code: 'not-a-number',
+    message: `incr: the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
+    hint: 'put a whole number before you increment it',
+    details: { key },
+  });
+}

@@ -1,0 +1,135 @@
+// The attempts of one transaction: their time limit, and what happens between them. After a conflict, a
+// transaction waits for its turn with the key (core/calls/reads.ts). Nodes that know no turns answer at once;
+// then it waits for a random time, so that rivals do not meet again.
+
+import { limits } from '../../../core/model/limits.ts';
+import type { AbortCause, ReadValue } from '../../../core/model/transaction.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import type { TransactionOptions } from '../api.ts';
+import { onAbort } from '../dispatch/call.ts';
+import { checkTimeout, expectKind, invalid, type Requests } from '../dispatch/requests.ts';
+
+export const budgetMs = 5000;
+const backoffMsMin = 20;
+const backoffMsMax = 1000;
+
+export class Retries {
+  readonly options: TransactionOptions;
+  readonly #requests: Requests;
+  readonly #timeoutMs: number;
+  readonly #deadline: number;
+  #attempts = 0;
+
+  constructor(requests: Requests, options: TransactionOptions) {
+    this.options = options;
+    this.#requests = requests;
+    this.#timeoutMs = checkTimeout(options, budgetMs);
+    this.#deadline = requests.platform.nowMs() + this.#timeoutMs;
+  }
+
+  get leftMs(): number {
+    return Math.max(1, this.#deadline - this.#requests.platform.nowMs());
+  }
+
+  /** Without time for an answer, the outcome would be unknown. */
+  assertTime(): void {
+    if (this.#requests.platform.nowMs() >= this.#deadline) throw endless(this.#timeoutMs);
+  }
+
+  /** Rejects when the time is over or the signal is aborted. */
+  race<Value>(promise: Promise<Value>): Promise<Value> {
+    const { signal } = this.options;
+    return new Promise((resolve, reject) => {
+      const stop = this.#requests.platform.startTimer(this.leftMs, () =>
+        reject(endless(this.#timeoutMs)),
+      );
+      if (signal?.aborted) reject(interrupted());
+      const stopListening = signal && onAbort(signal, () => reject(interrupted()));
+      promise.then(resolve, reject).finally(() => {
+        stop();
+        stopListening?.();
+      });
+    });
+  }
+
+  /** Waits before the next attempt. Returns the value of the key whose turn it has waited for. */
+  async next(why: AbortCause, writes: boolean): Promise<ReadValue | null> {
+    if (why.reason === 'fenced') throw fenced(why);
+    if (why.reason === 'too-large') throw tooLarge();
+    this.#attempts += 1;
+    const { attempts = Number.POSITIVE_INFINITY } = this.options;
+    if (this.#attempts >= attempts) throw tooManyRivals(why);
+    const isContended = why.reason === 'changed' || why.reason === 'locked';
+    const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
+    if (turn === null) await this.#pause(why);
+    return turn;
+  }
+
+  /** null: the nodes know no turns. */
+  async #turnWith(key: string): Promise<ReadValue | null> {
+    if (this.#requests.engine.hasTurns === false) return null;
+    const { leftMs: timeoutMs } = this;
+    const { fence, signal } = this.options;
+    const options = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
+    const operation = { kind: 'get', key, turn: true } as const;
+    const read = expectKind(await this.#requests.run(operation, options, timeoutMs), 'read');
+    const { turn, value, version, expiresAt } = read;
+    return turn ? { key, value, version, ...(expiresAt !== undefined && { expiresAt }) } : null;
+  }
+
+  async #pause(why: AbortCause): Promise<void> {
+    const { platform } = this.#requests;
+    const fullMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (this.#attempts - 1));
+    const delayMs = fullMs * (0.5 + platform.random() / 2);
+    if (delayMs >= this.leftMs) throw tooManyRivals(why);
+    await this.race(this.#requests.sleep(delayMs));
+  }
+}
+
+const causes: Readonly<Record<AbortCause['reason'], string>> = {
+  changed: 'was changed by another client',
+  locked: 'was in use by another transaction',
+  fenced: 'is held by another client now',
+  overloaded: 'a partition has too many open transactions',
+  timeout: 'a partition did not answer in time',
+  expired: 'the session has expired',
+  'too-large': 'the values are too large',
+};
+
+function tooManyRivals({ reason, name }: AbortCause): DsysError {
+  return new DsysError({
+    code: 'transaction-aborted',
+    message: `transaction: ${name === '' ? '' : `${name} `}${causes[reason]}, also at the last attempt`,
+    hint: 'nothing was changed: try again, or change fewer keys at once',
+    details: { key: name, reason },
+  });
+}
+
+function tooLarge(): DsysError {
+  const mebibytes = limits.transactionBytesMax / (1 << 20);
+  return invalid(`the values of one batch can have ${mebibytes} MiB; read the keys one by one`);
+}
+
+function endless(timeoutMs: number): DsysError {
+  return new DsysError({
+    code: 'timeout',
+    message: `transaction: the callback did not end within ${Math.round(timeoutMs)} ms`,
+    hint: 'nothing was changed: allow more time with timeoutMs, and wait for nothing else inside',
+  });
+}
+
+function interrupted(): DsysError {
+  return new DsysError({
+    code: 'interrupted',
+    message: 'transaction: it was aborted by its AbortSignal',
+    hint: 'nothing was changed',
+  });
+}
+
+export function fenced({ name }: AbortCause): DsysError {
+  return new DsysError({
+    code: 'fenced',
+    message: `transaction: another client has held the lock ${name} since`,
+    hint: 'nothing was changed: take the lock again before you continue',
+  });
+}

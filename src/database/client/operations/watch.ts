@@ -1,0 +1,274 @@
+// Follows the changes of one or all partitions. Each partition is asked for what comes after the last index
+// that it has reported, at any replica, so nothing is missed when a node fails.
+//
+//   one request per partition ─► pages ─► queue ─► the caller
+//                                         └─ full: the partitions wait
+
+import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
+import type { WatchOperation } from '../../../core/model/operation.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { hashText } from '../../../foundation/wire/key-hash.ts';
+import type { Change, Changes, WatchOptions } from '../api.ts';
+import { onAbort } from '../dispatch/call.ts';
+import {
+  checkKey,
+  expectKind,
+  invalid,
+  ownValue,
+  type Requests,
+  type ResultOf,
+} from '../dispatch/requests.ts';
+
+/** A node answers after this time at the latest, also without changes. */
+const pollMs = 2000;
+/** How long no replica of a partition may answer. */
+const silenceMsMax = 15_000;
+const retryMs = 50;
+const queueMax = 1024;
+
+/** A change, or only the news that a partition has got further. */
+interface Item {
+  readonly group: GroupId;
+  readonly change: Omit<Change, 'cursor'> | null;
+  /** Where to continue after this item. */
+  readonly position: WatchPosition;
+}
+
+export class Watch implements Changes {
+  readonly ready: Promise<void>;
+  readonly #requests: Requests;
+  readonly #options: WatchOptions;
+  readonly #abort = new AbortController();
+  /** What the caller has received. In order of the partitions. */
+  readonly #positions = new Map<GroupId, WatchPosition>();
+  readonly #queue: Item[] = [];
+  /** The items before the queue, last one first: removing the first of very many would take long. */
+  #head: Item[] = [];
+  /** Waiting for more items, or for fewer. */
+  #wakeReaders: (() => void)[] = [];
+  #wakeWriters: (() => void)[] = [];
+  #failure: unknown = null;
+
+  constructor(requests: Requests, options: WatchOptions) {
+    this.#requests = requests;
+    this.#options = options;
+    const { key, prefix, signal } = options;
+    if (key !== undefined && prefix !== undefined)
+      throw invalid('watch a key or a prefix, not both');
+    if (key !== undefined) checkKey(key);
+    if (signal?.aborted) this.#fail(interrupted());
+    else if (signal !== undefined) onAbort(signal, () => this.#fail(interrupted()));
+    this.ready = this.#start();
+    // The caller hears of it when it reads.
+    this.ready.catch((error: unknown) => this.#fail(error));
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async next(): Promise<IteratorResult<Change, undefined>> {
+    for (;;) {
+      if (this.#head.length === 0) this.#head = this.#queue.splice(0).reverse();
+      const item = this.#head.pop();
+      if (item === undefined) {
+        if (this.#failure !== null) throw this.#failure;
+        if (this.#abort.signal.aborted) return { done: true, value: undefined };
+        await new Promise<void>((resolve) => this.#wakeReaders.push(resolve));
+        continue;
+      }
+      this.#positions.set(item.group, item.position);
+      if (this.#waiting < queueMax) for (const wake of this.#wakeWriters.splice(0)) wake();
+      if (item.change !== null)
+        return { done: false, value: { ...item.change, cursor: this.cursor } };
+    }
+  }
+
+  async return(): Promise<IteratorResult<Change, undefined>> {
+    this.#stop();
+    return { done: true, value: undefined };
+  }
+
+  async #start(): Promise<void> {
+    const { key, from } = this.#options;
+    const groups =
+      key === undefined
+        ? await this.#requests.allPartitions()
+        : [await this.#requests.partitionOf(key)];
+    const { engine } = this.#requests;
+    if (from !== undefined && engine.clusterId === null) await engine.refreshNodes(pollMs);
+    const known = from === undefined ? null : parseCursor(from, engine.clusterId, groups.length);
+    const first = await Promise.all(
+      groups.map(async (group, at) => known?.[at] ?? after((await this.#ask(group, null)).upTo)),
+    );
+    for (const [at, group] of groups.entries()) {
+      const position = first[at] ?? after(logIndex(0));
+      this.#positions.set(group, position);
+      this.#follow(group, position).catch((error: unknown) => this.#fail(error));
+    }
+  }
+
+  async #follow(group: GroupId, from: WatchPosition): Promise<void> {
+    // A transaction that was delivered in part is read again.
+    let seen = logIndex(from.key === null ? from.index : from.index - 1);
+    let isFirst = true;
+    while (!this.#abort.signal.aborted) {
+      const { upTo, changes } = await this.#ask(group, seen);
+      const skipped = isFirst ? deliveredBefore(changes, from) : 0;
+      for (const [at, { key, value, version, txn }] of changes.entries()) {
+        if (at < skipped) continue;
+        const isLast = changes[at + 1]?.version.index !== version.index;
+        const position = { index: version.index, key: isLast ? null : nameOfKey(key) };
+        const change = { key, ...ownValue(value), version, partition: group };
+        this.#queue.push({ group, position, change: txn === null ? change : { ...change, txn } });
+      }
+      isFirst = false;
+      seen = upTo;
+      this.#queue.push({ group, position: after(upTo), change: null });
+      for (const wake of this.#wakeReaders.splice(0)) wake();
+      if (this.#waiting >= queueMax)
+        await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
+    }
+  }
+
+  /** Repeated until a replica answers. */
+  async #ask(group: GroupId, after: LogIndex | null): Promise<ResultOf<'changes'>> {
+    const { key, prefix = '' } = this.#options;
+    const what = key === undefined ? 'prefix' : 'key';
+    const operation = { kind: 'watch', group, what, text: key ?? prefix, after } as const;
+    const { platform } = this.#requests;
+    const startedAt = platform.nowMs();
+    for (;;) {
+      try {
+        return await this.#request(operation, undefined);
+      } catch (error) {
+        if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
+        const other = error.code === 'compacted' ? await this.#askReplicas(operation) : null;
+        if (other === 'compacted') throw error;
+        if (other !== null) return other;
+        const isTemporary = error.retryable || error.code === 'compacted';
+        if (!isTemporary || platform.nowMs() - startedAt > silenceMsMax) throw error;
+        await this.#requests.sleep(retryMs);
+      }
+    }
+  }
+
+  /**
+   * Replicas remember changes since their last start, so another one may still have them. null: some
+   * replica does not answer.
+   */
+  async #askReplicas(operation: WatchOperation): Promise<ResultOf<'changes'> | 'compacted' | null> {
+    const { groups } = await this.#requests.topology({}, pollMs);
+    let isCertain = true;
+    for (const node of groups[operation.group]?.replicas ?? []) {
+      try {
+        return await this.#request(operation, node);
+      } catch (error) {
+        if (!(error instanceof DsysError)) throw error;
+        if (error.code !== 'compacted') isCertain = false;
+      }
+    }
+    return isCertain ? 'compacted' : null;
+  }
+
+  async #request(operation: WatchOperation, via: string | undefined): Promise<ResultOf<'changes'>> {
+    const { signal } = this.#abort;
+    const options = { consistency: 'one', signal, ...(via !== undefined && { via }) } as const;
+    return expectKind(await this.#requests.run(operation, options, pollMs), 'changes');
+  }
+
+  get #waiting(): number {
+    return this.#head.length + this.#queue.length;
+  }
+
+  /** For a key its position, for a prefix the positions of all partitions. */
+  get cursor(): string {
+    return formatCursor(this.#requests.engine.clusterId, this.#positions.values());
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#abort.signal.aborted) this.#failure ??= error;
+    this.#stop();
+  }
+
+  #stop(): void {
+    this.#abort.abort();
+    for (const wake of [...this.#wakeReaders.splice(0), ...this.#wakeWriters.splice(0)]) wake();
+  }
+}
+
+function after(index: LogIndex): WatchPosition {
+  return { index, key: null };
+}
+
+/** How many of the first changes the caller has had already. */
+function deliveredBefore(
+  changes: ResultOf<'changes'>['changes'],
+  { index, key }: WatchPosition,
+): number {
+  if (key === null) return 0;
+  return (
+    1 + changes.findIndex((each) => each.version.index === index && nameOfKey(each.key) === key)
+  );
+}
+
+function interrupted(): DsysError {
+  return new DsysError({
+    code: 'interrupted',
+    message: 'watch was aborted by its AbortSignal',
+    hint: 'continue with the cursor of the last change',
+  });
+}
+
+export interface WatchPosition {
+  readonly index: LogIndex;
+  /** null: the whole entry was delivered. Otherwise the hash of the last key. */
+  readonly key: string | null;
+}
+
+const shape = /^(?:([0-9a-z]+):)?(\d+(?:\+[0-9a-z]+)?(?:\.\d+(?:\+[0-9a-z]+)?)*)$/;
+
+export function nameOfKey(key: string): string {
+  return hashText(key).toString(36);
+}
+
+/**
+ * Where a watch continues, as text: the cluster, and how far the watch has got in each of its partitions.
+ *
+ *   1x9k3zq:17            everything up to index 17 was delivered
+ *   1x9k3zq:17+8fk2.230   17 is a transaction, delivered up to the key with this hash; the next partition
+ *
+ * Cursors of earlier versions do not name their cluster.
+ *
+ * `clusterId` is null when the engine does not know it.
+ */
+function formatCursor(clusterId: string | null, positions: Iterable<WatchPosition>): string {
+  const texts = Array.from(positions, ({ index, key }) =>
+    key === null ? String(index) : `${index}+${key}`,
+  );
+  const cluster = clusterId === null ? '' : `${nameOfKey(clusterId)}:`;
+  return cluster + texts.join('.');
+}
+
+export function parseCursor(
+  cursor: string,
+  clusterId: string | null,
+  partitions: number,
+): readonly WatchPosition[] {
+  const [, cluster, text = ''] = shape.exec(cursor) ?? [];
+  if (cluster !== undefined && clusterId !== null && cluster !== nameOfKey(clusterId))
+    throw invalid(
+      `${JSON.stringify(cursor)} is the cursor of another cluster: leave it out, and read the keys first`,
+    );
+  const positions = text.split('.').map((each): WatchPosition => {
+    const [index, key = null] = each.split('+');
+    return { index: logIndex(index === '' ? Number.NaN : Number(index)), key };
+  });
+  if (
+    positions.length === partitions &&
+    positions.every(({ index }) => Number.isSafeInteger(index))
+  )
+    return positions;
+  const expected = partitions === 1 ? 'one position' : `${partitions} positions`;
+  throw invalid(`${JSON.stringify(cursor)} is not a cursor of this watch: expected ${expected}`);
+}

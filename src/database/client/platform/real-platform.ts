@@ -1,0 +1,197 @@
+// The platform of a client in a real process: the timers and randomness of Node.js, and ZeroMQ
+// sockets. The package zeromq is loaded by the first connection, so a program that only imports the
+// library does not pay for it. (Nodes have a file of their own for it: src/database/transport.)
+
+import { randomBytes } from 'node:crypto';
+import { closeSync, openSync } from 'node:fs';
+import { devNull } from 'node:os';
+import { isMainThread } from 'node:worker_threads';
+import type { Dealer } from 'zeromq';
+import {
+  clearTimeout,
+  monotonicMs,
+  setImmediate,
+  setTimeout,
+  wallMs,
+} from '../../../foundation/real-time.ts';
+import type { KeyPair } from '../api.ts';
+import type { ClientPlatform, ClientSocket, SocketEvents } from './platform.ts';
+
+/**
+ * Enough to tell 2^40 clients apart, in 15 characters: every write carries the id, and the codec is
+ * fastest for texts of fewer than 16.
+ */
+const uniqueBytes = 11;
+/** Frames that ZeroMQ queues for one node. The rest waits in the outbox, which still batches it. */
+const framesMax = 8;
+/**
+ * So many failed handshakes in a row are another program, and take 300 ms. Fewer may be a node that is being
+ * killed or breaks its connections.
+ */
+const failedHandshakesMax = 6;
+/** Another program answers or closes sooner. ZeroMQ gives up after 30 s, and the node is paused then. */
+const pausedMs = 5000;
+
+/** It needs about five. */
+const filesPerConnection = 16;
+
+export async function loadPlatform(): Promise<ClientPlatform> {
+  return {
+    nowMs: monotonicMs,
+    wallMs,
+    random: Math.random,
+    uniqueId: () => randomBytes(uniqueBytes).toString('base64url'),
+    startTimer,
+    nextTurn: (callback) => {
+      setImmediate(callback);
+    },
+    openSocket: isMainThread
+      ? await loadSockets()
+      : (await import('./socket-relay.ts')).openRelayedSocket,
+  };
+}
+
+/** A timer that is later than this has waited for a process that was paused or busy. */
+const lateMsMin = 100;
+/** Enough to read the answers that have arrived meanwhile. */
+const catchUpMs = 50;
+
+/** Node.js runs late timers first, so a call would end just before its answer is read. */
+export function startTimer(delayMs: number, callback: () => void): () => void {
+  const dueAt = monotonicMs() + delayMs;
+  let timer = setTimeout(() => {
+    if (monotonicMs() - dueAt < lateMsMin) callback();
+    else timer = setTimeout(callback, catchUpMs);
+  }, delayMs);
+  return () => clearTimeout(timer);
+}
+
+/** Only for main threads. */
+export async function loadSockets(): Promise<ClientPlatform['openSocket']> {
+  const { context, Dealer } = await import('zeromq');
+  // A connection needs three sockets, and by default a process can have 1023.
+  context.maxSockets = context.maxSocketsLimit;
+  return ({ address, keys, events }) => {
+    if (!hasRoomForFiles()) return unopened(events);
+    const dealer = new Dealer({
+      curveServerKey: address.publicKey,
+      curvePublicKey: keys.publicKey,
+      curveSecretKey: keys.secretKey,
+      linger: 0,
+      immediate: true,
+      reconnectInterval: 10,
+      reconnectMaxInterval: 200,
+      sendHighWaterMark: framesMax,
+    });
+    return new ZeroMqSocket(dealer, address.address, events);
+  };
+}
+
+/** ZeroMQ may end the process if it cannot open a file, so some must be left. */
+function hasRoomForFiles(): boolean {
+  const files: number[] = [];
+  try {
+    while (files.length < filesPerConnection) files.push(openSync(devNull, 'r'));
+    return true;
+  } catch {
+    return false;
+  } finally {
+    for (const file of files) closeSync(file);
+  }
+}
+
+/** A connection that can never be used, because no more can be opened. */
+function unopened(events: SocketEvents): ClientSocket {
+  setImmediate(() => events.onDown('no-sockets'));
+  return { send: () => Promise.resolve(), close: () => Promise.resolve() };
+}
+
+/** A new CURVE key pair. */
+export async function newKeyPair(): Promise<KeyPair> {
+  const { curveKeyPair } = await import('zeromq');
+  return curveKeyPair();
+}
+
+export class ZeroMqSocket implements ClientSocket {
+  readonly #dealer: Dealer;
+  readonly #events: SocketEvents;
+  readonly #ended: Promise<void>;
+  /** In a row. */
+  #failedHandshakes = 0;
+  #connectedAt = 0;
+  /** Accepted the connection and said nothing. It may be paused, so this is no fault. */
+  #isSilent = false;
+
+  constructor(dealer: Dealer, address: string, events: SocketEvents) {
+    this.#dealer = dealer;
+    this.#events = events;
+    this.#ended = new Promise((resolve) => dealer.events.on('end', () => resolve()));
+    dealer.events.on('connect', () => {
+      this.#connectedAt = monotonicMs();
+      this.#isSilent = false;
+    });
+    dealer.events.on('handshake', () => this.#onUp());
+    dealer.events.on('disconnect', () => this.#onDown('lost'));
+    // Nothing listens there.
+    dealer.events.on('close', () => this.#onRefused());
+    dealer.events.on('connect:retry', () => this.#onDown('unreachable'));
+    dealer.events.on('handshake:error:auth', () => this.#onDown('key-refused'));
+    dealer.events.on('handshake:error:protocol', () => this.#onDown('wrong-node'));
+    dealer.events.on('handshake:error:other', () => this.#onHandshakeFailure());
+    dealer.connect(address);
+    void this.#receive();
+  }
+
+  /**
+   * ZeroMQ may report that it can send and then find the connection gone (EAGAIN). The frame then
+   * waits for the next connection, like frames that are sent while there is none.
+   */
+  async send(frame: Uint8Array): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#dealer.send(frame);
+      } catch (error) {
+        if (this.#dealer.closed) return;
+        if ((error as NodeJS.ErrnoException).code !== 'EAGAIN') throw error;
+        await nextTurn();
+      }
+    }
+  }
+
+  close(): Promise<void> {
+    this.#dealer.close();
+    return this.#ended;
+  }
+
+  /** Requests that callers send in response to a frame should share a frame, hence the pause. */
+  async #receive(): Promise<void> {
+    for await (const [frame] of this.#dealer) {
+      if (frame !== undefined) this.#events.onFrame(frame);
+      await nextTurn();
+    }
+  }
+
+  #onUp(): void {
+    this.#failedHandshakes = 0;
+    if (!this.#dealer.closed) this.#events.onUp();
+  }
+
+  #onDown(fault: Parameters<SocketEvents['onDown']>[0]): void {
+    if (!this.#dealer.closed && !this.#isSilent) this.#events.onDown(fault);
+  }
+
+  #onRefused(): void {
+    this.#failedHandshakes = 0;
+    this.#isSilent = false;
+  }
+
+  #onHandshakeFailure(): void {
+    this.#isSilent = monotonicMs() - this.#connectedAt > pausedMs;
+    if (!this.#isSilent) this.#failedHandshakes += 1;
+    this.#onDown(this.#failedHandshakes < failedHandshakesMax ? 'unreachable' : 'wrong-node');
+  }
+}
+
+function nextTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}

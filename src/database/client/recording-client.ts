@@ -1,0 +1,385 @@
+// Records what a client does to keys, so that it can be checked: for `dsys record` and for the clusters of
+// tests, whose clients append to one file, and for scenarios. A write is recorded before it is sent and
+// again when it has ended, so the history also knows the writes of a program that was killed.
+
+import { createHash } from 'node:crypto';
+import { appendFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import type {
+  BatchOperation,
+  Db,
+  Entry,
+  PutOptions,
+  ReadOptions,
+  ReadResult,
+  ScanOptions,
+  Transaction,
+} from './api.ts';
+import { textOf } from './dispatch/requests.ts';
+
+/** What a call did to one key. Values are text; see `recordedValue`. */
+export interface KeyAccess {
+  readonly key: string;
+  readonly read?: string | null;
+  /** null: a delete. */
+  readonly write?: string | null;
+  /** Of an increment, whose result is `write`. */
+  readonly delta?: number;
+  readonly ifVersion?: number | undefined;
+  /** The log index of the value that was read or written. */
+  readonly version?: number | undefined;
+  /** `keep`: the value has the TTL that an earlier write has set. */
+  readonly ttlMs?: number | 'keep' | undefined;
+  /** Why nothing about this key can be checked. */
+  readonly excluded?: string | undefined;
+}
+
+/** A line of the file. It replaces an earlier one with the same `client` and `id`. */
+export interface RecordedCall {
+  readonly client: string;
+  readonly id: string;
+  readonly f: 'read' | 'write' | 'incr' | 'txn' | 'lock' | 'watch' | 'advance';
+  readonly accesses: readonly KeyAccess[];
+  /** Microseconds of the machine's monotonic clock. */
+  readonly call: number;
+  /** null: it has not ended. */
+  readonly return: number | null;
+  /** `unknown`: it may act at any later time. `conflict`: `ifVersion` did not match. */
+  readonly outcome: 'ok' | 'failed' | 'conflict' | 'unknown';
+  /** As the caller has given them. */
+  readonly via?: string | undefined;
+  readonly consistency?: ReadOptions['consistency'];
+  /** For `advance`: how far the time has jumped. */
+  readonly byMs?: number;
+}
+
+/** Of the directory of a recording. */
+export const recordingFiles = {
+  calls: 'calls.jsonl',
+  /** Removed by a client that cannot write: the recording has a gap. */
+  start: 'start.json',
+} as const;
+
+/** Kept, because tests may replace it (see real-time.ts). */
+const machineTime = process.hrtime.bigint;
+
+export type Write = (call: RecordedCall) => void;
+
+/**
+ * Appends to the recording in this directory. Calls that begin or end together share one write. It happens
+ * before their requests are sent, and before their callers go on.
+ */
+export function recordTo(directory: string): Write {
+  const lines: string[] = [];
+  const flush = (): void => {
+    try {
+      appendFileSync(join(directory, recordingFiles.calls), lines.splice(0).join(''));
+    } catch (cause) {
+      // The program must not notice. Without the directory, the recording has ended.
+      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT')
+        rmSync(join(directory, recordingFiles.start), { force: true });
+    }
+  };
+  return (call) => {
+    if (lines.push(`${JSON.stringify(call)}\n`) === 1) void Promise.resolve().then(flush);
+  };
+}
+
+interface RecorderOptions {
+  /** The name of this client in the recording. */
+  readonly client: string;
+  readonly write: Write;
+  /** Asked before each line. Default: always. */
+  readonly isOn?: () => boolean;
+}
+
+/** These are followed even while nothing is recorded, because a recording may start before they end. */
+const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
+
+export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
+  const recorded = recordedMethods(
+    db,
+    (f, options) => new CallRecord({ client, write, isOn, f, options }),
+  );
+  return new Proxy(db, {
+    get(target, property) {
+      if (writingMethods.includes(property) || (Object.hasOwn(recorded, property) && isOn()))
+        return recorded[property as keyof Db];
+      const value: unknown = Reflect.get(target, property);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+}
+
+/** How long a client may take to notice that a recording has started or ended. */
+export const noticeMsMax = 2;
+
+/** Asking the file system takes a tenth of the time of a call, so calls share a recent answer. */
+export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => boolean {
+  let [answer, askedMs] = [false, Number.NEGATIVE_INFINITY];
+  return () => {
+    const atMs = nowMs();
+    if (atMs - askedMs >= noticeMsMax) [answer, askedMs] = [ask(), atMs];
+    return answer;
+  };
+}
+
+/** Threads and copies of this module count on their own. */
+const idPrefix = nowMicros().toString(36);
+let lastId = 0;
+
+interface CallFacts extends RecorderOptions, Pick<RecordedCall, 'f' | 'byMs'> {
+  readonly options?: ReadOptions | undefined;
+}
+
+/** One call of a client, from its start to its end. Its accesses are only computed for a recording. */
+export class CallRecord {
+  readonly #given: CallFacts;
+  readonly #number = ++lastId;
+  #accesses: () => readonly KeyAccess[] = () => [];
+  #call = nowMicros();
+
+  constructor(given: CallFacts) {
+    this.#given = given;
+  }
+
+  /** The request is about to be sent, and cannot take effect earlier. */
+  send(accesses: () => readonly KeyAccess[]): this {
+    this.#accesses = accesses;
+    this.#call = nowMicros();
+    if (this.#isOn()) this.#record(this.#number, null, 'unknown', accesses());
+    return this;
+  }
+
+  /** Records a result of its own, for a call that returns one after the other. */
+  addResult(accesses: readonly KeyAccess[]): void {
+    if (this.#isOn()) this.#record(++lastId, nowMicros(), 'ok', accesses);
+  }
+
+  end(outcome: RecordedCall['outcome'], accesses = this.#accesses): void {
+    if (this.#isOn()) this.#record(this.#number, nowMicros(), outcome, accesses());
+  }
+
+  /** `accessesOf`: what the call has done, once its result is known. */
+  async observe<Result>(
+    work: () => Promise<Result>,
+    accessesOf?: (result: Result) => readonly KeyAccess[],
+  ): Promise<Result> {
+    try {
+      const result = await work();
+      this.end('ok', accessesOf && (() => accessesOf(result)));
+      return result;
+    } catch (cause) {
+      this.end(outcomeOf(cause));
+      throw cause;
+    }
+  }
+
+  #isOn(): boolean {
+    return this.#given.isOn?.() ?? true;
+  }
+
+  #record(
+    number: number,
+    end: number | null,
+    outcome: RecordedCall['outcome'],
+    accesses: readonly KeyAccess[],
+  ): void {
+    const { write, isOn, options, ...fields } = this.#given;
+    const [id, via, consistency] = [`${idPrefix}.${number}`, options?.via, options?.consistency];
+    write({ ...fields, id, via, consistency, accesses, call: this.#call, return: end, outcome });
+  }
+}
+
+function outcomeOf(cause: unknown): RecordedCall['outcome'] {
+  if (!(cause instanceof DsysError)) return 'failed';
+  return cause.code === 'condition-failed' ? 'conflict' : cause.outcome;
+}
+
+type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
+
+function recordedMethods(db: Db, begin: Begin): Partial<Db> {
+  const write = (key: string, value: unknown, options: PutOptions | undefined) => {
+    const { ifVersion, ttlMs } = options ?? {};
+    // The caller may reuse a buffer, so the value is looked at only once.
+    let access: KeyAccess | undefined;
+    const accessOf = () => (access ??= { key, write: recordedValue(value), ifVersion, ttlMs });
+    return (work: () => ReturnType<Db['put']>) =>
+      begin('write', options)
+        .send(() => [accessOf()])
+        .observe(work, ({ version }) => [{ ...accessOf(), version: version.index }]);
+  };
+  return {
+    get: (key, options) =>
+      begin('read', options).observe(
+        () => db.get(key, options),
+        (result) => [readOf(key, result)],
+      ),
+    put: (key, value, options) => write(key, value, options)(() => db.put(key, value, options)),
+    del: (key, options) => write(key, null, options)(() => db.del(key, options)),
+    incr: (key, delta = 1, options = {}) =>
+      begin('incr', options)
+        .send(() => [{ key, delta }])
+        .observe(
+          () => db.incr(key, delta, options),
+          ({ value, version }) => [{ key, delta, write: String(value), version: version.index }],
+        ),
+    scan: (options) => recordedScan(db, options, begin),
+    batch(operations, options) {
+      const asked = Array.isArray(operations) ? operations.flatMap(accessOfBatch) : [];
+      return begin('txn')
+        .send(() => asked)
+        .observe(
+          () => db.batch(operations, options),
+          ({ values }) => [...values.map((each) => readOf(each.key, each)), ...asked],
+        );
+    },
+    transaction: (callback, options) =>
+      recordedTransaction(db, { callback, options }, begin('txn')),
+    lock: (name, options) => begin('lock').observe(() => db.lock(name, options)),
+    elect: (name, value, options) => begin('lock').observe(() => db.elect(name, value, options)),
+    watch(options) {
+      begin('watch').end('ok');
+      return db.watch(options);
+    },
+  };
+}
+
+/** Each entry is a read of its key, at some time since the scan began. */
+async function* recordedScan(
+  db: Db,
+  options: ScanOptions | undefined,
+  begin: Begin,
+): AsyncGenerator<Entry> {
+  const scan = begin('read', options);
+  for await (const entry of db.scan(options)) {
+    scan.addResult([readOf(entry.key, entry)]);
+    yield entry;
+  }
+}
+
+function accessOfBatch(operation: BatchOperation): readonly KeyAccess[] {
+  if (typeof operation !== 'object' || operation === null || 'get' in operation) return [];
+  if ('check' in operation) return [{ key: operation.check, ifVersion: operation.version }];
+  if ('del' in operation) return [{ key: operation.del, write: null }];
+  return [{ key: operation.put, write: recordedValue(operation.value), ttlMs: operation.ttlMs }];
+}
+
+/** The last attempt is the one that counts. An attempt that writes is recorded before its commit is sent. */
+function recordedTransaction<Result>(
+  db: Db,
+  given: {
+    readonly callback: (tx: Transaction) => Promise<Result> | Result;
+    readonly options: Parameters<Db['transaction']>[1];
+  },
+  record: CallRecord,
+): Promise<Result> {
+  const { callback, options } = given;
+  if (typeof callback !== 'function') return db.transaction(callback, options);
+  let attempt: RecordedAttempt | undefined;
+  let isOver = false;
+  const work = () =>
+    db.transaction(async (tx) => {
+      const own = new RecordedAttempt(tx);
+      attempt = own;
+      const result = await callback(own);
+      // After a timeout, the callback goes on although nothing will be committed.
+      if (own.writesAny && !isOver) {
+        const { accesses } = own;
+        record.send(() => accesses);
+      }
+      return result;
+    }, options);
+  return record
+    .observe(work, () => attempt?.accesses ?? [])
+    .finally(() => {
+      isOver = true;
+    });
+}
+
+/** Notes what an attempt reads from the store, and what it finally writes. */
+class RecordedAttempt implements Transaction {
+  readonly #tx: Transaction;
+  readonly #reads = new Map<string, KeyAccess>();
+  readonly #writes = new Map<string, KeyAccess>();
+
+  constructor(tx: Transaction) {
+    this.#tx = tx;
+  }
+
+  get id(): string | null {
+    return this.#tx.id;
+  }
+
+  get accesses(): readonly KeyAccess[] {
+    return [...this.#reads.values(), ...this.#writes.values()];
+  }
+
+  get writesAny(): boolean {
+    return this.#writes.size > 0;
+  }
+
+  readonly get: Transaction['get'] = async (key) => {
+    const isOwnWrite = this.#writes.has(key);
+    const result = await this.#tx.get(key);
+    if (!isOwnWrite && !this.#reads.has(key)) this.#reads.set(key, readOf(key, result));
+    return result;
+  };
+
+  readonly put: Transaction['put'] = (key, value, options) => {
+    this.#tx.put(key, value, options);
+    this.#noteWrite(key, recordedValue(value), options?.ttlMs);
+  };
+
+  readonly del: Transaction['del'] = (key) => {
+    this.#tx.del(key);
+    this.#noteWrite(key, null, undefined);
+  };
+
+  readonly incr: Transaction['incr'] = async (key, delta) => {
+    // Both share one request, so the error of the read is also that of the increment.
+    this.get(key).catch(() => undefined);
+    const sum = await this.#tx.incr(key, delta);
+    this.#noteWrite(key, String(sum), 'keep');
+    return sum;
+  };
+
+  #noteWrite(key: string, write: string | null, ttlMs: KeyAccess['ttlMs']): void {
+    const before = this.#writes.get(key);
+    const isOwnTtl = ttlMs === 'keep' && before !== undefined;
+    this.#writes.set(key, { key, write, ttlMs: isOwnTtl ? before.ttlMs : ttlMs });
+  }
+}
+
+type Found = Pick<ReadResult, 'value' | 'version' | 'expiresAt' | 'siblings'>;
+
+function readOf(key: string, { value, version, expiresAt, siblings }: Found): KeyAccess {
+  return {
+    key,
+    read: recordedValue(value),
+    version: value === null ? undefined : version?.index,
+    ttlMs: expiresAt === undefined ? undefined : 'keep',
+    excluded: siblings === undefined ? undefined : 'keys with siblings',
+  };
+}
+
+const textBytesMax = 200;
+const shownBytes = 40;
+
+/** Short text as it is. Other values by their beginning, length and hash, so that all bytes count. */
+function recordedValue(value: unknown): string | null {
+  const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+  if (!(bytes instanceof Uint8Array)) return null;
+  const text = bytes.length <= textBytesMax ? textOf(bytes) : null;
+  if (text !== null) return text;
+  const start = Buffer.from(bytes.subarray(0, shownBytes)).toString();
+  const hash = createHash('sha256').update(bytes).digest('hex').slice(0, 16);
+  return `${start}… (${bytes.length} bytes, hash ${hash})`;
+}
+
+/** The same for all processes of the machine. */
+export function nowMicros(): number {
+  return Math.floor(Number(machineTime() / 1000n));
+}

@@ -1,0 +1,80 @@
+// Makes the errors of the library useful to the program that called it: they name the key and the
+// options of the library, and their stack has the caller's line. Most errors begin in a timer or a
+// socket handler, so they are created again after an `await`, where V8 adds the functions that are
+// waiting. Successful calls capture no stack.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import type { Db, Transaction } from '../api.ts';
+import { type DbMethod, iteratorMethods, type Method, wrapMethods } from './checked-client.ts';
+
+const keyMethods: readonly DbMethod[] = ['put', 'get', 'del', 'incr'];
+const shownKeyLengthMax = 100;
+
+export function withCallerErrors(db: Db): Db {
+  return wrapMethods(db, (method, name) => {
+    if (name === 'transaction') return transactionOf(db) as Method;
+    if (iteratorMethods.includes(name)) return (...args) => iteratorOf(method(...args));
+    const hasKey = keyMethods.includes(name);
+    return (...args) => forCaller(method(...args), hasKey ? args[0] : undefined);
+  });
+}
+
+/** The result of the work, or its error as the caller of the library should see it. */
+export async function forCaller<Result>(work: Result, key?: unknown): Promise<Awaited<Result>> {
+  try {
+    return await work;
+  } catch (error) {
+    throw callerError(error, key);
+  }
+}
+
+function callerError(error: unknown, key: unknown): unknown {
+  if (!(error instanceof DsysError)) return error;
+  const { message = error.message, hint = error.advice } = error.libraryWording;
+  const own = { message, hint, cause: error.cause };
+  if (typeof key !== 'string' || key === '') return error.with(own);
+  const shown = key.length > shownKeyLengthMax ? `${key.slice(0, shownKeyLengthMax)}…` : key;
+  const details = { ...error.details, key };
+  return error.with({ ...own, message: `${message} (key ${JSON.stringify(shown)})`, details });
+}
+
+/** The iterables of the library are their own iterators. */
+function iteratorOf(items: unknown): unknown {
+  const iterator = items as AsyncIterator<unknown>;
+  const next = iterator.next.bind(iterator);
+  iterator.next = () => forCaller(next());
+  return iterator;
+}
+
+/** What the callback throws is passed on as it is. */
+function transactionOf(db: Db): Db['transaction'] {
+  return async (callback, options) => {
+    let thrown: unknown;
+    const own = async (tx: Transaction) => {
+      try {
+        return await callback(attemptOf(tx));
+      } catch (error) {
+        thrown = error;
+        throw error;
+      }
+    };
+    try {
+      return await db.transaction(typeof callback === 'function' ? own : callback, options);
+    } catch (error) {
+      if (error === thrown) throw error;
+      throw callerError(error, error instanceof DsysError ? error.details.key : undefined);
+    }
+  };
+}
+
+function attemptOf(tx: Transaction): Transaction {
+  return {
+    get id() {
+      return tx.id;
+    },
+    get: (key) => forCaller(tx.get(key), key),
+    put: (key, value, options) => tx.put(key, value, options),
+    del: (key) => tx.del(key),
+    incr: (key, delta) => forCaller(tx.incr(key, delta), key),
+  };
+}

@@ -1,0 +1,206 @@
+// Checks the types of the arguments of a client's methods, before a call is recorded, traced or sent.
+// Ranges and limits are checked later, by `requests.ts`. A correct call is passed on synchronously,
+// so a simulated program takes the same steps with and without these checks.
+
+import type {
+  BatchOperation,
+  ConfigureOptions,
+  ConflictOptions,
+  Db,
+  DeleteOptions,
+  LeaveOptions,
+  LockOptions,
+  PutOptions,
+  QueryOptions,
+  ReadOptions,
+  ScanOptions,
+  Transaction,
+  TransactionOptions,
+  TransactionPutOptions,
+  WatchOptions,
+} from '../api.ts';
+import {
+  aBoolean,
+  aFunction,
+  aNumber,
+  anArray,
+  anObject,
+  aString,
+  type Check,
+  isObject,
+  milliseconds,
+  type OptionChecks,
+  optional,
+  optionsOf,
+  typeCheck,
+  wrong,
+} from './arguments.ts';
+
+const key = aString;
+const value = typeCheck(
+  'a string or a Uint8Array',
+  (given) => typeof given === 'string' || given instanceof Uint8Array,
+);
+/** Not `instanceof`, because test environments have classes of their own. */
+const signal = typeCheck('an AbortSignal', (given) => isObject(given) && 'aborted' in given);
+const fence = typeCheck(
+  'a lock, or its name and token',
+  (given) => isObject(given) && typeof given.name === 'string' && typeof given.token === 'number',
+);
+const timeoutMs = milliseconds;
+const ttlMs = milliseconds;
+
+const read: OptionChecks<ReadOptions> = {
+  consistency: aString,
+  timeoutMs,
+  via: aString,
+  fence,
+  signal,
+};
+const write: OptionChecks<DeleteOptions> = { ...read, ifVersion: aNumber, context: anObject };
+const query = optionsOf<QueryOptions>({ timeoutMs });
+const locking = optionsOf<LockOptions>({ ttlMs, waitMs: milliseconds, signal });
+const attempts = optionsOf<TransactionOptions>({ timeoutMs, attempts: aNumber, fence, signal });
+
+/** The fields of each kind of `BatchOperation`, all of which are required, and a check of the others. */
+const batchForms = Object.entries<readonly [Record<string, Check>, Record<string, Check>?]>({
+  get: [{ get: key }],
+  check: [{ check: key, version: aNumber }],
+  put: [{ put: key, value }, { ttlMs }],
+  del: [{ del: key }],
+}).map(([kind, [required, others]]) => {
+  return { kind, required: Object.entries(required), all: optionsOf({ ...required, ...others }) };
+});
+
+const operations: Check = (given, name, owner) => {
+  anArray(given, name, owner);
+  for (const each of given as readonly BatchOperation[]) {
+    const form = isObject(each) ? batchForms.find(({ kind }) => kind in each) : undefined;
+    if (form === undefined)
+      throw wrong(
+        `${owner}: each operation`,
+        'an object with get, check, put or del',
+        isObject(each) ? Object.keys(each).join(', ') : each,
+      );
+    for (const [field, check] of form.required) check(Reflect.get(each, field), field, owner);
+    form.all(each, name, owner);
+  }
+};
+
+/** The parameters of each method, in their order. */
+type Signatures<Method extends string> = Readonly<Record<Method, Readonly<Record<string, Check>>>>;
+
+export type DbMethod = Extract<keyof Db, string>;
+
+const dbSignatures: Signatures<DbMethod> = {
+  put: { key, value, options: optionsOf<PutOptions>({ ...write, ttlMs }) },
+  get: { key, options: optionsOf<ReadOptions>(read) },
+  del: { key, options: optionsOf<DeleteOptions>(write) },
+  incr: { key, delta: optional(aNumber), options: optionsOf<ReadOptions>(read) },
+  scan: { options: optionsOf<ScanOptions>({ ...read, prefix: key, after: key, limit: aNumber }) },
+  transaction: { callback: aFunction, options: attempts },
+  batch: { operations, options: attempts },
+  lock: { name: aString, options: locking },
+  elect: { name: aString, value: aString, options: locking },
+  observe: { name: aString, options: optionsOf({ signal }) },
+  watch: { options: optionsOf<WatchOptions>({ key, prefix: key, from: aString, signal }) },
+  conflicts: { options: optionsOf<ConflictOptions>({ ...read, key }) },
+  status: { options: query },
+  hashes: { options: query },
+  records: { since: aNumber, options: query },
+  topology: { options: query },
+  control: { options: query },
+  join: { member: anObject, options: query },
+  leave: {
+    node: aString,
+    options: optionsOf<LeaveOptions>({
+      timeoutMs,
+      how: aString,
+      force: aBoolean,
+      storageId: aString,
+    }),
+  },
+  configure: {
+    options: optionsOf<ConfigureOptions>({
+      timeoutMs,
+      replicationFactor: aNumber,
+      deadNodeTimeoutMs: milliseconds,
+    }),
+  },
+  handIn: { write: anObject, options: query },
+  close: {},
+};
+
+const ttlOrKeep = typeCheck(
+  "a number of milliseconds or 'keep'",
+  (given) => typeof given === 'number' || given === 'keep',
+);
+
+const txSignatures: Signatures<Exclude<keyof Transaction, 'id'>> = {
+  get: { key },
+  put: { key, value, options: optionsOf<TransactionPutOptions>({ ttlMs: ttlOrKeep }) },
+  del: { key },
+  incr: { key, delta: optional(aNumber) },
+};
+
+export type Method = (...args: unknown[]) => unknown;
+
+/** These return an iterator instead of a promise. */
+export const iteratorMethods: readonly DbMethod[] = ['scan', 'observe', 'watch'];
+
+/** A client with a wrapper around each method. The methods of `db` are looked up for every call. */
+export function wrapMethods(db: Db, wrap: (method: Method, name: DbMethod) => Method): Db {
+  const names = Object.keys(dbSignatures) as DbMethod[];
+  const methods = names.map((name) => [
+    name,
+    wrap((...args) => (db[name] as Method)(...args), name),
+  ]);
+  return { ...Object.fromEntries(methods), [Symbol.asyncDispose]: () => db.close() };
+}
+
+/** `run` executes the checks. A simulation uses it to keep warnings out of the simulated program. */
+export function checkedDb(db: Db, run = (checks: () => void): void => checks()): Db {
+  const checked = (method: Method, owner: string, signature: Record<string, Check>): Method => {
+    const parameters = Object.entries(signature);
+    return (...args) => {
+      run(() => {
+        for (const [at, [name, check]] of parameters.entries()) check(args[at], name, owner);
+      });
+      return method(...args);
+    };
+  };
+  const checkedTx = (tx: Transaction): Transaction => {
+    const method = (name: keyof typeof txSignatures): Method =>
+      checked((tx[name] as Method).bind(tx), `tx.${name}`, txSignatures[name]);
+    return {
+      get id() {
+        return tx.id;
+      },
+      get: rejecting(method('get')) as Transaction['get'],
+      put: method('put'),
+      del: method('del'),
+      incr: rejecting(method('incr')) as Transaction['incr'],
+    };
+  };
+  const transaction: Db['transaction'] = (callback, options) =>
+    db.transaction((tx) => callback(checkedTx(tx)), options);
+  return wrapMethods(db, (method, name) => {
+    const own = checked(
+      name === 'transaction' ? (transaction as Method) : method,
+      name,
+      dbSignatures[name],
+    );
+    return iteratorMethods.includes(name) ? own : rejecting(own);
+  });
+}
+
+/** A method that returns a promise never throws. */
+function rejecting(method: Method): Method {
+  return (...args) => {
+    try {
+      return method(...args);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  };
+}

@@ -1,0 +1,158 @@
+// Executes the operations of the client library on etcd. All keys are in one partition, and the version of a
+// key is its modification revision.
+
+import { assert } from '../../core/model/assert.ts';
+import { logIndex, type NodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { expectOperation } from '../client/capabilities.ts';
+import { Database } from '../client/database.ts';
+import {
+  type CallOptions,
+  type Engine,
+  newCall,
+  onAbort,
+  type Success,
+} from '../client/dispatch/call.ts';
+import { aborted, closed } from '../client/dispatch/failures.ts';
+import { RoutingTable } from '../client/dispatch/routing.ts';
+import type { ClientPlatform } from '../client/platform/platform.ts';
+import { type EtcdAddress, parseEtcdUrl } from './address.ts';
+import { KeyOperations } from './key-operations.ts';
+import { Locks } from './lock-keys.ts';
+import { type EtcdCluster, findMembers } from './members.ts';
+import { type EtcdCall, Servers } from './servers.ts';
+import { Statuses } from './statuses.ts';
+import { EtcdWatches } from './watches.ts';
+
+class EtcdEngine implements Engine {
+  readonly hasTurns = false;
+  readonly #servers: Servers;
+  readonly #keys: KeyOperations;
+  readonly #watches: EtcdWatches;
+  readonly #locks: Locks;
+  readonly #statuses: Statuses;
+  readonly #open = new Set<EtcdCall>();
+  #isClosed = false;
+
+  constructor(servers: Servers) {
+    this.#servers = servers;
+    this.#keys = new KeyOperations(servers);
+    this.#watches = new EtcdWatches(servers);
+    this.#locks = new Locks(servers, this.#watches);
+    this.#statuses = new Statuses(servers, this.#locks);
+  }
+
+  /** null until a server has answered, unless it was known before. */
+  get clusterId(): string | null {
+    return this.#servers.clusterId;
+  }
+
+  get nodes(): readonly NodeId[] {
+    return this.#servers.nodes;
+  }
+
+  submit(options: CallOptions): Promise<Success> {
+    return new Promise((resolve, reject) => {
+      const call: EtcdCall = {
+        ...newCall(options, { resolve, reject }, monotonicMs()),
+        hasEnded: false,
+        revisionBefore: logIndex(0),
+      };
+      if (this.#isClosed) return reject(closed(call));
+      if (options.signal?.aborted) return reject(aborted(call));
+      if (options.signal !== undefined)
+        call.stopListening = onAbort(options.signal, () => end(call, aborted(call)));
+      this.#open.add(call);
+      this.#execute(call)
+        .then(resolve, reject)
+        .finally(() => {
+          this.#open.delete(call);
+          call.stopListening?.();
+        });
+    });
+  }
+
+  /** The members are known from the beginning, but not always the cluster. */
+  async refreshNodes(timeoutMs: number): Promise<void> {
+    if (this.clusterId !== null) return;
+    const query = { consistency: 'one', group: null, via: null, timeoutMs } as const;
+    await this.submit({ ...query, operation: { kind: 'topology' } }).catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const call of this.#open) end(call, closed(call));
+    this.#watches.close();
+    this.#servers.close();
+  }
+
+  async #execute(call: EtcdCall): Promise<Success> {
+    expectOperation('etcd', call);
+    const { operation } = call;
+    switch (operation.kind) {
+      case 'get':
+        return this.#keys.get(call, operation);
+      case 'put':
+      case 'delete':
+        return this.#keys.write(call, operation);
+      case 'increment':
+        return this.#keys.increment(call, operation);
+      case 'scan':
+        return this.#keys.scan(call, operation);
+      case 'conflicts':
+        return { kind: 'conflicts', conflicts: [], next: null };
+      case 'transact':
+        return this.#keys.transact(call, operation);
+      case 'watch':
+        return this.#watches.answer(call, operation);
+      case 'lease-begin':
+      case 'lease-renew':
+      case 'lease-end':
+      case 'lock-ask':
+      case 'observe':
+        return this.#locks.execute(call, operation);
+      case 'status':
+      case 'topology':
+      case 'hashes':
+      case 'control':
+      case 'records':
+        return this.#statuses.answer(call, operation);
+      default:
+        return assert(false, `etcd does not know ${operation.kind}`) as never;
+    }
+  }
+}
+
+function end(call: EtcdCall, error: DsysError): void {
+  call.hasEnded = true;
+  call.reject(error);
+}
+
+interface EtcdOptions {
+  readonly platform: ClientPlatform;
+  readonly name?: string | undefined;
+}
+
+/** Opens an etcd cluster with the interface of the client library. */
+export function openEtcd(
+  address: Pick<EtcdAddress, 'tls' | 'login'>,
+  { members, clusterId }: EtcdCluster,
+  { platform, name }: EtcdOptions,
+): Database {
+  const unique = platform.uniqueId();
+  const engine = new EtcdEngine(new Servers(address, members, clusterId));
+  return new Database({
+    engine,
+    platform,
+    routing: new RoutingTable({ nodes: engine.nodes, partitions: 1 }),
+    id: name === undefined ? unique : `${name}/${unique}`,
+    scanEntriesMax: limits.scanEntriesMax,
+  });
+}
+
+export async function connectToEtcd(url: string, options: EtcdOptions): Promise<Database> {
+  const address = parseEtcdUrl(url);
+  return openEtcd(address, await findMembers(address), options);
+}

@@ -1,0 +1,220 @@
+// Reads and writes of single keys, scans, and transactions.
+
+import { logIndex, type NodeId, type Version } from '../../core/model/ids.ts';
+import type {
+  ReadOperation,
+  Stored,
+  TransactOperation,
+  WriteOperation,
+} from '../../core/model/operation.ts';
+import type { ReadValue } from '../../core/model/transaction.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
+import type { Call, Success } from '../client/dispatch/call.ts';
+import { textOf } from '../client/dispatch/requests.ts';
+import {
+  type KeyValue,
+  KVService,
+  LeaseService,
+  LeaseTimeToLiveRequest,
+  RangeRequest,
+  type RangeResponse,
+} from './rpc.ts';
+import { hasReason, refusal } from './rpc-failures.ts';
+import type { EtcdCall, Servers } from './servers.ts';
+import { type Aborted, EtcdTransaction } from './txn.ts';
+import { bytesOf, endOfPrefix, isReserved, keyText, missingAt, versionOf } from './values.ts';
+
+type Of<Kind> = Extract<ReadOperation | WriteOperation, { readonly kind: Kind }>;
+
+interface Found {
+  readonly found: KeyValue | undefined;
+  /** The version if there is none. */
+  readonly missing: Version;
+  readonly via: NodeId;
+}
+
+const wholeNumber = /^-?\d+$/;
+
+export class KeyOperations {
+  readonly #servers: Servers;
+
+  constructor(servers: Servers) {
+    this.#servers = servers;
+  }
+
+  async get(call: EtcdCall, { key }: Of<'get'>): Promise<Success> {
+    const { found, missing, via } = call.fence
+      ? await this.#readFenced(call, key)
+      : await this.#read(call, key);
+    if (found === undefined) return { kind: 'read', value: null, version: missing, via };
+    return { kind: 'read', ...(await this.#stored(call, found)), via };
+  }
+
+  async write(call: EtcdCall, operation: Of<'put' | 'delete'>): Promise<Success> {
+    const { key, ifVersion } = operation;
+    const transaction = new EtcdTransaction(this.#servers, call);
+    if (ifVersion !== null) transaction.expect(key, ifVersion);
+    if (operation.kind === 'delete') transaction.delete(key);
+    else if (operation.ttlMs === undefined) transaction.put(key, operation.value);
+    else await transaction.putFor(operation.ttlMs, key, operation.value);
+    const done = await transaction.commit();
+    if (done.why !== null) throw refusedBy(call, done);
+    const { version, via } = done;
+    return { kind: 'written', version, acks: [], number: null, via };
+  }
+
+  /** Reads and writes until nobody else came in between. */
+  async increment(call: EtcdCall, { key, delta }: Of<'increment'>): Promise<Success> {
+    for (;;) {
+      const { found } = await this.#read(call, key);
+      const number = numberIn(found) + delta;
+      if (!Number.isSafeInteger(number))
+        throw refusal(call, 'not-a-number', {
+          message: `the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
+        });
+      const done = await new EtcdTransaction(this.#servers, call)
+        .expect(key, logIndex(Number(found?.modRevision ?? 0n)))
+        .put(key, bytesOf(String(number)), found?.lease)
+        .commit();
+      if (done.why === null)
+        return { kind: 'written', version: done.version, acks: [], number, via: done.via };
+      if (done.why.reason === 'fenced') throw refusedBy(call, done);
+      if (monotonicMs() >= call.deadline)
+        throw refusal(call, 'timeout', { message: 'other clients changed the key each time' });
+    }
+  }
+
+  async scan(call: EtcdCall, { prefix, after, limit }: Of<'scan'>): Promise<Success> {
+    const isInside = after !== null && Buffer.compare(bytesOf(after), bytesOf(prefix)) >= 0;
+    const first = isInside ? Buffer.concat([bytesOf(after), Buffer.of(0)]) : bytesOf(prefix);
+    const range = {
+      key: first.length === 0 ? Buffer.of(0) : first,
+      rangeEnd: endOfPrefix(prefix),
+    };
+    const { kvs, more } = textKeysOf(await this.#page(call, range, limit));
+    const entries = await Promise.all(
+      kvs
+        .filter(({ key }) => !isReserved(key))
+        .map(async (each) => {
+          return {
+            ...(await this.#stored(call, each)),
+            key: keyText(each.key),
+            value: each.value,
+          };
+        }),
+    );
+    const last = kvs.at(-1);
+    return { kind: 'scanned', entries, next: more && last ? keyText(last.key) : null };
+  }
+
+  /** Takes fewer keys if their values are too large for one answer. */
+  async #page(
+    call: EtcdCall,
+    range: Pick<RangeRequest, 'key' | 'rangeEnd'>,
+    limit: number,
+  ): Promise<RangeResponse> {
+    const request = RangeRequest.fromPartial({ ...range, limit: BigInt(limit) });
+    try {
+      return (await this.#servers.ask(call, [KVService.range, request])).answer;
+    } catch (error) {
+      if (limit === 1 || !hasReason(error, /^oversized$/)) throw error;
+      return this.#page(call, range, Math.ceil(limit / 8));
+    }
+  }
+
+  async transact(call: EtcdCall, { parts }: TransactOperation): Promise<Success> {
+    const transaction = new EtcdTransaction(this.#servers, call);
+    for (const { part } of parts) {
+      for (const fence of part.fences) transaction.fence(fence);
+      for (const { key, version } of part.reads) {
+        if (version === null) transaction.read(key);
+        else transaction.expect(key, version);
+      }
+      for (const { key, value, ttlMs } of part.writes) {
+        if (value === null) transaction.delete(key);
+        else if (ttlMs === 0) transaction.put(key, value);
+        else if (ttlMs !== null) await transaction.putFor(ttlMs, key, value);
+        else {
+          // The time limit stays, if nobody changes it meanwhile.
+          const { found } = await this.#read(call, key);
+          const isExpected = part.reads.some((read) => read.key === key && read.version !== null);
+          if (!isExpected) transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n)));
+          transaction.put(key, value, found?.lease);
+        }
+      }
+    }
+    const done = await transaction.commit();
+    if (done.why !== null)
+      return { kind: 'transacted', txn: '', outcome: 'aborted', why: done.why, values: [] };
+    // An error from here on must not say that nothing was changed.
+    call.unresolved += 1;
+    const read = parts.flatMap(({ part }) => part.reads.filter(({ version }) => version === null));
+    const values = read.map(async ({ key }): Promise<ReadValue> => {
+      const found = done.values.get(key);
+      return found === undefined
+        ? { key, value: null, version: null }
+        : { key, ...(await this.#stored(call, found)) };
+    });
+    return {
+      kind: 'transacted',
+      txn: String(done.version.index),
+      outcome: 'committed',
+      why: null,
+      values: await Promise.all(values),
+    };
+  }
+
+  async #read(call: EtcdCall, key: string): Promise<Found> {
+    const isLocal = call.consistency === 'one';
+    const request = RangeRequest.fromPartial({ key: bytesOf(key), serializable: isLocal });
+    const { answer, via } = await this.#servers.ask(call, [KVService.range, request], { isLocal });
+    return { found: answer.kvs[0], missing: missingAt(answer.header), via };
+  }
+
+  async #readFenced(call: EtcdCall, key: string): Promise<Found> {
+    const done = await new EtcdTransaction(this.#servers, call).read(key).commit();
+    if (done.why !== null) throw refusedBy(call, done);
+    const missing = { ...done.version, index: logIndex(0) };
+    return { found: done.values.get(key), missing, via: done.via };
+  }
+
+  async #stored(call: EtcdCall, found: KeyValue): Promise<Stored> {
+    const { value, lease } = found;
+    const stored = { value, version: versionOf(found) };
+    if (lease === 0n) return stored;
+    const request = LeaseTimeToLiveRequest.create({ ID: lease });
+    // Only the leader knows it, and reads at `one` also work without a leader.
+    const isOptional = call.consistency === 'one';
+    const method = LeaseService.leaseTimeToLive;
+    try {
+      const { answer } = await this.#servers.ask(call, [method, request], { isOptional });
+      // etcd rounds down to seconds. A value must not look expired before it is.
+      return { ...stored, expiresAt: wallMs() + Math.max(0, Number(answer.TTL) + 1) * 1000 };
+    } catch (error) {
+      if (isOptional && error instanceof DsysError) return stored;
+      throw error;
+    }
+  }
+}
+
+/** Those before the first key that is not text. Throws if there are none. */
+function textKeysOf({ kvs, more }: RangeResponse): Pick<RangeResponse, 'kvs' | 'more'> {
+  const end = kvs.findIndex(({ key }) => textOf(key) === null);
+  if (end < 0) return { kvs, more };
+  if (end === 0) keyText(kvs[0]?.key ?? Buffer.alloc(0));
+  return { kvs: kvs.slice(0, end), more: true };
+}
+
+/** NaN: the value is something else, or too large to be exact. */
+function numberIn(found: KeyValue | undefined): number {
+  if (found === undefined) return 0;
+  const text = textOf(found.value) ?? '';
+  return wholeNumber.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : Number.NaN;
+}
+
+/** Why a read or write of a single key was not executed. */
+function refusedBy(call: Call, { why, version }: Aborted): DsysError {
+  if (why.reason !== 'fenced') return refusal(call, 'condition-failed', { version });
+  return refusal(call, 'fenced', { message: `another client has held the lock ${why.name} since` });
+}

@@ -1,0 +1,134 @@
+// The members of an etcd cluster: how dsys calls them, and the addresses at which they may be reached.
+
+import { logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { isNodeName } from '../../foundation/wire/schema.ts';
+import { newCall } from '../client/dispatch/call.ts';
+import type { EtcdAddress } from './address.ts';
+import {
+  ClusterService,
+  KVService,
+  MaintenanceService,
+  type Member,
+  MemberListRequest,
+  RangeRequest,
+  StatusRequest,
+} from './rpc.ts';
+import { hasReason, withoutPermission } from './rpc-failures.ts';
+import { type EtcdCall, type EtcdMember, expectSupported, Servers } from './servers.ts';
+import { lockRange } from './values.ts';
+
+/** How long the first answer may take. */
+const contactMs = 5000;
+/** How much longer than the first answer those of other addresses may take. */
+const othersMs = 250;
+/** The same for published addresses, when the result will be stored. */
+const publishedMs = 1000;
+const isLocal = { isLocal: true };
+const askMembers = [ClusterService.memberList, MemberListRequest.create()] as const;
+const askStatus = [MaintenanceService.status, StatusRequest.create()] as const;
+
+export interface EtcdCluster {
+  /** In hexadecimal. */
+  readonly clusterId: string | null;
+  /** Those that serve clients and vote. */
+  readonly members: readonly EtcdMember[];
+}
+
+type Access = Pick<EtcdAddress, 'tls' | 'login'>;
+
+/** By id: their names, or their ids if names are missing, unusual or not unique. */
+export function namesOf(members: readonly Member[]): ReadonlyMap<bigint, NodeId> {
+  const isUnique = (name: string) => members.filter((each) => each.name === name).length === 1;
+  return new Map(
+    members.map(({ name, ID }) => {
+      const isUsable = isNodeName(name) && isUnique(name);
+      return [ID, nodeId(isUsable ? name : ID.toString(16))];
+    }),
+  );
+}
+
+export function serversOf({ clientURLs }: Member): readonly string[] {
+  return clientURLs.map((url) => url.replace(/^https?:\/\//, ''));
+}
+
+/**
+ * Asks the named servers for all members. Rejects if none of them answers. `isForLong`: the result will be
+ * stored, so it is worth finding out which of the published addresses can be reached from here.
+ */
+export async function findMembers(
+  address: EtcdAddress,
+  { isForLong = false } = {},
+): Promise<EtcdCluster> {
+  const servers = serversAt(address, address.servers);
+  const startedAt = monotonicMs();
+  try {
+    const [{ answer }, status] = await Promise.all([
+      servers.ask(newContact(contactMs), askMembers, isLocal),
+      servers.ask(newContact(contactMs), askStatus, isLocal).catch(withoutPermission(null)),
+    ]);
+    if (status !== null) expectSupported(status.answer.version);
+    if (address.login === null) await expectNoUsers(servers);
+    const { clusterId } = servers;
+    const members = answer.members.filter(
+      ({ isLearner, clientURLs }) => !isLearner && clientURLs.length > 0,
+    );
+    const firstMs = monotonicMs() - startedAt;
+    const answered = await whoAnswers(servers, firstMs + othersMs);
+    if (isForLong) {
+      const published = serversAt(address, members.flatMap(serversOf), clusterId);
+      const answers = await whoAnswers(published, firstMs + publishedMs);
+      for (const [server, id] of answers) answered.set(server, id);
+      published.close();
+    }
+    const names = namesOf(answer.members);
+    const found = members.map((member) => {
+      const isDirect = (server: string) => answered.get(server) === member.ID;
+      const published = serversOf(member);
+      const known = [...published, ...address.servers].filter(isDirect);
+      const untried = [...published, ...address.servers].filter((server) => !answered.has(server));
+      const [server = '', ...others] = new Set([...known, ...untried, ...published]);
+      return { node: names.get(member.ID) ?? '', server, others, isReached: known.length > 0 };
+    });
+    // New clients begin with the first one.
+    const sorted = found.sort((a, b) => Number(b.isReached) - Number(a.isReached));
+    return { clusterId, members: sorted.map(({ isReached, ...member }) => member) };
+  } finally {
+    servers.close();
+  }
+}
+
+/** Old servers name their members to everybody, but a client without a user could do nothing else. */
+async function expectNoUsers(servers: Servers): Promise<void> {
+  const request = RangeRequest.fromPartial({ ...lockRange, countOnly: true, serializable: true });
+  await servers
+    .ask(newContact(contactMs), [KVService.range, request], isLocal)
+    .catch((error: unknown) => {
+      if (hasReason(error, /user name is empty/)) throw error;
+    });
+}
+
+/** For questions to single addresses. */
+function serversAt(access: Access, servers: readonly string[], clusterId: string | null = null) {
+  const members = [...new Set(servers)].map((server) => ({ node: server, server }));
+  return new Servers(access, members, clusterId);
+}
+
+/** The ids of the members behind the addresses; without those that do not answer in time. */
+async function whoAnswers(servers: Servers, timeoutMs: number): Promise<Map<string, bigint>> {
+  const asked = servers.nodes.map(async (node) => {
+    const how = { isLocal: true, isOptional: true };
+    const { answer } = await servers.ask(newContact(timeoutMs, node), askMembers, how);
+    return [node, answer.header?.memberId ?? 0n] as const;
+  });
+  const answers = await Promise.allSettled(asked);
+  return new Map(answers.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : [])));
+}
+
+function newContact(timeoutMs: number, via: NodeId | null = null): EtcdCall {
+  const operation = { kind: 'topology' } as const;
+  const options = { operation, consistency: 'one', group: null, via, timeoutMs } as const;
+  const settle = { resolve: () => undefined, reject: () => undefined };
+  const call = newCall(options, settle, monotonicMs());
+  return { ...call, hasEnded: false, revisionBefore: logIndex(0) };
+}

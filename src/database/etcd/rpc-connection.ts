@@ -1,0 +1,246 @@
+// The connection to one etcd server. Calls end with an answer or an RpcError.
+
+import { isIP } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
+import {
+  type ChannelCredentials,
+  Client,
+  connectivityState,
+  credentials,
+  Metadata,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js';
+import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
+import type { EtcdAddress } from './address.ts';
+
+/** A method of rpc.ts. */
+export interface Method<Ask, Answer> {
+  readonly path: string;
+  readonly requestSerialize: (request: Ask) => Buffer;
+  readonly responseDeserialize: (bytes: Buffer) => Answer;
+}
+
+interface CallLimits {
+  readonly timeoutMs: number;
+  /** From a login. */
+  readonly token: string | null;
+  /** The server refuses the call at once if it knows no leader. */
+  readonly needsLeader: boolean;
+}
+
+/**
+ * The request was not sent, because there is no connection (`unreachable`), nobody has answered yet
+ * (`silent`), or the server belongs to another cluster (`foreign`). `refused`: the server did not execute it.
+ * `oversized`: the answer is too large. `lost`: anything else, so it may have been executed.
+ */
+export class RpcError extends Error {
+  override readonly name = 'RpcError';
+  readonly kind: 'unreachable' | 'silent' | 'foreign' | 'refused' | 'oversized' | 'lost';
+
+  constructor(kind: RpcError['kind'], message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+export interface Stream<Ask> {
+  send(request: Ask): void;
+  /** The server is told to wait. */
+  pause(): void;
+  resume(): void;
+  close(): void;
+}
+
+const mebibyte = 1 << 20;
+const options = {
+  // A server that was restarted is used again soon.
+  'grpc.initial_reconnect_backoff_ms': 100,
+  'grpc.max_reconnect_backoff_ms': 1000,
+  // A stream would not notice that its server is paused. etcd refuses pings that are closer.
+  'grpc.keepalive_time_ms': 6000,
+  'grpc.keepalive_timeout_ms': 3000,
+  'grpc.max_receive_message_length': 64 * mebibyte,
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.enable_http_proxy': 0,
+};
+
+export class RpcConnection {
+  readonly server: string;
+  readonly #client: Client;
+  #isClosed = false;
+  #isRecognized = false;
+
+  constructor(server: string, tls: EtcdAddress['tls']) {
+    this.server = server;
+    const host = server.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+    // Node warns if the name in a TLS greeting is an address. The certificate is checked all the same.
+    const name = tls !== null && isIP(host) ? { 'grpc.ssl_target_name_override': 'etcd' } : {};
+    this.#client = new Client(server, credentialsOf(tls, host), { ...options, ...name });
+  }
+
+  /** It is known who answers here. Ends with the connection, because the next one may lead elsewhere. */
+  get isRecognized(): boolean {
+    return this.#isRecognized;
+  }
+
+  /** Has no effect if the connection has ended. */
+  recognize(): void {
+    const channel = this.#client.getChannel();
+    const { READY } = connectivityState;
+    if (this.#isRecognized || channel.getConnectivityState(false) !== READY) return;
+    this.#isRecognized = true;
+    channel.watchConnectivityState(READY, Number.POSITIVE_INFINITY, () => {
+      this.#isRecognized = false;
+    });
+  }
+
+  call<Ask, Answer>(
+    { path, requestSerialize, responseDeserialize }: Method<Ask, Answer>,
+    request: Ask,
+    limits: CallLimits,
+  ): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      this.#assertOpen();
+      this.#client.makeUnaryRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        request,
+        metadataOf(limits),
+        // gRPC compares it with this clock, which a test may have replaced.
+        { deadline: Date.now() + limits.timeoutMs },
+        (error, answer) => {
+          if (error === null && answer !== undefined) resolve(answer);
+          else
+            reject(error === null ? new RpcError('lost', 'the answer is empty') : rpcError(error));
+        },
+      );
+    });
+  }
+
+  /** Sends one request on a stream, and takes the first answer. */
+  async exchange<Ask, Answer>(
+    method: Method<Ask, Answer>,
+    request: Ask,
+    { timeoutMs, token, needsLeader }: CallLimits,
+  ): Promise<Answer> {
+    const { promise, resolve, reject } = withResolvers<Answer>();
+    const stream = this.open(method, token, { onAnswer: resolve, onEnd: reject }, needsLeader);
+    const giveUp = () => reject(new RpcError('lost', 'no answer in time'));
+    const timer = setTimeout(giveUp, timeoutMs);
+    stream.send(request);
+    try {
+      return await promise;
+    } finally {
+      clearTimeout(timer);
+      stream.close();
+    }
+  }
+
+  /** `onEnd` is called once: with an error, unless the stream was closed here. */
+  open<Ask, Answer>(
+    { path, requestSerialize, responseDeserialize }: Method<Ask, Answer>,
+    token: string | null,
+    events: { onAnswer(answer: Answer): void; onEnd(error: unknown): void },
+    needsLeader = true,
+  ): Stream<Ask> {
+    this.#assertOpen();
+    const metadata = metadataOf({ token, needsLeader });
+    const call = this.#client.makeBidiStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      metadata,
+    );
+    let hasEnded = false;
+    const end = (error: unknown) => {
+      if (!hasEnded) events.onEnd(error);
+      hasEnded = true;
+    };
+    call.on('data', (answer: Answer) => {
+      try {
+        events.onAnswer(answer);
+      } catch (error) {
+        // Nobody could catch it here, so it would end the process.
+        end(error);
+        call.cancel();
+      }
+    });
+    call.on('error', (error: ServiceError) => end(rpcError(error)));
+    call.on('end', () => end(new RpcError('lost', 'the server has ended the stream')));
+    return {
+      send: (request) => void call.write(request),
+      pause: () => void call.pause(),
+      resume: () => void call.resume(),
+      close() {
+        hasEnded = true;
+        call.cancel();
+      },
+    };
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#client.close();
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw new RpcError('unreachable', 'the client was closed');
+  }
+}
+
+/** Promise.withResolvers, which Node 20 does not have. */
+function withResolvers<Value>() {
+  let resolve: (value: Value) => void = () => {};
+  let reject: (error: unknown) => void = () => {};
+  const promise = new Promise<Value>((...both) => {
+    [resolve, reject] = both;
+  });
+  return { promise, resolve, reject };
+}
+
+function credentialsOf(tls: EtcdAddress['tls'], host: string): ChannelCredentials {
+  if (tls === null) return credentials.createInsecure();
+  return credentials.createSsl(tls.ca ?? null, tls.key ?? null, tls.cert ?? null, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  });
+}
+
+function metadataOf({ token, needsLeader }: Pick<CallLimits, 'token' | 'needsLeader'>): Metadata {
+  const metadata = new Metadata();
+  if (token !== null) metadata.set('token', token);
+  if (needsLeader) metadata.set('hasleader', 'true');
+  return metadata;
+}
+
+/** Codes that a server gives before it executes anything. */
+const refusalCodes: readonly status[] = [
+  status.INVALID_ARGUMENT,
+  status.PERMISSION_DENIED,
+  status.UNAUTHENTICATED,
+  status.UNIMPLEMENTED,
+];
+
+function rpcError({ code, details }: ServiceError): RpcError {
+  const [, reason] = /^etcdserver: (.*)/s.exec(details) ?? [];
+  // The request had been accepted, and may still be executed.
+  const isOpen = /timed out|stopped|leader changed|request cancell?ed/.test(reason ?? '');
+  if (reason !== undefined) return new RpcError(isOpen ? 'lost' : 'refused', reason);
+  if (/^(No connection established|Name resolution failed)/.test(details)) {
+    const cause = /Last error: (?:Error: )?(.*?)\.?\s+Resolution note:/s.exec(details)?.[1];
+    return new RpcError('unreachable', reasonIn(cause ?? details));
+  }
+  if (/Waiting for LB pick/.test(details))
+    return new RpcError('silent', 'it accepts no connection');
+  if (/^grpc: received message larger/.test(details))
+    return new RpcError('refused', 'request is too large');
+  if (/^Received message larger/.test(details)) return new RpcError('oversized', details);
+  return new RpcError(refusalCodes.includes(code) ? 'refused' : 'lost', details);
+}
+
+/** Without the time, and without the places in the source of OpenSSL. */
+function reasonIn(text: string): string {
+  const [, reason] = /^[0-9A-F]+:error:(?:[^:]*:){3}([^:]*):/.exec(text) ?? [];
+  return (reason ?? text).replace(/\s*\([-\d]+T[.:\d]+Z\)$/, '').trim();
+}

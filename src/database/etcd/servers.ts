@@ -1,0 +1,450 @@
+// Sends calls to the servers of one etcd cluster, and to another server where that is safe.
+//
+//   a change, on a new connection               first ask which cluster answers there
+//   not sent, or refused for lack of a leader   ask again until the time is over
+//   a read without an answer                    ask another server
+//   a write without an answer                   its outcome is unknown
+
+import { type LogIndex, logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { clearTimeout, monotonicMs, setTimeout } from '../../foundation/real-time.ts';
+import type { Call } from '../client/dispatch/call.ts';
+import type { EtcdAddress } from './address.ts';
+import {
+  AuthenticateRequest,
+  AuthService,
+  ClusterService,
+  KVService,
+  LeaseService,
+  MaintenanceService,
+  type ResponseHeader,
+  StatusRequest,
+  WatchRequest,
+  WatchService,
+} from './rpc.ts';
+import { type Method, RpcConnection, RpcError, type Stream } from './rpc-connection.ts';
+import { failureOf, isFull } from './rpc-failures.ts';
+
+/** A silent server may be paused, so another one is asked then. Doubles with each attempt. */
+const patienceMs = 500;
+/** Between two rounds to all servers. */
+const retryMs = 50;
+/** How long all servers may refuse connections. */
+const failoverMs = 1500;
+
+export interface EtcdMember {
+  readonly node: string;
+  /** `host:port` */
+  readonly server: string;
+  /** Its other addresses. Which of them can be reached depends on where the client is. */
+  readonly others?: readonly string[];
+}
+
+/** An operation of the library. Its requests may go on when it has ended. */
+export interface EtcdCall extends Call {
+  /** The caller was told that nothing has happened, so nothing may be changed any more. */
+  hasEnded: boolean;
+  /** The newest revision that was known before the last write was sent. */
+  revisionBefore: LogIndex;
+}
+
+interface How {
+  /** An attempt without an answer may have changed something. */
+  readonly isWrite?: boolean;
+  /** The server answers from its own state, also without a leader. */
+  readonly isLocal?: boolean;
+  /** The method is a stream, of which only the first answer matters. */
+  readonly isStream?: boolean;
+  /** The caller can do without an answer, so there is only one attempt. */
+  readonly isOptional?: boolean;
+}
+
+/** Answers say which cluster they come from. */
+interface Signed {
+  readonly header?: ResponseHeader | undefined;
+}
+
+/** One address of a member. */
+interface Server {
+  readonly node: NodeId;
+  readonly connection: RpcConnection;
+  readonly greeting: SharedWork<void>;
+  /** Of etcd; empty before the first answer. */
+  version: string;
+}
+
+export class Servers {
+  readonly #login: Login;
+  readonly #servers: readonly Server[];
+  /** The server that is asked first. Changes when it fails. */
+  #turn = 0;
+  #clusterId: string | null;
+  /** The newest that a server has reported. */
+  #revision = logIndex(0);
+
+  /** `members`: at least one. `clusterId`: null: that of the first answer. */
+  constructor(
+    { tls, login }: Pick<EtcdAddress, 'tls' | 'login'>,
+    members: readonly EtcdMember[],
+    clusterId: string | null = null,
+  ) {
+    this.#login = new Login(login);
+    this.#clusterId = clusterId;
+    const others = members.flatMap(({ node, others: more = [] }) =>
+      more.map((server) => ({ node, server })),
+    );
+    this.#servers = [...members, ...others].map(({ node, server }) => {
+      const connection = new RpcConnection(server, tls);
+      return { node: nodeId(node), connection, greeting: new SharedWork(), version: '' };
+    });
+  }
+
+  get nodes(): readonly NodeId[] {
+    return [...new Set(this.#servers.map(({ node }) => node))];
+  }
+
+  /** In hexadecimal, as etcdctl shows it. null: no server has answered yet. */
+  get clusterId(): string | null {
+    return this.#clusterId;
+  }
+
+  async ask<Ask, Answer extends Signed>(
+    call: EtcdCall,
+    [method, request]: readonly [Method<Ask, Answer>, Ask],
+    how: How = {},
+  ): Promise<{ readonly answer: Answer; readonly via: NodeId }> {
+    return this.#anywhere(call, how, async (server) => {
+      const answer = await this.#send(server, { call, method, request, how });
+      return { answer, via: server.node };
+    });
+  }
+
+  /** Opens a stream to the server that is asked first. `version`: of this server. */
+  async open<Ask, Answer extends Signed>(
+    call: EtcdCall,
+    method: Method<Ask, Answer>,
+    events: { onAnswer(answer: Answer): void; onEnd(error: unknown): void },
+  ): Promise<{ readonly stream: Stream<Ask>; readonly version: string }> {
+    return this.#anywhere(call, {}, async (server) => {
+      const isKnown = server.connection.isRecognized && server.version !== '';
+      const token = await this.#greet(server, call, isKnown);
+      const stream = server.connection.open(method, token, {
+        ...events,
+        onEnd: (error) => events.onEnd(this.#failureOf(error, call, server)),
+      });
+      return { stream, version: server.version };
+    });
+  }
+
+  close(): void {
+    for (const { connection } of this.#servers) connection.close();
+  }
+
+  /** Repeats the work, also with other servers, as long as that is safe and may help. */
+  async #anywhere<Result>(
+    call: EtcdCall,
+    how: How,
+    work: (server: Server) => Promise<Result>,
+  ): Promise<Result> {
+    let said: unknown = null;
+    for (;;) {
+      const server = this.#choose(call);
+      try {
+        return await work(server);
+      } catch (error) {
+        const isOver = !this.#mayRepeat(error, call, how);
+        const failure = this.#failureOf(error, call, server);
+        // What one server has said explains more than the silence of another.
+        const isOneOf = (...kinds: RpcError['kind'][]) =>
+          error instanceof RpcError && kinds.includes(error.kind);
+        if (isOver) throw isOneOf('unreachable', 'silent') ? (said ?? failure) : failure;
+        if (isOneOf('refused', 'foreign')) said = failure;
+        call.tries += 1;
+        const isRoundOver = call.tries % this.#candidates(call).length === 0;
+        if (isRoundOver) await new Promise((resolve) => setTimeout(resolve, retryMs));
+      }
+    }
+  }
+
+  /** Those that may answer this call. */
+  #candidates({ via }: Call): readonly Server[] {
+    if (via === null) return this.#servers;
+    const named = this.#servers.filter(({ node }) => node === via);
+    return named.length > 0 ? named : this.#servers;
+  }
+
+  #choose(call: Call): Server {
+    const candidates = this.#candidates(call);
+    const turn = candidates === this.#servers ? this.#turn : call.tries;
+    const server = candidates[turn % candidates.length];
+    if (server !== undefined) return server;
+    throw new DsysError({ code: 'not-running', message: 'the etcd cluster has no members' });
+  }
+
+  /** How long the call waits for one server. */
+  #patienceWith(call: EtcdCall): number {
+    const leftMs = leftMsOf(call);
+    if (this.#candidates(call).length === 1) return leftMs;
+    return Math.min(patienceMs * 2 ** call.tries, leftMs);
+  }
+
+  async #send<Ask, Answer extends Signed>(
+    server: Server,
+    attempt: { call: EtcdCall; method: Method<Ask, Answer>; request: Ask; how: How },
+  ): Promise<Answer> {
+    const { call, method, request, how } = attempt;
+    const { connection } = server;
+    // The password and the token are only for servers of this cluster.
+    const isHarmless = readOnly.includes(method.path) && !this.#login.hasUser;
+    const token = isHarmless ? null : await this.#greet(server, call);
+    const timeoutMs = how.isWrite ? leftMsOf(call) : this.#patienceWith(call);
+    const limits = { timeoutMs, token, needsLeader: !how.isLocal };
+    if (how.isWrite && call.hasEnded) throw new RpcError('unreachable', 'the operation has ended');
+    if (how.isWrite) {
+      call.unresolved += 1;
+      call.revisionBefore = this.#revision;
+    }
+    try {
+      const answer = how.isStream
+        ? await connection.exchange(method, request, limits)
+        : await connection.call(method, request, limits);
+      this.#expectOwn(answer);
+      connection.recognize();
+      if (how.isWrite) call.unresolved -= 1;
+      return answer;
+    } catch (error) {
+      if (how.isWrite && hasNoEffect(error)) call.unresolved -= 1;
+      if (isAboutToken(error)) this.#login.forget(token);
+      throw error;
+    }
+  }
+
+  /**
+   * Before anything is changed through a new connection, its server must say that it belongs to this cluster:
+   * another one may use the address now. Returns the token of the login.
+   */
+  async #greet(
+    server: Server,
+    call: EtcdCall,
+    isKnown = server.connection.isRecognized,
+  ): Promise<string | null> {
+    const { connection, greeting } = server;
+    if (!isKnown) {
+      const waitMs = this.#patienceWith(call);
+      await greeting.join(() => this.#identify(server, waitMs), waitMs);
+    }
+    return this.#login.tokenFrom(connection, leftMsOf(call));
+  }
+
+  async #identify(server: Server, timeoutMs: number): Promise<void> {
+    const { connection } = server;
+    const limits = (token: string | null) => ({ timeoutMs, token, needsLeader: false });
+    const askStatus = (token: string | null) =>
+      connection.call(MaintenanceService.status, StatusRequest.create(), limits(token));
+    try {
+      const answer = await askStatus(null).catch(async (error: unknown) => {
+        if (!isDenied(error) && !(isAboutToken(error) && this.#login.hasUser)) throw error;
+        // Newer servers want a login for this, but name their cluster even when they refuse a watch.
+        this.#expectOwn(await connection.exchange(WatchService.watch, anyWatch, limits(null)));
+        const token = await this.#login.tokenFrom(connection, timeoutMs);
+        return askStatus(token).catch((cause: unknown) => {
+          if (isDenied(cause)) return { version: firstVersionWithRootStatus, header: undefined };
+          if (isAboutToken(cause)) this.#login.forget(token);
+          throw cause;
+        });
+      });
+      this.#expectOwn(answer);
+      expectSupported(answer.version);
+      server.version = answer.version;
+      connection.recognize();
+    } catch (error) {
+      throw notSent(error);
+    }
+  }
+
+  #expectOwn({ header }: Signed): void {
+    if (header === undefined) return;
+    const id = header.clusterId.toString(16);
+    this.#clusterId ??= id;
+    if (id === this.#clusterId) {
+      this.#revision = logIndex(Math.max(this.#revision, Number(header.revision)));
+      return;
+    }
+    const message = `belongs to another etcd cluster (${id}, not ${this.#clusterId})`;
+    throw new RpcError('foreign', message);
+  }
+
+  #mayRepeat(error: unknown, call: EtcdCall, { isWrite, isOptional }: How): boolean {
+    const now = monotonicMs();
+    if (!(error instanceof RpcError) || isOptional) return false;
+    if (call.hasEnded || now + retryMs >= call.deadline) return false;
+    const mayFailOver = now - call.startedAt < failoverMs;
+    switch (error.kind) {
+      case 'unreachable':
+      case 'foreign':
+        return mayFailOver;
+      case 'silent':
+        return true;
+      case 'lost':
+        return !isWrite;
+      case 'oversized':
+        return false;
+      case 'refused':
+        if (isForVoters(error)) return mayFailOver && this.#candidates(call).length > 1;
+        if (isAboutToken(error)) return this.#login.hasUser || /auth store/.test(error.message);
+        return /^no leader/.test(error.message);
+    }
+  }
+
+  /** What the caller is told. The next requests go to another server, unless this one is healthy. */
+  #failureOf(error: unknown, call: EtcdCall, server: Server): unknown {
+    if (!(error instanceof RpcError)) return error;
+    const { kind, message } = error;
+    const isHealthy =
+      kind === 'oversized' || (kind === 'refused' && !/leader|learner/.test(message));
+    const next = this.#servers[this.#turn % this.#servers.length];
+    if (!isHealthy && next === server) this.#turn += 1;
+    const { server: address } = server.connection;
+    return failureOf(
+      error,
+      call,
+      server.node === address ? address : `${server.node} (${address})`,
+    );
+  }
+}
+
+/** These change nothing, so it is enough when their answer shows the cluster. */
+const readOnly: readonly string[] = [
+  KVService.range,
+  ClusterService.memberList,
+  LeaseService.leaseTimeToLive,
+  MaintenanceService.status,
+  MaintenanceService.hashKv,
+].map(({ path }) => path);
+
+const anyWatch = WatchRequest.fromPartial({
+  requestUnion: { $case: 'createRequest', value: { key: Buffer.of(0) } },
+});
+
+/** Some releases tell their status only to root. They have all that this one has. */
+const firstVersionWithRootStatus = '3.4.42';
+
+function isDenied(error: unknown): boolean {
+  return (
+    error instanceof RpcError &&
+    error.kind === 'refused' &&
+    /^permission denied/.test(error.message)
+  );
+}
+
+function leftMsOf({ deadline }: Call): number {
+  return Math.max(1, deadline - monotonicMs());
+}
+
+/** Was the write certainly not executed? */
+function hasNoEffect(error: unknown): boolean {
+  if (!(error instanceof RpcError) || error.kind === 'lost' || error.kind === 'oversized')
+    return false;
+  return !isFull(error.message);
+}
+
+/** The token has expired, or users have changed since the login. */
+function isAboutToken(error: unknown): boolean {
+  const stale = /auth token|revision of auth store|user name is empty/;
+  return error instanceof RpcError && error.kind === 'refused' && stale.test(error.message);
+}
+
+/** Learners serve only a few requests. */
+function isForVoters({ message }: RpcError): boolean {
+  return /not supported for learner/.test(message);
+}
+
+/** Throws `protocol-mismatch` for versions of etcd that lack what dsys needs. */
+export function expectSupported(version: string): void {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  if (major > 3 || (major === 3 && minor >= 4)) return;
+  throw new DsysError({
+    code: 'protocol-mismatch',
+    message: `the server runs etcd ${version}, which is too old`,
+    hint: 'dsys needs etcd 3.4 or newer',
+  });
+}
+
+/** etcd makes passwords expensive to check, and a busy machine needs longer still. */
+const loginMs = 5000;
+
+/**
+ * The login of a client. Its token is valid at all servers of the cluster, until it expires or somebody
+ * changes the users.
+ */
+class Login {
+  readonly #credentials: EtcdAddress['login'];
+  readonly #logins = new WeakMap<RpcConnection, SharedWork<string>>();
+  #token: string | null = null;
+
+  constructor(credentials: EtcdAddress['login']) {
+    this.#credentials = credentials;
+  }
+
+  /** null: not logged in, or the client has no user. */
+  get token(): string | null {
+    return this.#token;
+  }
+
+  get hasUser(): boolean {
+    return this.#credentials !== null;
+  }
+
+  /** Logs in at this server if there is no token. */
+  async tokenFrom(connection: RpcConnection, timeoutMs: number): Promise<string | null> {
+    const credentials = this.#credentials;
+    if (credentials === null || this.#token !== null) return this.#token;
+    const login = this.#logins.get(connection) ?? new SharedWork();
+    this.#logins.set(connection, login);
+    return login.join(() => this.#logIn(connection, credentials), timeoutMs);
+  }
+
+  /** The next request logs in again. Does nothing if that has already happened. */
+  forget(token: string | null): void {
+    if (token === this.#token) this.#token = null;
+  }
+
+  async #logIn(
+    connection: RpcConnection,
+    credentials: NonNullable<EtcdAddress['login']>,
+  ): Promise<string> {
+    const limits = { timeoutMs: loginMs, token: null, needsLeader: true };
+    const request = AuthenticateRequest.create(credentials);
+    try {
+      const { token } = await connection.call(AuthService.authenticate, request, limits);
+      this.#token = token;
+      return token;
+    } catch (error) {
+      throw notSent(error);
+    }
+  }
+}
+
+/** What comes before a request has got no answer, so the request itself was not sent. */
+function notSent(error: unknown): unknown {
+  const isLost = error instanceof RpcError && error.kind === 'lost';
+  return isLost ? new RpcError('silent', error.message) : error;
+}
+
+/** Work that is done once for everybody who needs it at the same time, such as a login. */
+class SharedWork<Value> {
+  #running: Promise<Value> | null = null;
+
+  /** Begins the work unless it is under way. It goes on if the caller has no more time. */
+  async join(begin: () => Promise<Value>, timeoutMs: number): Promise<Value> {
+    this.#running ??= begin().finally(() => {
+      this.#running = null;
+    });
+    const running = this.#running;
+    return new Promise((resolve, reject) => {
+      const giveUp = () => reject(new RpcError('silent', 'no answer in time'));
+      const timer = setTimeout(giveUp, timeoutMs);
+      running.then(resolve, reject).finally(() => clearTimeout(timer));
+    });
+  }
+}

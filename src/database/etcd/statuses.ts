@@ -1,0 +1,223 @@
+// What commands ask about an etcd cluster. It is shown like a cluster with one partition, which has the same
+// leader as the control group.
+
+import {
+  type ControlRow,
+  featureLevelOfThisBuild,
+  type Member,
+} from '../../core/model/control-row.ts';
+import {
+  controlGroup,
+  groupId,
+  incarnation,
+  type LogIndex,
+  logIndex,
+  type NodeId,
+  storageId,
+  term,
+} from '../../core/model/ids.ts';
+import type { NodeQuery } from '../../core/model/operation.ts';
+import type { GroupStatus, NodeStatus, ReplicaHash } from '../../core/model/status.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { Success } from '../client/dispatch/call.ts';
+import type { Locks } from './lock-keys.ts';
+import { namesOf, serversOf } from './members.ts';
+import {
+  ClusterService,
+  type Member as EtcdMember,
+  HashKVRequest,
+  KVService,
+  MaintenanceService,
+  MemberListRequest,
+  RangeRequest,
+  StatusRequest,
+  StatusResponse,
+} from './rpc.ts';
+import { withoutPermission } from './rpc-failures.ts';
+import type { EtcdCall, Servers } from './servers.ts';
+import { lockRange, revisionIn } from './values.ts';
+
+const groups = [controlGroup, groupId(1)];
+const isLocal = { isLocal: true };
+
+/** What only etcd servers tell. */
+export interface EtcdStatus extends NodeStatus {
+  /** This user may not count the keys. */
+  readonly hidesKeys?: boolean;
+}
+
+export interface EtcdHash extends ReplicaHash {
+  /** The hash leaves out what was compacted, so it can only be compared with those that agree here. */
+  readonly compactedTo: LogIndex;
+}
+
+interface View {
+  readonly node: NodeId;
+  readonly members: readonly Member[];
+  readonly group: Omit<GroupStatus, 'group' | 'keys'>;
+  /** This user may see only the members, so the group has no leader and no indexes. */
+  readonly isPartial: boolean;
+}
+
+export class Statuses {
+  readonly #servers: Servers;
+  readonly #locks: Locks;
+
+  constructor(servers: Servers, locks: Locks) {
+    this.#servers = servers;
+    this.#locks = locks;
+  }
+
+  async answer(call: EtcdCall, { kind }: NodeQuery): Promise<Success> {
+    switch (kind) {
+      case 'status':
+        return { kind, status: await this.#status(call) };
+      case 'hashes':
+        return { kind, hashes: [await this.#hash(call)] };
+      case 'topology': {
+        const { group, members } = await this.#view(call);
+        const route = { replicas: group.voters, leader: group.leader };
+        const topology = {
+          members: members.filter(({ addresses }) => addresses.client !== ''),
+          partitions: 1,
+          groups: groups.map(() => route),
+        };
+        return { kind, topology };
+      }
+      case 'control': {
+        const [{ group, members }, locks] = await Promise.all([
+          this.#view(call),
+          this.#locks.list(call).catch(withoutPermission([])),
+        ]);
+        return { kind, index: group.commitIndex, row: this.#controlRow(members), locks };
+      }
+      case 'records':
+        return { kind, records: { until: 0, text: '' } };
+    }
+  }
+
+  async #status(call: EtcdCall): Promise<EtcdStatus> {
+    const [{ node, group, isPartial }, counted] = await Promise.all([
+      this.#view(call),
+      this.#countKeys(call).catch(withoutPermission(null)),
+    ]);
+    if (isPartial) throw statusNeedsRoot();
+    const keys = counted ?? 0;
+    return {
+      node,
+      incarnation: incarnation(0),
+      uptimeMs: 0,
+      groups: groups.map((each) => ({ ...group, keys, group: each })),
+      peers: [],
+      keys,
+      ...(counted === null && { hidesKeys: true }),
+      leads: group.role === 'leader' ? 1 : 0,
+      pendingOneWrites: 0,
+      conflicts: 0,
+      localHealth: 0,
+      transactions: [],
+      counters: {},
+    };
+  }
+
+  /** What one server knows of itself and the others. */
+  async #view(call: EtcdCall): Promise<View> {
+    const [listed, status] = await Promise.all([
+      this.#servers.ask(call, [ClusterService.memberList, MemberListRequest.create()], isLocal),
+      this.#servers
+        .ask(call, [MaintenanceService.status, StatusRequest.create()], isLocal)
+        .catch(withoutPermission(null)),
+    ]);
+    const { members, header } = listed.answer;
+    const { answer, via } = status ?? { ...listed, answer: StatusResponse.fromPartial({ header }) };
+    const names = namesOf(members);
+    const leader = names.get(answer.leader) ?? null;
+    const own = members.find(({ ID }) => ID === answer.header?.memberId);
+    const node = names.get(own?.ID ?? 0n) ?? via;
+    const follows = own?.isLearner ? 'learner' : 'follower';
+    const namesWhere = (isLearner: boolean) =>
+      members.flatMap((each) => (each.isLearner === isLearner ? (names.get(each.ID) ?? []) : []));
+    return {
+      node,
+      isPartial: status === null,
+      members: members.map((each) => memberOf(each, names.get(each.ID) ?? via)),
+      group: {
+        role: leader === node ? 'leader' : follows,
+        term: term(Number(answer.raftTerm)),
+        leader,
+        lastIndex: logIndex(Number(answer.raftIndex)),
+        commitIndex: logIndex(Number(answer.raftIndex)),
+        appliedIndex: logIndex(Number(answer.raftAppliedIndex)),
+        voters: namesWhere(false),
+        learners: namesWhere(true),
+      },
+    };
+  }
+
+  /** Without those that stand for locks. */
+  async #countKeys(call: EtcdCall): Promise<number> {
+    const count = async (range: { readonly key: Buffer; readonly rangeEnd: Buffer }) => {
+      const request = RangeRequest.fromPartial({ ...range, countOnly: true, serializable: true });
+      const { answer } = await this.#servers.ask(call, [KVService.range, request], isLocal);
+      return Number(answer.count);
+    };
+    const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
+    const [keys, locks] = await Promise.all([count(all), count(lockRange)]);
+    return keys - locks;
+  }
+
+  async #hash(call: EtcdCall): Promise<EtcdHash> {
+    const request = HashKVRequest.create();
+    const { answer } = await this.#servers.ask(call, [MaintenanceService.hashKv, request], isLocal);
+    return {
+      group: groupId(1),
+      appliedIndex: revisionIn(answer.header),
+      hash: answer.hash.toString(16).padStart(16, '0'),
+      compactedTo: logIndex(Number(answer.compactRevision)),
+    };
+  }
+
+  /** Only the members that this client knows: dsys changes none, so none may look as if it joined. */
+  #controlRow(members: readonly Member[]): ControlRow {
+    const known = members.filter(({ node }) => this.#servers.nodes.includes(node));
+    const nodes = known.map(({ node }) => node);
+    return {
+      kind: 'control',
+      members: known,
+      incarnations: [],
+      departures: [],
+      removed: [],
+      featureLevel: featureLevelOfThisBuild,
+      settings: {
+        replicationFactor: nodes.length,
+        partitions: 1,
+        resolver: 'lww',
+        deadNodeTimeoutMs: 0,
+      },
+      epoch: 0,
+      placement: groups.map(() => nodes),
+    };
+  }
+}
+
+function statusNeedsRoot(): DsysError {
+  return new DsysError({
+    code: 'unauthorized',
+    message:
+      'this release of etcd shows the status of its servers only to users with the role root',
+    hint: 'use such a user, or etcd 3.5.32, 3.6.12 or newer; commands for keys work without it',
+    details: { reason: 'permission denied' },
+  });
+}
+
+function memberOf(member: EtcdMember, node: NodeId): Member {
+  const [server] = serversOf(member);
+  const address = server === undefined ? '' : `tcp://${server}`;
+  return {
+    node,
+    storageId: storageId(member.ID.toString(16)),
+    addresses: { peer: address, client: address, bulk: address },
+    publicKey: '',
+    zone: '',
+  };
+}

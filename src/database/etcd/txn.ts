@@ -1,0 +1,191 @@
+// One transaction of etcd: if all conditions hold, its reads and writes are executed at one moment. Single
+// writes are transactions too, because their conditions and fences are the same.
+
+import { randomInt } from 'node:crypto';
+import type { LogIndex, NodeId, Version } from '../../core/model/ids.ts';
+import { type AbortCause, because, type Fence } from '../../core/model/transaction.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import {
+  Compare_CompareTarget,
+  type KeyValue,
+  KVService,
+  LeaseGrantRequest,
+  LeaseRevokeRequest,
+  LeaseService,
+  RangeRequest,
+  type RequestOp,
+  TxnRequest,
+  type TxnResponse,
+} from './rpc.ts';
+import { hasReason, notExecutedWhenFull } from './rpc-failures.ts';
+import type { EtcdCall, Servers } from './servers.ts';
+import { bytesOf, lockKey, versionAt, versionOf } from './values.ts';
+
+/** Something that must still be true: when the key was created, or last changed. 0: it does not exist. */
+interface Condition {
+  readonly key: string;
+  readonly target: 'createRevision' | 'modRevision';
+  readonly revision: LogIndex;
+  readonly cause: AbortCause;
+}
+
+interface Committed {
+  readonly why: null;
+  readonly version: Version;
+  readonly via: NodeId;
+  /** The keys that were read and exist. */
+  readonly values: ReadonlyMap<string, KeyValue>;
+}
+
+export interface Aborted {
+  readonly why: AbortCause;
+  /** The present version of the key in `why`. */
+  readonly version: Version | null;
+}
+
+export class EtcdTransaction {
+  readonly #servers: Servers;
+  readonly #call: EtcdCall;
+  readonly #conditions: Condition[] = [];
+  readonly #requests: RequestOp['request'][] = [];
+  /** Of the values that expire. */
+  readonly #leases: bigint[] = [];
+  #isWrite = false;
+
+  constructor(servers: Servers, call: EtcdCall) {
+    this.#servers = servers;
+    this.#call = call;
+    if (call.fence !== undefined) this.fence(call.fence);
+  }
+
+  /** `version` 0: the key does not exist. */
+  expect(key: string, version: LogIndex): this {
+    const cause = because('changed', key);
+    this.#conditions.push({ key, target: 'modRevision', revision: version, cause });
+    return this;
+  }
+
+  /** The lock has this holder. */
+  fence({ name, token }: Fence): this {
+    const cause = because('fenced', name);
+    this.#conditions.push({ key: lockKey(name), target: 'createRevision', revision: token, cause });
+    return this;
+  }
+
+  read(key: string): this {
+    return this.#add({ $case: 'requestRange', value: rangeOf(key) });
+  }
+
+  /** `lease` 0: the value does not expire. */
+  put(key: string, value: Uint8Array, lease = 0n): this {
+    this.#isWrite = true;
+    return this.#add({
+      $case: 'requestPut',
+      value: { key: bytesOf(key), value: Buffer.from(value), lease },
+    });
+  }
+
+  async putFor(ttlMs: number, key: string, value: Uint8Array): Promise<void> {
+    const lease = await beginLease(this.#servers, this.#call, ttlMs);
+    this.#leases.push(BigInt(lease));
+    this.put(key, value, BigInt(lease));
+  }
+
+  delete(key: string): this {
+    this.#isWrite = true;
+    return this.#add({ $case: 'requestDeleteRange', value: { key: bytesOf(key) } });
+  }
+
+  /** `isRepeatable`: a second execution does no harm. */
+  async commit({ isRepeatable = false } = {}): Promise<Committed | Aborted> {
+    const request = TxnRequest.fromPartial({
+      compare: this.#conditions.map(({ key, target, revision }) => ({
+        key: bytesOf(key),
+        target: Compare_CompareTarget[target === 'modRevision' ? 'MOD' : 'CREATE'],
+        targetUnion: { $case: target, value: BigInt(revision) },
+      })),
+      success: this.#requests.map((each) => ({ request: each })),
+      // Shows which condition does not hold.
+      failure: this.#conditions.map(({ key }) => ({
+        request: { $case: 'requestRange', value: { ...rangeOf(key), keysOnly: true } },
+      })),
+    });
+    const how = { isWrite: this.#isWrite && !isRepeatable };
+    const { answer, via } = await this.#servers
+      .ask(this.#call, [KVService.txn, request], how)
+      .catch((error: unknown) => this.#explain(error));
+    const found = valuesIn(answer);
+    if (!answer.succeeded) {
+      for (const lease of this.#leases)
+        await endLease(this.#servers, this.#call, lease).catch(ignoreFailure);
+      return this.#abortedBy(found);
+    }
+    const { revision = 0n } = answer.header ?? {};
+    return { why: null, version: versionAt(revision), via, values: found };
+  }
+
+  /** A full database refuses writes, but it executes the one that fills it. One of the keys shows that. */
+  async #explain(error: unknown): Promise<never> {
+    const written = this.#requests.find((each) => each?.$case === 'requestPut')?.value.key;
+    if (written === undefined || !hasReason(error, /^database space exceeded/)) throw error;
+    const request = RangeRequest.fromPartial({ key: written });
+    const { answer } = await this.#servers.ask(this.#call, [KVService.range, request]).catch(() => {
+      throw error;
+    });
+    // Without the key, only an unchanged revision proves that nobody has deleted it since.
+    const newest = Number(answer.kvs[0]?.modRevision ?? answer.header?.revision);
+    if (newest > this.#call.revisionBefore) throw error;
+    this.#call.unresolved -= 1;
+    throw notExecutedWhenFull(this.#call);
+  }
+
+  #add(request: RequestOp['request']): this {
+    this.#requests.push(request);
+    return this;
+  }
+
+  #abortedBy(found: ReadonlyMap<string, KeyValue>): Aborted {
+    const broken = this.#conditions.find(
+      ({ key, target, revision }) => Number(found.get(key)?.[target] ?? 0n) !== revision,
+    );
+    const now = found.get(broken?.key ?? '');
+    return { why: broken?.cause ?? because('changed'), version: now ? versionOf(now) : null };
+  }
+}
+
+function rangeOf(key: string): RangeRequest {
+  return RangeRequest.fromPartial({ key: bytesOf(key) });
+}
+
+function valuesIn({ responses }: TxnResponse): ReadonlyMap<string, KeyValue> {
+  const found = responses.flatMap(({ response }) => response?.value.kvs ?? []);
+  return new Map(found.map((each) => [each.key.toString(), each]));
+}
+
+/** etcd counts leases in seconds. The id is chosen here, because a number cannot hold all those of etcd. */
+export async function beginLease(servers: Servers, call: EtcdCall, ttlMs: number): Promise<number> {
+  const id = randomInt(1, 2 ** 48 - 1);
+  const request = LeaseGrantRequest.create({
+    ID: BigInt(id),
+    TTL: BigInt(Math.ceil(ttlMs / 1000)),
+  });
+  await servers.ask(call, [LeaseService.leaseGrant, request]).catch((error: unknown) => {
+    // The answer to an earlier attempt was lost.
+    if (!hasReason(error, /lease already exists/)) throw error;
+  });
+  return id;
+}
+
+export async function endLease(servers: Servers, call: EtcdCall, lease: bigint): Promise<void> {
+  const request = LeaseRevokeRequest.create({ ID: lease });
+  const { tries } = call;
+  await servers.ask(call, [LeaseService.leaseRevoke, request]).catch((error: unknown) => {
+    const isRepeated = call.tries > tries;
+    if (!isRepeated || !hasReason(error, /lease not found/)) throw error;
+  });
+}
+
+/** A lease ends by itself. */
+function ignoreFailure(error: unknown): void {
+  if (!(error instanceof DsysError)) throw error;
+}

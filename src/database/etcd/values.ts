@@ -1,0 +1,74 @@
+// How keys, versions and locks of dsys are stored in etcd.
+
+import {
+  type LogIndex,
+  logIndex,
+  logOrigin,
+  term,
+  type Version,
+  zeroTimestamp,
+} from '../../core/model/ids.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { textOf } from '../client/dispatch/requests.ts';
+import type { KeyValue, ResponseHeader } from './rpc.ts';
+
+/** Keys below it are locks. Scans leave them out. */
+const lockPrefix = '_dsys/locks/';
+
+export const bytesOf = (text: string): Buffer => Buffer.from(text);
+export const lockKey = (name: string): string => lockPrefix + name;
+export const lockRange = { key: bytesOf(lockPrefix), rangeEnd: endOfPrefix(lockPrefix) };
+
+/** null: another program has written a key that is not text. */
+export function lockNameIn(key: Buffer): string | null {
+  return textOf(key)?.slice(lockPrefix.length) ?? null;
+}
+
+/** dsys has only keys that are text. */
+export function keyText(key: Buffer): string {
+  const text = textOf(key);
+  if (text !== null) return text;
+  throw new DsysError({
+    code: 'unsupported',
+    message: `the etcd cluster has a key that is not text: ${key.toString('hex')} (hexadecimal)`,
+    hint: 'use a prefix that this key does not have',
+  });
+}
+
+export function isReserved(key: Buffer | string): boolean {
+  return key.toString().startsWith(lockPrefix);
+}
+
+/** The first key after all keys with this prefix; a zero byte stands for the end of all keys. */
+export function endOfPrefix(prefix: string): Buffer {
+  const end = bytesOf(prefix);
+  // UTF-8 has no byte 255, so the last one can always be increased.
+  const last = end.length - 1;
+  if (last < 0) return Buffer.of(0);
+  end[last] = (end[last] ?? 0) + 1;
+  return end;
+}
+
+/** What a read knows of a key that is missing: how new its answer is. */
+export function missingAt(header: ResponseHeader | undefined): Version {
+  return { ...versionAt(header?.revision ?? 0n), index: logIndex(0) };
+}
+
+/** etcd counts its changes, and does not say when they were made. */
+export function versionAt(revision: bigint): Version {
+  const index = logIndex(Number(revision));
+  return {
+    index,
+    term: term(0),
+    vector: { [logOrigin]: index },
+    hlc: zeroTimestamp,
+  };
+}
+
+export function versionOf({ modRevision }: Pick<KeyValue, 'modRevision'>): Version {
+  return versionAt(modRevision);
+}
+
+export function revisionIn(header: ResponseHeader | undefined): LogIndex {
+  return logIndex(Number(header?.revision ?? 0n));
+}

@@ -1,0 +1,599 @@
+// Faults as plain data, which can be stored in a file. The simulator injects all of them. Some of them
+// can also be injected into a running cluster (`LiveEffect`). What plays them is in
+// faulty-transport.ts, faulty-storage.ts and src/simulation/nemesis.
+
+import type { MembershipMessage } from '../../core/membership/contract.ts';
+import type { PeerMessage } from '../../core/messages.ts';
+import type { NodeId, Tick } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { PbftMessage } from '../../core/pbft/contract.ts';
+import type { RaftMessage } from '../../core/raft/contract.ts';
+import type { TransactionMessage } from '../../core/transactions/coordinator.ts';
+
+interface Instant {
+  readonly at: Tick;
+}
+
+interface Lasting extends Instant {
+  /** The duration in ticks, at least 1. The fault ends by itself. */
+  readonly for: number;
+}
+
+interface AtNode {
+  readonly node: NodeId;
+}
+
+/** One direction of a link. */
+interface OnLink {
+  readonly from: NodeId;
+  readonly to: NodeId;
+}
+
+/** The links between the nodes `from` and the nodes `to`. */
+interface OnLinks {
+  readonly from: readonly NodeId[];
+  /** Empty: all other nodes. */
+  readonly to: readonly NodeId[];
+  /** True: only what `from` sends to `to`. */
+  readonly oneWay: boolean;
+}
+
+/** Kills the process (SIGKILL), and starts it again at the end. */
+interface Kill extends Lasting, AtNode {
+  readonly kind: 'kill';
+}
+
+/** Stops the machine, which loses unsynced writes, and starts it again at the end. */
+interface PowerCut extends Lasting, AtNode {
+  readonly kind: 'power-cut';
+  /** How many bytes of the current log write reach the disk. */
+  readonly tornBytes: number;
+  /** How many of the unsynced state batches survive, oldest first. */
+  readonly stateBatches: number;
+}
+
+/** Shuts the process down cleanly, and starts it again at the end. */
+interface Restart extends Lasting, AtNode {
+  readonly kind: 'restart';
+}
+
+/** Suspends the process (SIGSTOP). Its connections stay open, and frames to it wait. */
+interface Pause extends Lasting, AtNode {
+  readonly kind: 'pause';
+}
+
+interface Cut {
+  /** True: the connections break. False: they stay open, but frames get lost. */
+  readonly breaks: boolean;
+}
+
+/**
+ * Separates groups of nodes. Nodes that are in none of the groups form another one. A node may be in
+ * several groups, and connects them.
+ */
+interface Split extends Lasting, Cut {
+  readonly kind: 'partition';
+  readonly groups: readonly (readonly NodeId[])[];
+  /** True: only frames from the first group to the others get lost. */
+  readonly oneWay: boolean;
+}
+
+/** Separates a node from all other nodes, but not from clients. */
+export interface Isolate extends Lasting, AtNode, Cut {
+  readonly kind: 'isolate';
+}
+
+/** Delays each frame by `delayMs`, and up to `jitterMs` more. */
+interface Slow extends Lasting, OnLinks {
+  readonly kind: 'slow';
+  readonly delayMs: number;
+  readonly jitterMs: number;
+}
+
+/** Loses some of the frames. */
+interface Flaky extends Lasting, OnLinks {
+  readonly kind: 'flaky';
+  /** From 0 to 1. */
+  readonly share: number;
+}
+
+/** Delivers some of the frames twice. */
+interface Dup extends Lasting, OnLinks {
+  readonly kind: 'dup';
+  readonly share: number;
+}
+
+/** Delivers some of the frames up to `windowMs` late, after newer ones. */
+interface Reorder extends Lasting, OnLinks {
+  readonly kind: 'reorder';
+  readonly share: number;
+  readonly windowMs: number;
+}
+
+/** Loses all messages of one kind. */
+interface Drop extends Lasting, OnLinks {
+  readonly kind: 'drop';
+  readonly message: MessageKind;
+}
+
+export const clientWays = ['refuse', 'reset', 'ignore', 'slow', 'lose', 'readonly'] as const;
+
+/** What clients of the node experience. */
+export interface ClientFault extends Lasting, AtNode {
+  readonly kind: 'clients';
+  /**
+   * `refuse`: they cannot connect. `reset`: their connections break when they send something.
+   * `ignore`: the node never sees their requests. `slow`: it sees them late. `lose`: it executes them,
+   * but its answers get lost. `readonly`: the open connections of the Redis gateway refuse writes.
+   */
+  readonly how: (typeof clientWays)[number];
+  /** Only for `slow`, otherwise 0. */
+  readonly delayMs: number;
+  /** Affects only the first frames that the node receives; null: all. */
+  readonly first: number | null;
+  /** Only for `reset` at the Redis gateway: it executes the command first. */
+  readonly after?: true;
+}
+
+export const lossesMax = 100_000;
+
+/** Loses the answers to some operations (losses.ts). Only running clusters play it. */
+export interface LossRule {
+  readonly kind: 'lose';
+  /** Empty: all nodes and the gateway. */
+  readonly nodes: readonly NodeId[];
+  /** A pattern. */
+  readonly key: string;
+  /** null: any write. */
+  readonly operation: string | null;
+  readonly times: number;
+  /** Loses the requests instead. */
+  readonly before: boolean;
+  /** Names the file in which its operations are counted. */
+  readonly tally: string;
+}
+
+/**
+ * `wrong-value`: it answers clients with wrong values. `equivocate`: it tells some nodes something else than
+ * the others. `silent`: it sends nothing. `replay`: it repeats old messages. `bad-signature`: other nodes
+ * cannot verify its messages.
+ */
+export const corruptions = [
+  'wrong-value',
+  'equivocate',
+  'silent',
+  'replay',
+  'bad-signature',
+] as const;
+export type Corruption = (typeof corruptions)[number];
+
+/** The node lies (a Byzantine fault). Raft does not survive that, so the simulator never draws it. */
+export interface Corrupt extends Lasting, AtNode {
+  readonly kind: 'corrupt';
+  readonly how: Corruption;
+}
+
+/** Shifts the wall clock of the node by `ms` until the end. */
+interface Skew extends Lasting, AtNode {
+  readonly kind: 'skew';
+  readonly ms: number;
+}
+
+/** Shifts the wall clock of the node by `ms` for good. */
+interface ClockJump extends Instant, AtNode {
+  readonly kind: 'clock-jump';
+  readonly ms: number;
+}
+
+/** Delays every write. */
+interface DiskSlow extends Lasting, AtNode {
+  readonly kind: 'disk-slow';
+  readonly delayMs: number;
+}
+
+/** Lets writes fail with `disk-full`, which stops the node. It starts again at the end. */
+interface DiskFull extends Lasting, AtNode {
+  readonly kind: 'disk-full';
+}
+
+/** Lets writes fail with `disk-failed`, which stops the node. It starts again at the end. */
+interface DiskFailing extends Lasting, AtNode {
+  readonly kind: 'disk-failing';
+}
+
+/** Stops the node and flips a bit of its synced data. The node must refuse to start again. */
+interface BitFlip extends Lasting, AtNode {
+  readonly kind: 'bit-flip';
+  readonly where: 'log' | 'state';
+  /** The block or row, and its bit, modulo the number of them. */
+  readonly block: number;
+  readonly bit: number;
+}
+
+/** Stops the node and empties its data directory. The node must refuse to start again. */
+interface Wipe extends Lasting, AtNode {
+  readonly kind: 'wipe';
+}
+
+/**
+ * Stops the node and puts back a copy of its data directory from before its last start. The node must
+ * refuse to start again.
+ */
+interface Restore extends Lasting, AtNode {
+  readonly kind: 'restore';
+}
+
+/** Delivers a valid frame that names `from` as its sender, but comes from elsewhere. */
+export interface ForeignFrame extends Instant, OnLink {
+  readonly kind: 'foreign-frame';
+  /** The frame is from another cluster, or from an unknown data directory. */
+  readonly stranger: 'cluster' | 'storage';
+}
+
+/** Delivers random bytes, or a frame with some flipped bits. */
+export interface GarbageFrame extends Instant, OnLink {
+  readonly kind: 'garbage-frame';
+  readonly content: 'noise' | 'flipped';
+}
+
+/** Adds a new node. Has no effect if there is a member with that name. */
+export interface Join extends Instant, AtNode {
+  readonly kind: 'join';
+  readonly zone: string;
+}
+
+/** Removes a node after moving its data. */
+export interface Leave extends Instant, AtNode {
+  readonly kind: 'leave';
+  /** Even if the remaining nodes are fewer than the replication factor. */
+  readonly force: boolean;
+}
+
+/**
+ * Removes a node as lost, and adds a node with the same name and an empty disk. If the node runs, its
+ * machine and its disk are destroyed first.
+ */
+interface Replace extends Instant, AtNode {
+  readonly kind: 'replace';
+}
+
+/** Changes the settings of the cluster. null keeps a setting. */
+export interface Configure extends Instant {
+  readonly kind: 'configure';
+  readonly replicationFactor: number | null;
+  readonly deadNodeTimeoutMs: number | null;
+}
+
+/** Starts a removed node again, with its old disk. */
+interface Revive extends Instant, AtNode {
+  readonly kind: 'revive';
+}
+
+export type Fault =
+  | Kill
+  | PowerCut
+  | Restart
+  | Pause
+  | Split
+  | Isolate
+  | Slow
+  | Flaky
+  | Dup
+  | Reorder
+  | Drop
+  | ClientFault
+  | Corrupt
+  | Skew
+  | ClockJump
+  | DiskSlow
+  | DiskFull
+  | DiskFailing
+  | BitFlip
+  | Wipe
+  | Restore
+  | ForeignFrame
+  | GarbageFrame
+  | MembershipFault;
+
+/** Operations of an administrator. All other faults are failures of machines or networks. */
+export type MembershipFault = Join | Leave | Replace | Configure | Revive;
+
+export type FaultKind = Fault['kind'];
+
+export const faultKinds = [
+  'kill',
+  'power-cut',
+  'restart',
+  'pause',
+  'partition',
+  'isolate',
+  'slow',
+  'flaky',
+  'dup',
+  'reorder',
+  'drop',
+  'clients',
+  'corrupt',
+  'skew',
+  'clock-jump',
+  'disk-slow',
+  'disk-full',
+  'disk-failing',
+  'bit-flip',
+  'wipe',
+  'restore',
+  'foreign-frame',
+  'garbage-frame',
+  'join',
+  'leave',
+  'replace',
+  'configure',
+  'revive',
+] as const satisfies readonly FaultKind[];
+
+/** What the simulator draws. */
+export const drawnFaultKinds = faultKinds.filter((kind) => kind !== 'corrupt');
+
+export const membershipFaultKinds = [
+  'join',
+  'leave',
+  'replace',
+  'configure',
+  'revive',
+] as const satisfies readonly MembershipFault['kind'][];
+
+export function isMembershipFault(fault: Fault): fault is MembershipFault {
+  return (membershipFaultKinds as readonly FaultKind[]).includes(fault.kind);
+}
+
+/** A fault without its times. */
+type EffectOf<Some extends Fault> = Some extends Fault ? Omit<Some, 'at' | 'for'> : never;
+export type Effect = EffectOf<Fault> | LossRule;
+
+export function effectOf(fault: Fault): Effect {
+  const { at, for: duration, ...effect } = { for: 0, ...fault };
+  return effect as Effect;
+}
+
+export const liveKinds = [
+  'partition',
+  'isolate',
+  'slow',
+  'flaky',
+  'dup',
+  'reorder',
+  'drop',
+  'clients',
+  'corrupt',
+  'skew',
+  'disk-slow',
+  'disk-full',
+  'lose',
+] as const satisfies readonly Effect['kind'][];
+
+/** The effects that a running cluster can play. */
+export type LiveEffect = Extract<Effect, { kind: (typeof liveKinds)[number] }>;
+
+/** The effects on the frames of a node. */
+export type NetworkEffect = Exclude<LiveEffect, { kind: 'skew' | 'disk-slow' | 'disk-full' }>;
+
+export function isNetworkEffect<Some extends Effect>(effect: Some): effect is Some & NetworkEffect {
+  const others: readonly string[] = ['skew', 'disk-slow', 'disk-full'];
+  return (liveKinds as readonly string[]).includes(effect.kind) && !others.includes(effect.kind);
+}
+
+/** In ticks; 0 for faults without a duration. */
+export function durationOf(fault: Fault): number {
+  return 'for' in fault ? fault.for : 0;
+}
+
+/**
+ * In the words of the commands that start it, for example `split node1 | node2 node3, connections break,
+ * 1.2 s`.
+ */
+export function describeFault(fault: Fault): string {
+  const ticks = durationOf(fault);
+  const duration = ticks > 0 ? `, ${timeOf(ticks * limits.tickMs)}` : '';
+  return `${describeEffect(fault)}${duration}`;
+}
+
+export function describeEffect(effect: Effect): string {
+  switch (effect.kind) {
+    case 'kill':
+    case 'restart':
+    case 'pause':
+    case 'wipe':
+    case 'slow':
+    case 'flaky':
+    case 'dup':
+    case 'reorder':
+    case 'corrupt':
+    case 'skew':
+      return `${effect.kind} ${scopeOf(effect)}`;
+    case 'restore':
+      return `put back an old copy of the data directory of ${effect.node}`;
+    case 'power-cut':
+      return `cut the power of ${effect.node} (${effect.tornBytes} bytes of its last write survive)`;
+    case 'partition': {
+      const groups = groupsText(effect.groups);
+      const way = effect.oneWay ? ', one way' : '';
+      return `split ${groups}${way}${effect.breaks && !effect.oneWay ? breaks : ''}`;
+    }
+    case 'isolate':
+      return `isolate ${effect.node}${effect.breaks ? breaks : ''}`;
+    case 'drop':
+      return `drop ${effect.message} ${linksOf(effect)}`;
+    case 'clients':
+      return `clients ${clientsOf(effect)}`;
+    case 'lose':
+      return `clients lose ${lossOf(effect)}`;
+    case 'clock-jump':
+      return `skew ${effect.node} ${offsetOf(effect.ms)} for good`;
+    case 'disk-slow':
+      return `disk slow ${scopeOf(effect)}`;
+    case 'disk-full':
+      return `disk full ${effect.node}`;
+    case 'disk-failing':
+      return `break the disk of ${effect.node}`;
+    case 'bit-flip':
+      return `kill ${effect.node} and flip a bit of its ${effect.where}`;
+    case 'foreign-frame':
+      return `send ${effect.to} a frame of another ${effect.stranger} as ${effect.from}`;
+    case 'garbage-frame':
+      return `send ${effect.to} ${contents[effect.content]} as ${effect.from}`;
+    case 'join':
+      return `add ${effect.node}${effect.zone === '' ? '' : ` in zone ${effect.zone}`}`;
+    case 'leave':
+      return `remove ${effect.node}${effect.force ? ', forced' : ''}`;
+    case 'replace':
+      return `replace ${effect.node}`;
+    case 'configure':
+      return `set ${settingsOf(effect)}`;
+    case 'revive':
+      return `start the removed ${effect.node} again`;
+  }
+}
+
+/** Groups that overlap are easier to understand by the links that are cut. */
+function groupsText(groups: readonly (readonly string[])[]): string {
+  const nodes = [...new Set(groups.flat())];
+  if (nodes.length === groups.flat().length)
+    return groups.map((each) => each.join(' ')).join(' | ');
+  const isCut = (a: string, b: string) =>
+    !groups.some((each) => each.includes(a) && each.includes(b));
+  const cuts = nodes.flatMap((a, at) =>
+    nodes.slice(at + 1).flatMap((b) => (isCut(a, b) ? `${a} and ${b}` : [])),
+  );
+  const more = cuts.length > 3 ? ` and ${cuts.length - 3} more pairs` : '';
+  return `so that ${cuts.slice(0, 3).join(', ') || 'no nodes'}${more} cannot reach each other`;
+}
+
+/** Where it acts and how much, for example `node1–node2 100 ms`. */
+export function scopeOf(effect: MeasuredEffect): string {
+  switch (effect.kind) {
+    case 'slow':
+      return `${linksOf(effect)} ${delayOf(effect)}`;
+    case 'flaky':
+    case 'dup':
+      return `${linksOf(effect)} ${percentOf(effect.share)}`;
+    case 'reorder':
+      return `${linksOf(effect)} ${percentOf(effect.share)} within ${timeOf(effect.windowMs)}`;
+    case 'corrupt':
+      return `${effect.node} (${effect.how})`;
+    case 'skew':
+      return `${effect.node} ${offsetOf(effect.ms)}`;
+    case 'disk-slow':
+      return `${effect.node} ${timeOf(effect.delayMs)}`;
+    default:
+      return effect.node;
+  }
+}
+
+type MeasuredEffect = Extract<
+  Effect,
+  {
+    kind:
+      | ('kill' | 'restart' | 'pause' | 'wipe' | 'corrupt' | 'skew' | 'disk-slow' | 'disk-full')
+      | ('slow' | 'flaky' | 'dup' | 'reorder');
+  }
+>;
+
+const breaks = ', connections break';
+const contents = { noise: 'random bytes', flipped: 'a damaged frame' } as const;
+
+function settingsOf({
+  replicationFactor,
+  deadNodeTimeoutMs,
+}: Pick<Configure, 'replicationFactor' | 'deadNodeTimeoutMs'>): string {
+  const factor = replicationFactor === null ? [] : [`replication factor ${replicationFactor}`];
+  const timeout = deadNodeTimeoutMs === null ? [] : [`dead node timeout ${deadNodeTimeoutMs} ms`];
+  return [...factor, ...timeout].join(', ') || 'nothing';
+}
+
+/** For example `node1`, `node1–node2` or `node1→node2,node3`. */
+function linksOf({ from, to, oneWay }: Extract<Effect, { oneWay: boolean; to: unknown }>): string {
+  const others = to.length === 0 ? (oneWay ? 'all' : '') : to.join(',');
+  return others === '' ? from.join(',') : `${from.join(',')}${oneWay ? '→' : '–'}${others}`;
+}
+
+function lossOf({ nodes, key, operation, times, before }: LossRule): string {
+  const what = `${times} ${before ? 'request' : 'answer'}${times === 1 ? '' : 's'}`;
+  return `${what} (${operation ?? 'write'} ${key})${nodes.length === 0 ? '' : ` at ${nodes}`}`;
+}
+
+function clientsOf(effect: Extract<Effect, { kind: 'clients' }>): string {
+  const { how, node, delayMs, first, after } = effect;
+  const delay = how === 'slow' ? ` ${timeOf(delayMs)}` : '';
+  return `${how} ${node}${after ? ' after the command' : delay}${first === null ? '' : ` (first ${first})`}`;
+}
+
+/** For example `100 ms to 120 ms`. */
+function delayOf({ delayMs, jitterMs }: Extract<Effect, { kind: 'slow' }>): string {
+  return `${timeOf(delayMs)}${jitterMs === 0 ? '' : ` to ${timeOf(delayMs + jitterMs)}`}`;
+}
+
+export function offsetOf(ms: number): string {
+  return `${ms < 0 ? '-' : '+'}${timeOf(Math.abs(ms))}`;
+}
+
+function percentOf(share: number): string {
+  return `${Math.round(share * 100)} %`;
+}
+
+export function timeOf(ms: number): string {
+  return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(2))} s`;
+}
+
+/** These contain another message, whose kind counts. */
+type Envelope = Extract<PeerMessage, { message: unknown }>;
+type Inner = RaftMessage | MembershipMessage | TransactionMessage | PbftMessage;
+/** The kinds of messages between nodes, by the names that `dsys drop --kind` uses. */
+export type MessageKind = Exclude<PeerMessage, Envelope>['kind'] | Inner['kind'];
+
+/** A record, so that the compiler finds missing kinds. */
+const known: Readonly<Record<MessageKind, true>> = {
+  append: true,
+  appended: true,
+  heartbeat: true,
+  'heartbeat-ack': true,
+  'request-vote': true,
+  vote: true,
+  'timeout-now': true,
+  'install-snapshot': true,
+  'snapshot-ack': true,
+  alive: true,
+  ping: true,
+  'ping-request': true,
+  ack: true,
+  nack: true,
+  sync: true,
+  forward: true,
+  forwarded: true,
+  'propose-merge': true,
+  'propose-watermark': true,
+  'announce-start': true,
+  'address-book': true,
+  'ask-standing': true,
+  'not-a-member': true,
+  'ask-release': true,
+  released: true,
+  'report-released': true,
+  prepare: true,
+  voted: true,
+  resolve: true,
+  resolved: true,
+  ask: true,
+  'pre-prepare': true,
+  commit: true,
+  checkpoint: true,
+  'view-change': true,
+  'new-view': true,
+  progress: true,
+  'ask-batch': true,
+  batch: true,
+  relay: true,
+  'ask-state': true,
+  state: true,
+};
+
+export const messageKinds = Object.keys(known) as readonly MessageKind[];

@@ -1,0 +1,363 @@
+// Plays network faults between a node and its transport. The node that sends delays, loses and
+// duplicates frames. Both ends enforce a cut, so it also holds for a node that does not know of it yet,
+// for example because it was paused. A corrupt node lies before anything else happens to its frames.
+//
+//   host ─► sendToPeer ─► lies? ─► cut? lost? ─► delay ─► transport ─► network
+//   host ◄─ onPeerFrame ◄─────────────────────────── cut? ◄─ transport ◄─ network
+
+import type { PeerMessage } from '../../core/messages.ts';
+import type { Member } from '../../core/model/control-row.ts';
+import type { ClusterId, NodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { Random } from '../../core/model/random.ts';
+import type { ClientFrame, Clock, Transport, TransportEvents } from '../../foundation/ports.ts';
+import { decodePeerFrame, encodePeerFrame, senderOfFrame } from '../../foundation/wire/frame.ts';
+import { type Forge, raftForge, type SentFrame, Traitor } from './byzantine.ts';
+import type { Effect, MessageKind, NetworkEffect } from './fault.ts';
+import { type LinkState, linkState, undisturbed } from './links.ts';
+import type { LossyFrames } from './losses.ts';
+
+interface FaultyTransportOptions {
+  readonly inner: Transport;
+  readonly self: NodeId;
+  readonly clusterId: ClusterId;
+  readonly timer: Timer;
+  readonly random: Random;
+  /** The members when the node starts. */
+  readonly members: readonly Pick<Member, 'node'>[];
+  /** How this node lies when it is corrupt. Default: as a node of Raft. */
+  readonly forge?: Forge;
+  /** Plays the rules that lose single operations. */
+  readonly lossy?: LossyFrames;
+}
+
+export class FaultyTransport implements Transport, TransportEvents {
+  readonly #options: FaultyTransportOptions;
+  readonly #clients: ClientFaults;
+  readonly #traitor: Traitor;
+  /** Peers to which the inner transport is connected. */
+  readonly #connected = new Set<NodeId>();
+  readonly #lines = new Map<string, DelayLine>();
+  readonly #outbound = new Map<NodeId, LinkState>();
+  #effects: readonly NetworkEffect[] = [];
+  #events: TransportEvents | null = null;
+
+  constructor(options: FaultyTransportOptions) {
+    this.#options = options;
+    this.#clients = new ClientFaults(options);
+    const random = options.random.stream('traitor');
+    this.#traitor = new Traitor({ forge: raftForge, ...options, random });
+  }
+
+  start(events: TransportEvents): Promise<void> {
+    return this.#options.inner.start(this.attach(events));
+  }
+
+  /** Returns the receiver of the inner transport's events. */
+  attach(events: TransportEvents): TransportEvents {
+    this.#events = events;
+    return this;
+  }
+
+  /** Replaces the active faults. Frames that are held back are sent at once. */
+  change(effects: readonly NetworkEffect[]): void {
+    const wasBroken = new Set([...this.#connected].filter((peer) => this.#isBroken(peer)));
+    this.#effects = effects;
+    this.#outbound.clear();
+    for (const peer of this.#connected) {
+      const isBroken = this.#isBroken(peer);
+      if (isBroken && !wasBroken.has(peer)) this.#events?.onPeerDisconnected(peer);
+      if (!isBroken && wasBroken.has(peer)) this.#events?.onPeerConnected(peer);
+    }
+    for (const line of this.#lines.values()) line.flush();
+    this.#clients.change(effects);
+    this.#traitor.change(effects);
+    this.#options.lossy?.change(effects);
+  }
+
+  setMembers(members: readonly Member[]): void {
+    this.#traitor.setMembers(members);
+    this.#options.inner.setMembers(members);
+  }
+
+  acceptClients(isAccepting: boolean): Promise<void> {
+    return this.#options.inner.acceptClients(isAccepting);
+  }
+
+  sendToPeer(sent: SentFrame): void {
+    if (this.#effects.length === 0) this.#options.inner.sendToPeer(sent);
+    else if (!this.#linkTo(sent.peer).isForged) this.#play(sent);
+    else for (const forged of this.#traitor.toPeer(sent)) this.#play(forged);
+  }
+
+  sendToClient(sent: ClientFrame): void {
+    if (this.#effects.length === 0) this.#options.inner.sendToClient(sent);
+    else this.#answer(this.#options.lossy?.sent(sent) ?? sent);
+  }
+
+  close(): Promise<void> {
+    for (const line of this.#lines.values()) line.close();
+    this.#clients.close();
+    return this.#options.inner.close();
+  }
+
+  onPeerFrame(frame: Uint8Array, connection: string): void {
+    if (this.#effects.length === 0 || !this.#isCutFrom(senderOfFrame(frame)))
+      this.#events?.onPeerFrame(frame, connection);
+  }
+
+  onClientFrame(...[frame, connection]: Parameters<TransportEvents['onClientFrame']>): void {
+    const deliver = (): void =>
+      this.#events?.onClientFrame(
+        this.#options.lossy?.received(frame, connection) ?? frame,
+        connection,
+      );
+    if (this.#clients.isQuiet) deliver();
+    else this.#clients.receive(frame.length, deliver);
+  }
+
+  onPeerConnected(peer: NodeId): void {
+    this.#connected.add(peer);
+    if (!this.#isBroken(peer)) this.#events?.onPeerConnected(peer);
+  }
+
+  onPeerDisconnected(peer: NodeId): void {
+    this.#connected.delete(peer);
+    if (!this.#isBroken(peer)) this.#events?.onPeerDisconnected(peer);
+  }
+
+  onDrop(reason: string, detail: string): void {
+    this.#events?.onDrop(reason, detail);
+  }
+
+  #answer(sent: ClientFrame): void {
+    const frame = this.#clients.losesAnswers ? null : this.#traitor.toClient(sent.frame);
+    if (frame === null) sent.onLost();
+    else this.#options.inner.sendToClient({ ...sent, frame });
+  }
+
+  #play(sent: SentFrame): void {
+    const { random, timer, clusterId } = this.#options;
+    const link = this.#linkTo(sent.peer);
+    if (link.isCut || (link.loss > 0 && random.chance(link.loss))) return;
+    const { dropped: kinds } = link;
+    const frame = kinds.size === 0 ? sent.frame : withoutKinds(sent.frame, { clusterId, kinds });
+    if (frame === null) return;
+    const kept = { ...sent, frame };
+    const copies = link.dup > 0 && random.chance(link.dup) ? 2 : 1;
+    const isLate = link.reorder > 0 && random.chance(link.reorder);
+    for (let copy = 0; copy < copies; copy++) {
+      if (isLate) timer.after(random.between(1, link.windowMs), () => this.#delay(kept, link));
+      else this.#delay(kept, link);
+    }
+  }
+
+  #delay(sent: SentFrame, { delayMs, jitterMs }: LinkState): void {
+    const line = this.#lineOf(sent);
+    const { length: bytes } = sent.frame;
+    if (delayMs + jitterMs === 0 && line.isEmpty) this.#send(sent);
+    else if (line.bytes + bytes > limits.peerCreditBytes) this.onDrop('over-credit', sent.peer);
+    else {
+      const jitter = jitterMs > 0 ? this.#options.random.between(0, jitterMs) : 0;
+      line.hold(delayMs + jitter, { bytes, release: () => this.#send(sent) });
+    }
+  }
+
+  /** The link may have been cut while the frame was held back. */
+  #send(sent: SentFrame): void {
+    if (!this.#linkTo(sent.peer).isCut) this.#options.inner.sendToPeer(sent);
+  }
+
+  #lineOf({ peer, lane }: SentFrame): DelayLine {
+    const name = `${lane} ${peer}`;
+    const line = this.#lines.get(name) ?? new DelayLine(this.#options.timer);
+    this.#lines.set(name, line);
+    return line;
+  }
+
+  #linkTo(peer: NodeId): LinkState {
+    if (this.#effects.length === 0) return undisturbed;
+    const known = this.#outbound.get(peer);
+    if (known !== undefined) return known;
+    const state = linkState(this.#effects, { from: this.#options.self, to: peer });
+    this.#outbound.set(peer, state);
+    return state;
+  }
+
+  #isBroken(peer: NodeId): boolean {
+    return this.#linkTo(peer).isBroken;
+  }
+
+  /** `sender` is null for a frame that is not valid. */
+  #isCutFrom(sender: NodeId | null): boolean {
+    if (sender === null) return false;
+    return linkState(this.#effects, { from: sender, to: this.#options.self }).isCut;
+  }
+}
+
+type ClientEffect = Extract<Effect, { kind: 'clients' }>;
+
+interface Active {
+  readonly effect: ClientEffect;
+  /** Frames that the fault still affects. */
+  left: number;
+}
+
+/**
+ * Between clients and the node, which refuses or breaks their connections, ignores their requests, sees them
+ * late, or loses its answers.
+ */
+class ClientFaults {
+  readonly #self: NodeId;
+  readonly #inner: Pick<Transport, 'acceptClients'>;
+  readonly #line: DelayLine;
+  #active: Active[] = [];
+  #isRefusing = false;
+
+  constructor(options: {
+    readonly self: NodeId;
+    readonly inner: Pick<Transport, 'acceptClients'>;
+    readonly timer: Timer;
+  }) {
+    this.#self = options.self;
+    this.#inner = options.inner;
+    this.#line = new DelayLine(options.timer);
+  }
+
+  get isQuiet(): boolean {
+    return this.#active.length === 0 && this.#line.isEmpty;
+  }
+
+  get losesAnswers(): boolean {
+    return this.#active.some(({ effect }) => effect.how === 'lose');
+  }
+
+  /** Faults that continue keep their count. */
+  change(effects: readonly NetworkEffect[]): void {
+    const wanted = effects.filter(
+      (effect): effect is ClientEffect => effect.kind === 'clients' && effect.node === this.#self,
+    );
+    this.#active = wanted.map(
+      (effect) =>
+        this.#active.find((each) => each.effect === effect) ?? {
+          effect,
+          left: effect.first ?? Number.POSITIVE_INFINITY,
+        },
+    );
+    this.#line.flush();
+    this.#refuse(wanted.some(({ how }) => how === 'refuse'));
+  }
+
+  /** A frame has arrived. `deliver` passes it to the node. */
+  receive(bytes: number, deliver: () => void): void {
+    const active = this.#active.filter((each) => each.left > 0);
+    for (const each of active) each.left -= 1;
+    const hows = new Set(active.map(({ effect }) => effect.how));
+    if (hows.has('reset')) this.#reset();
+    else if (!hows.has('ignore') && !hows.has('refuse')) {
+      const delayMs = active.reduce((sum, { effect }) => sum + effect.delayMs, 0);
+      if (delayMs === 0 && this.#line.isEmpty) deliver();
+      else this.#line.hold(delayMs, { bytes, release: deliver });
+    }
+  }
+
+  close(): void {
+    this.#line.close();
+  }
+
+  #refuse(isRefusing: boolean): void {
+    if (isRefusing === this.#isRefusing) return;
+    this.#isRefusing = isRefusing;
+    void this.#inner.acceptClients(!isRefusing);
+  }
+
+  /** Breaks all connections. Clients can connect again at once. */
+  #reset(): void {
+    void this.#inner.acceptClients(false);
+    void this.#inner.acceptClients(!this.#isRefusing);
+  }
+}
+
+/** Real or simulated time. */
+export type Timer = Pick<Clock, 'monotonicMs' | 'after'>;
+
+interface Held {
+  readonly dueMs: number;
+  readonly bytes: number;
+  readonly release: () => void;
+}
+
+/** Holds frames back for a while. They leave in the order in which they came. */
+class DelayLine {
+  readonly #timer: Timer;
+  #held: Held[] = [];
+  #bytes = 0;
+  #cancel: (() => void) | null = null;
+
+  constructor(timer: Timer) {
+    this.#timer = timer;
+  }
+
+  /** The size of everything that is held. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#held.length === 0;
+  }
+
+  /** Calls `release` after the delay, or later if an earlier frame is still held. */
+  hold(delayMs: number, { bytes, release }: Omit<Held, 'dueMs'>): void {
+    const dueMs = Math.max(this.#timer.monotonicMs() + delayMs, this.#held.at(-1)?.dueMs ?? 0);
+    this.#held.push({ dueMs, bytes, release });
+    this.#bytes += bytes;
+    if (this.#cancel === null) this.#arm(dueMs);
+  }
+
+  /** Releases everything now. */
+  flush(): void {
+    this.#releaseUntil(Number.POSITIVE_INFINITY);
+  }
+
+  /** Forgets everything. */
+  close(): void {
+    this.#cancel?.();
+    this.#cancel = null;
+    this.#held = [];
+    this.#bytes = 0;
+  }
+
+  #arm(dueMs: number): void {
+    const waitMs = Math.max(0, Math.ceil(dueMs - this.#timer.monotonicMs()));
+    this.#cancel = this.#timer.after(waitMs, () => this.#releaseUntil(this.#timer.monotonicMs()));
+  }
+
+  #releaseUntil(nowMs: number): void {
+    this.#cancel?.();
+    this.#cancel = null;
+    const waiting = this.#held.findIndex(({ dueMs }) => dueMs > nowMs);
+    const due = this.#held.splice(0, waiting < 0 ? this.#held.length : waiting);
+    for (const { bytes } of due) this.#bytes -= bytes;
+    const [next] = this.#held;
+    if (next !== undefined) this.#arm(next.dueMs);
+    for (const { release } of due) release();
+  }
+}
+
+function kindOfMessage(message: PeerMessage): MessageKind {
+  return 'message' in message ? message.message.kind : message.kind;
+}
+
+/** The frame without the messages of these kinds; null when nothing is left. */
+function withoutKinds(
+  frame: Uint8Array,
+  options: { readonly clusterId: ClusterId; readonly kinds: ReadonlySet<MessageKind> },
+): Uint8Array | null {
+  const decoded = decodePeerFrame(frame, options);
+  if (decoded.kind !== 'frame') return frame;
+  const { header, messages } = decoded;
+  const kept = messages.filter((message) => !options.kinds.has(kindOfMessage(message)));
+  if (kept.length === messages.length) return frame;
+  return kept.length === 0 ? null : encodePeerFrame(header, kept);
+}

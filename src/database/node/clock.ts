@@ -1,0 +1,20 @@
+// The clock of a node.
+
+import type { Clock } from '../../foundation/ports.ts';
+
+/**
+ * All processes of a machine get the same time. (`performance.now()` would make the start slower.)
+ */
+export function monotonicMs(): number {
+  const [seconds, nanoseconds] = process.hrtime();
+  return seconds * 1e3 + nanoseconds / 1e6;
+}
+
+export const systemClock: Clock = {
+  wallMs: () => Date.now(),
+  monotonicMs,
+  after(ms, callback) {
+    const timer = setTimeout(callback, ms);
+    return () => clearTimeout(timer);
+  },
+};

@@ -1,0 +1,124 @@
+// The process of a node: `node bin/node.cjs --home DIRECTORY --node NAME`. SIGTERM and SIGINT shut it
+// down cleanly. Before it exits, it writes the reason to exit.json.
+//
+// With `--unmerged` it does not run the node. It only prints the `one` writes on the node's disk that
+// may not have reached the cluster, so that a command can save them before the disk is removed.
+
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { encodeLogRecord } from '../../foundation/wire/entry.ts';
+import { openFileStorage } from '../storage/storage.ts';
+import { assemble } from './create-node.ts';
+import { cleanExit, type ExitReport, isRemoval, reportOf, writeReport } from './exit-report.ts';
+import { countStop } from './identity.ts';
+
+/** A transfer of all leaderships takes about as long as an election. After this time, just stop. */
+const drainLimitMs = 2000;
+
+const { home, name, directory, unmerged } = readArguments();
+
+function readArguments(): { home: string; name: string; directory: string; unmerged: boolean } {
+  const { values } = parseArgs({
+    options: {
+      home: { type: 'string' },
+      node: { type: 'string' },
+      unmerged: { type: 'boolean', default: false },
+    },
+  });
+  if (values.home === undefined || values.node === undefined) {
+    process.stderr.write('expected --home DIRECTORY --node NAME; dsys up starts nodes\n');
+    process.exit(64);
+  }
+  const directory = join(values.home, values.node);
+  return { home: values.home, name: values.node, directory, unmerged: values.unmerged };
+}
+
+function fail(error: unknown): void {
+  exit(reportOf(error));
+}
+
+function exit(report: ExitReport): void {
+  const { code, message, hint, advice, exitCode } = report;
+  if (exitCode !== 0) {
+    process.stderr.write(`${JSON.stringify({ fatal: { code, message, hint, advice } })}\n`);
+  }
+  if (!unmerged) writeReport(directory, report);
+  process.exit(exitCode);
+}
+
+process.on('uncaughtException', fail);
+process.on('unhandledRejection', fail);
+
+async function run(): Promise<void> {
+  // V8 doubles the space for young objects several times under load. One large step, from 1 to 8 MiB,
+  // uses less memory in the end (decision 006).
+  setFlagsFromString('--semi-space-growth-factor=8');
+  let stopping = false;
+  const stop = async (report: ExitReport): Promise<void> => {
+    await loop.stop();
+    // This write can fail on a full disk, which must not keep the node from stopping.
+    await countStop(directory).catch((cause) => log.line(`could not record the stop: ${cause}`));
+    exit(report);
+  };
+  const onFatal = (error: unknown): void => {
+    if (!isRemoval(error)) fail(error);
+    else if (!stopping) {
+      stopping = true;
+      stop(reportOf(error)).catch(fail);
+    }
+  };
+  const { loop, log, monitoring } = await assemble({ home, name, onFatal });
+  // After the recovery, because nothing that it loads is garbage.
+  limitGarbage();
+  const onSignal = async (signal: string): Promise<void> => {
+    if (stopping) return;
+    stopping = true;
+    log.event({ kind: 'node-stopping', group: null, detail: { signal } });
+    await loop.drain(drainLimitMs);
+    await stop(cleanExit());
+  };
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    process.on(signal, () => {
+      onSignal(signal).catch(fail);
+    });
+  }
+  process.on('SIGUSR2', () => loop.onSignal());
+  await loop.start();
+  log.event({ kind: 'node-started', group: null, detail: { pid: process.pid } });
+  // Not needed for the start, so it is not even loaded before.
+  const { startMonitoring } = await import('./monitoring/http-listener.ts');
+  await startMonitoring(monitoring);
+}
+
+const largeHeapBytes = 150 << 20;
+const heapCheckMs = 5000;
+
+/**
+ * V8 lets the heap grow fourfold between collections, but several nodes share a machine. A small heap may
+ * double, because frequent collections would slow down writes (decision 006).
+ */
+function limitGarbage(): void {
+  setFlagsFromString('--heap-growing-percent=100');
+  const timer = setInterval(() => {
+    if (getHeapStatistics().used_heap_size < largeHeapBytes) return;
+    setFlagsFromString('--heap-growing-percent=30');
+    clearInterval(timer);
+  }, heapCheckMs).unref();
+}
+
+/** Prints one log record in each line, in base64. */
+async function printUnmerged(): Promise<void> {
+  const onWarning = (text: string): void => void process.stderr.write(`${text}\n`);
+  const storage = await openFileStorage({ directory, onWarning });
+  const { groups } = await storage.recover();
+  await storage.close();
+  for (const { group, tentative } of groups) {
+    for (const write of tentative) {
+      const record = Buffer.from(encodeLogRecord({ kind: 'tentative', group, write }));
+      process.stdout.write(`${record.toString('base64')}\n`);
+    }
+  }
+}
+
+(unmerged ? printUnmerged() : run()).catch(fail);

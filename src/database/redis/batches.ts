@@ -1,0 +1,183 @@
+// Turns commands into transactions of the cluster. Commands that have a key or a connection in common take
+// effect in the order in which they came. Those that have to wait share the next transaction, so fifty
+// clients that push to one list cost two commits, not fifty, and never get in each other's way.
+//
+//   LPUSH q 1 ──────► commit
+//     LPUSH q 2, RPOP q, …  └──────► commit
+
+import { limits } from '../../core/model/limits.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { Waiters } from './blocking.ts';
+import { Patience } from './key-order.ts';
+import { evaluate, type Keyspace, Spoiled, type Store, storeKeyOf, TooMuch } from './keyspace.ts';
+import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
+
+export interface Job<Result> {
+  /** The keys that it is known to use. */
+  readonly keys: Words;
+  /** `write`: it does not read them. `more`: it may use others, too. */
+  readonly use?: 'write' | 'more' | undefined;
+  /** Jobs with the same owner keep their order. */
+  readonly owner?: object;
+  /** The ends of other work that comes first (Patience.endOf). */
+  readonly after?: readonly Promise<number>[];
+  readonly run: (space: Keyspace) => Result;
+}
+
+/** Gives the caller of a job its result. */
+type Answer = () => void;
+
+interface Entry extends Job<Answer> {
+  readonly reject: (cause: unknown) => void;
+}
+
+interface Batch {
+  readonly entries: Entry[];
+  /** Keys and owners. */
+  readonly names: Set<string | object>;
+  readonly after: Set<Promise<number>>;
+  readonly patience: Patience;
+  readonly end: Promise<number>;
+  /** For how many more keys it has room. */
+  room: number;
+  hasBegun: boolean;
+}
+
+const entriesMax = 1024;
+/** A guess of how many keys a script uses without naming them. */
+const unnamedKeys = 2;
+/** A batch that computes for longer is divided, so that time is left for its commit. */
+const computeMsMax = 250;
+
+export class Batches {
+  readonly #db: Store;
+  readonly #waiters: Waiters;
+  /** The latest batch with each key and each owner. */
+  readonly #latest = new Map<string | object, Batch>();
+
+  constructor(db: Store, waiters: Waiters) {
+    this.#db = db;
+    this.#waiters = waiters;
+  }
+
+  /** Settles after the commit. As in Redis, a job that refuses does not disturb the others. */
+  run<Result>(job: Job<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const run = (space: Keyspace): Answer => {
+        const ended = replyOf(() => ({ result: job.run(space) }));
+        return () =>
+          'error' in ended ? reject(new RedisError(ended.error)) : resolve(ended.result);
+      };
+      this.#add({ ...job, run, reject });
+    });
+  }
+
+  #add(entry: Entry): void {
+    const { keys, owner, use, after = [] } = entry;
+    const names = owner === undefined ? keys : [...keys, owner];
+    const before = [...new Set(names.flatMap((name) => this.#latest.get(name) ?? []))];
+    const sizeIn = (batch: Batch): number =>
+      keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
+    // Joining one of two waiting batches could make them wait for each other.
+    const [waiting, second] = before.filter(({ hasBegun }) => !hasBegun);
+    const fits =
+      waiting && !second && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
+    const batch = fits ? waiting : this.#open();
+    batch.room -= sizeIn(batch);
+    batch.entries.push(entry);
+    batch.patience.renew(performance.now());
+    for (const end of after) batch.after.add(end);
+    for (const other of before) if (other !== batch) batch.after.add(other.end);
+    for (const name of names) {
+      batch.names.add(name);
+      this.#latest.set(name, batch);
+    }
+  }
+
+  #open(): Batch {
+    const batch: Batch = {
+      entries: [],
+      names: new Set(),
+      after: new Set(),
+      patience: new Patience(),
+      end: Promise.resolve().then(() => this.#execute(batch)),
+      room: limits.transactionKeysMax,
+      hasBegun: false,
+    };
+    return batch;
+  }
+
+  async #execute(batch: Batch): Promise<number> {
+    const { after, patience, entries, names } = batch;
+    for (const end of after) patience.renew(await end);
+    batch.hasBegun = true;
+    await this.#settle(entries, patience);
+    for (const name of names) if (this.#latest.get(name) === batch) this.#latest.delete(name);
+    return patience.since;
+  }
+
+  async #settle(entries: readonly Entry[], patience: Patience): Promise<void> {
+    try {
+      const { space, answers, changed } = await this.#commit(entries, patience);
+      patience.renew(performance.now());
+      for (const effect of space.afterCommit) effect();
+      // As in Redis, blocked clients are served before the writer can send its next command.
+      void this.#waiters.wake(changed).then(() => {
+        for (const answer of answers) answer();
+      });
+    } catch (cause) {
+      if (!isOutage(cause)) patience.renew(performance.now());
+      for (const part of partsAfter(cause, entries)) await this.#settle(part, patience);
+    }
+  }
+
+  #commit(entries: readonly Entry[], patience: Patience) {
+    const db = this.#db;
+    const named = new Set(entries.flatMap(({ keys, use }) => (use === 'write' ? [] : keys)));
+    const keys = [...named].slice(0, limits.transactionKeysMax).filter(isStorable);
+    return patience.limit((limit) =>
+      db.transaction(async (tx) => {
+        const source = { get: (key: string) => tx.get(key), scan: db.scan.bind(db) };
+        const { space, result } = await evaluate(source, keys, (each) => runAll(entries, each));
+        return { space, answers: result, changed: space.writeTo(tx) };
+      }, limit),
+    );
+  }
+}
+
+function isStorable(key: string): boolean {
+  return typeof replyOf(() => storeKeyOf(key)) === 'string';
+}
+
+function runAll(entries: readonly Entry[], space: Keyspace): Answer[] {
+  const endsAt = performance.now() + computeMsMax;
+  return entries.map((entry, at) => {
+    if (at > 0 && performance.now() > endsAt) throw new TooMuch();
+    try {
+      return entry.run(space);
+    } catch (cause) {
+      throw cause instanceof TooMuch ? cause : new Spoiled(entry, space, cause);
+    }
+  });
+}
+
+/** Rejects the jobs that have failed for good, and returns those that get other transactions. */
+function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[])[] {
+  if (cause instanceof Spoiled)
+    return [entries.flatMap((entry) => (entry === cause.job ? secondChance(entry, cause) : entry))];
+  const isTooLarge =
+    cause instanceof Aborted || (cause instanceof DsysError && cause.code === 'invalid-argument');
+  const half = entries.length >> 1;
+  if (isTooLarge && half > 0) return [entries.slice(0, half), entries.slice(half)];
+  for (const { reject } of entries) reject(cause);
+  return [];
+}
+
+/** A script may have run endlessly only because a key looked absent. */
+function secondChance(entry: Entry, { missedKeys, cause }: Spoiled): Entry[] {
+  const unknown = missedKeys.filter((key) => !entry.keys.includes(key));
+  const keys = [...entry.keys, ...unknown];
+  if (unknown.length > 0 && keys.length <= limits.transactionKeysMax) return [{ ...entry, keys }];
+  entry.reject(cause);
+  return [];
+}

@@ -1,0 +1,182 @@
+// What a Redis command is for this gateway: a function of a keyspace and of its arguments. The same function
+// serves a plain call, MULTI and scripts.
+
+import type { Blocked } from './blocking.ts';
+import type { Channels, Subscriber } from './channels.ts';
+import type { TimeLimit } from './key-order.ts';
+import type { Cursors, Keyspace, Store } from './keyspace.ts';
+import type { Scripts } from './lua/scripts.ts';
+import { type Protocol, RedisError, type Reply, syntaxError, type Words } from './resp.ts';
+
+export interface Command {
+  /** The number of words, or minus their minimum, as in Redis. */
+  readonly arity: number;
+  /**
+   * Decides how it is executed (execution.ts).
+   * `read`, `write`: uses keys. `script`: calls other commands.
+   * `listing`: reads which keys exist. `flush`: deletes them.
+   * `ordered`: uses no key, but follows the client's earlier commands. `instant`: need not even do that.
+   * `setting`: changes what later commands mean, so it runs alone.
+   */
+  readonly kind:
+    | 'read'
+    | 'write'
+    | 'script'
+    | 'listing'
+    | 'flush'
+    | 'ordered'
+    | 'instant'
+    | 'setting';
+  readonly keys: KeyPlaces | ((args: Words) => Words);
+  /** `args`: the words after the name. */
+  readonly run: (space: Keyspace, args: Words, client: Client) => Reply | Blocked;
+  /** Besides those that it names. */
+  readonly usesOtherKeys?: true;
+  readonly mayBlock?: true;
+  readonly isNotForScripts?: true;
+  /** It reads none of its keys. */
+  readonly isBlind?: true;
+  /** Makes one reply of those of several parts. Without it, a command cannot be divided. */
+  readonly join?: (replies: readonly Reply[]) => Reply;
+  /** The same as a single operation of the store. null: not with these arguments. */
+  readonly shortcut?: (args: Words) => Shortcut | null;
+}
+
+/** Resolves to undefined if the command needs a transaction after all. */
+export type Shortcut = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
+
+export type Commands = Readonly<Record<string, Command>>;
+
+/** A command with its arguments, whose number is right. */
+export interface Call {
+  /** In lower case, such as `get` or `client|id`. */
+  readonly name: string;
+  readonly command: Command;
+  readonly args: Words;
+}
+
+/** What commands know of a connection. */
+export interface Client extends Subscriber {
+  readonly id: number;
+  readonly shared: Shared;
+  readonly isBlocked: boolean;
+  /** Since a failover, it is connected to a replica. */
+  readonly isReadOnly: boolean;
+  name: string;
+  protocol: Protocol;
+  /** Its line in CLIENT LIST. */
+  facts(): Readonly<Record<string, string | number>>;
+  /** Ends its blocking command, with this error or as if the time were over. False: it has none. */
+  unblock(error?: RedisError): boolean;
+  /** Closes the connection after the answers so far. */
+  end(): void;
+}
+
+/** What all clients have in common, besides the keys. It ends with the process. */
+export interface Shared {
+  readonly clients: Set<Client>;
+  readonly channels: Channels;
+  readonly scripts: Scripts;
+  readonly cursors: Cursors;
+  /** What CONFIG SET has changed. */
+  readonly parameters: Map<string, string>;
+}
+
+/** The first and last word that is a key, and the distance between keys, as in Redis. */
+type KeyPlaces = readonly [first: number, last: number, step: number];
+
+export const noKeys: KeyPlaces = [0, 0, 0];
+export const twoKeys: KeyPlaces = [1, 2, 1];
+export const allKeys: KeyPlaces = [1, -1, 1];
+
+/** The argument at this position says how many keys follow. */
+export function countedKeys(at: number): (args: Words) => Words {
+  return (args) => args.slice(at + 1, at + 1 + Math.max(0, Number(args[at])));
+}
+
+export function keysOf({ command: { keys }, args }: Call): Words {
+  if (typeof keys === 'function') return keys(args);
+  const [first, last, step] = keys;
+  const words = args.slice(first - 1, last < 0 ? args.length + 1 + last : last);
+  return step === 1 ? words : words.filter((_, at) => at % step === 0);
+}
+
+/** The arguments that an arity guarantees, and any others. */
+type Args<
+  Arity extends number,
+  Known extends string[] = [],
+> = `${Arity}` extends `${'' | '-'}${[string, ...Known]['length'] & number}`
+  ? readonly [...Known, ...string[]]
+  : Args<Arity, [...Known, string]>;
+
+function definer(kind: Command['kind'], usualKeys: KeyPlaces) {
+  return <Arity extends number>(
+    arity: Arity,
+    run: (space: Keyspace, args: Args<Arity>, client: Client) => Reply | Blocked,
+    more: Partial<Command> = {},
+  ): Command => ({ arity, kind, keys: usualKeys, run: run as unknown as Command['run'], ...more });
+}
+
+export const reads = definer('read', [1, 1, 1]);
+export const writes = definer('write', [1, 1, 1]);
+export const keyless = definer('instant', noKeys);
+
+export function allWith(more: Partial<Command>, commands: Commands): Commands {
+  return Object.fromEntries(
+    Object.entries(commands).map(([name, command]) => [name, { ...command, ...more }]),
+  );
+}
+
+export function isWrite({ kind }: Command): boolean {
+  return kind === 'write' || kind === 'flush';
+}
+
+export function assertAllowed(command: Command, client: Client): void {
+  if (client.isReadOnly && isWrite(command))
+    throw new RedisError("READONLY You can't write against a read only replica.");
+}
+
+/** Reads the options of a command from left to right. */
+export class Options {
+  readonly #words: Words;
+  #at = 0;
+
+  constructor(words: Words) {
+    this.#words = words;
+  }
+
+  get left(): number {
+    return this.#words.length - this.#at;
+  }
+
+  /** Takes the next word if it is this option, and at least so many words follow it. */
+  take(name: string, following = 0): boolean {
+    const isNext = this.left > following && this.#words[this.#at]?.toUpperCase() === name;
+    if (isNext) this.#at += 1;
+    return isNext;
+  }
+
+  takeAny<Name extends string>(...names: readonly Name[]): Name | undefined {
+    return names.find((name) => this.take(name));
+  }
+
+  word(): string {
+    const word = this.#words[this.#at++];
+    if (word === undefined) throw syntaxError();
+    return word;
+  }
+
+  rest(): Words {
+    return this.#words.slice(this.#at);
+  }
+
+  end(): void {
+    if (this.left > 0) throw syntaxError();
+  }
+}
+
+export function oneOf<Name extends string>(word: string, ...names: readonly Name[]): Name {
+  const name = new Options([word]).takeAny(...names);
+  if (name === undefined) throw syntaxError();
+  return name;
+}

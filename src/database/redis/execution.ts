@@ -1,0 +1,226 @@
+// Carries out the commands of one client. A command that is one operation of the store (a read of one key,
+// SET, INCR) is sent at once, unless an earlier command may use its key. Every other command becomes part of
+// a transaction (batches.ts), after all earlier commands of the client.
+
+import { limits } from '../../core/model/limits.ts';
+import { bytesOf } from '../../foundation/wire/key-pattern.ts';
+import { Batches, type Job } from './batches.ts';
+import { Waiter, Waiters, withoutWaiting } from './blocking.ts';
+import { type Call, type Client, keysOf, type Shortcut } from './command.ts';
+import { KeyOrder, Patience } from './key-order.ts';
+import { evaluate, Inputs, isExpired, Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import { errorReply, RedisError, type Reply, type Words } from './resp.ts';
+
+/** The keys, as all clients share them. */
+export class Database {
+  readonly db: Store;
+  readonly waiters = new Waiters();
+  readonly batches: Batches;
+  /** For shortcuts that have failed. They cannot join `batches`, which may be waiting for them. */
+  readonly detours: Batches;
+
+  constructor(db: Store) {
+    this.db = db;
+    this.batches = new Batches(db, this.waiters);
+    this.detours = new Batches(db, this.waiters);
+  }
+}
+
+type Work = (space: Keyspace) => Reply;
+
+/** Stands for the keys of a script. */
+const anyKey = Symbol('any key');
+
+export class Execution {
+  /** Set while the next command of the client must not begin. Never rejects. */
+  barrier: Promise<unknown> | null = null;
+  /** Of the blocking command that runs. */
+  waiter: Waiter | null = null;
+  readonly #database: Database;
+  readonly #client: Client;
+  readonly #shortcuts = new KeyOrder();
+  /** The unfinished jobs, and the latest of them with each key. */
+  readonly #jobs = new Set<Promise<unknown>>();
+  readonly #latestJobs = new Map<string | symbol, Promise<unknown>>();
+
+  constructor(database: Database, client: Client) {
+    this.#database = database;
+    this.#client = client;
+  }
+
+  run(call: Call): Reply | Promise<Reply> {
+    const { kind, mayBlock, join } = call.command;
+    const run = this.#workOf(call);
+    const isIdle = this.#jobs.size === 0 && this.#shortcuts.isIdle;
+    if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
+    if (kind === 'setting') return this.alone(async () => withoutKeys(run));
+    if (kind === 'listing')
+      return this.alone(async () => (await evaluate(this.#database.db, [], run)).result);
+    if (kind === 'flush') return this.alone(() => this.#flush(run));
+    if (mayBlock) return this.holdBack(this.#block(call));
+    const parts = join === undefined ? [call] : partsOf(call);
+    return parts.length > 1 ? this.holdBack(this.#inParts(call, parts)) : this.#once(call);
+  }
+
+  transact<Result>(job: Job<Result>): Promise<Result> {
+    const after = this.#shortcuts.takeEnds();
+    const result = this.#database.batches.run({ ...job, owner: this, after });
+    const keys = job.use === 'more' ? [anyKey] : job.keys;
+    const forget = (): void => {
+      this.#jobs.delete(result);
+      for (const key of keys)
+        if (this.#latestJobs.get(key) === result) this.#latestJobs.delete(key);
+    };
+    this.#jobs.add(result);
+    for (const key of keys) this.#latestJobs.set(key, result);
+    result.then(forget, forget);
+    return result;
+  }
+
+  /** Runs after all earlier commands of the client, and before all later ones. */
+  alone<Result>(work: () => Promise<Result>): Promise<Result> {
+    const earlier = [...this.#jobs, ...this.#shortcuts.takeEnds()];
+    return this.holdBack(Promise.allSettled(earlier).then(work));
+  }
+
+  /** Lets later commands wait for this result. */
+  holdBack<Result>(result: Promise<Result>): Promise<Result> {
+    const open = (): void => {
+      this.barrier = null;
+    };
+    this.barrier = result.then(open, open);
+    return result;
+  }
+
+  async versionOf(key: string): Promise<number> {
+    const { db } = this.#database;
+    const stored = await new Patience().limit((limit) => db.get(storeKeyOf(key), limit));
+    const inputs = new Inputs();
+    inputs.keys.set(key, stored);
+    return new Keyspace(inputs).versionOf(key);
+  }
+
+  #workOf({ command, args }: Call): Work {
+    return (space) => withoutWaiting(command.run(space, args, this.#client));
+  }
+
+  #once(call: Call): Promise<Reply> {
+    const { name, command, args } = call;
+    const [keys, run] = [keysOf(call), this.#workOf(call)];
+    const [key = ''] = keys;
+    const isRead = command.kind === 'read' && !command.usesOtherKeys;
+    const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
+    const shortcut = isFree && (isRead ? singleRead(key, run) : command.shortcut?.(args));
+    if (!shortcut) return this.transact({ keys, use: useOf([call]), run });
+    const { db, detours } = this.#database;
+    const patience = new Patience();
+    return this.#shortcuts.run({
+      key,
+      patience,
+      read: name === 'get' ? name : null,
+      run: async () => {
+        const reply = await patience.limit((limit) => shortcut(db, storeKeyOf(key), limit));
+        return reply === undefined ? detours.run({ keys, run }) : reply;
+      },
+    });
+  }
+
+  async #block(call: Call): Promise<Reply> {
+    const [keys, waiter] = [keysOf(call), new Waiter()];
+    this.waiter = waiter;
+    this.#database.waiters.add(waiter, keys);
+    try {
+      return await waiter.run(
+        (space) => call.command.run(space, call.args, this.#client),
+        (run) => this.transact({ keys, run }),
+      );
+    } finally {
+      this.#database.waiters.remove(waiter, keys);
+      this.waiter = null;
+    }
+  }
+
+  async #inParts({ command }: Call, parts: readonly Call[]): Promise<Reply> {
+    const replies: Reply[] = [];
+    try {
+      for (const part of parts) replies.push(await this.#once(part));
+    } catch (cause) {
+      if (replies.length === 0 || command.kind === 'read') throw cause;
+      throw partlyDone(`${replies.length} of ${parts.length}`, cause);
+    }
+    return command.join?.(replies) ?? null;
+  }
+
+  /** Deletes any number of keys. The command itself only checks its arguments, on no keys. */
+  async #flush(check: Work): Promise<Reply> {
+    const reply = withoutKeys(check);
+    const all: string[] = [];
+    for await (const { key } of this.#database.db.scan()) all.push(bytesOf(key));
+    for (let at = 0; at < all.length; at += limits.transactionKeysMax) {
+      const keys = all.slice(at, at + limits.transactionKeysMax);
+      const run = (space: Keyspace): void => {
+        for (const key of keys) space.set(key, null);
+      };
+      await this.transact({ keys, use: 'write', run }).catch((cause) => {
+        throw at === 0 ? cause : partlyDone('some', cause);
+      });
+    }
+    return reply;
+  }
+}
+
+export function useOf(calls: readonly Call[]): Job<unknown>['use'] {
+  if (calls.some(({ command }) => command.usesOtherKeys)) return 'more';
+  return calls.every(({ command }) => command.isBlind) ? 'write' : undefined;
+}
+
+function withoutKeys(run: Work): Reply {
+  const space = new Keyspace();
+  const reply = run(space);
+  for (const effect of space.afterCommit) effect();
+  return reply;
+}
+
+function singleRead(key: string, run: Work): Shortcut {
+  return async (db, storeKey, limit) => {
+    const stored = await db.get(storeKey, limit);
+    const inputs = new Inputs();
+    if (isExpired(stored, inputs.now)) return undefined;
+    inputs.keys.set(key, stored);
+    return run(new Keyspace(inputs));
+  };
+}
+
+function partlyDone(count: string, cause: unknown): RedisError {
+  return new RedisError(
+    `UNKNOWN only ${count} parts of the command have taken effect for certain: ${errorReply(cause).error}`,
+  );
+}
+
+const bytesPerWord = 16;
+
+/**
+ * The command for some of its keys at a time, as many as fit into one transaction. A mistake in any of them
+ * is found before the first part begins.
+ */
+function partsOf(call: Call): readonly Call[] {
+  const { command, args } = call;
+  const step = typeof command.keys === 'function' ? 1 : command.keys[2];
+  if (args.length % step !== 0) return [call];
+  const parts: string[][] = [];
+  let bytes = 0;
+  for (let at = 0; at < args.length; at += step) {
+    const next: Words = args.slice(at, at + step);
+    storeKeyOf(next[0] ?? '');
+    const size = next.reduce((sum, { length }) => sum + length + bytesPerWord, 0);
+    const part = parts.at(-1);
+    const hasRoom =
+      part !== undefined &&
+      part.length < limits.transactionKeysMax * step &&
+      bytes + size <= limits.transactionBytesMax;
+    if (hasRoom) part.push(...next);
+    else parts.push([...next]);
+    bytes = hasRoom ? bytes + size : size + bytesPerWord;
+  }
+  return parts.map((part) => ({ ...call, args: part }));
+}

@@ -1,0 +1,310 @@
+// The item rows of a group after startup. They are decoded only when the partition needs them, which
+// makes the start faster.
+
+import type { ItemRow, StoredItems } from '../../core/model/applied-state.ts';
+import { assert } from '../../core/model/assert.ts';
+import { type GroupId, groupId } from '../../core/model/ids.ts';
+import type { Span } from '../../foundation/wire/msgpack.ts';
+import { decodeRow, itemKeySpan } from '../../foundation/wire/state-row.ts';
+import { crc32c, type DigestValue, type GroupDigest, type UndecodedItems } from './block.ts';
+import { storageFormat } from './format.ts';
+
+/** Flags of a row: the partition has taken it; the digest knows its key. */
+const taken = 1;
+const inDigest = 2;
+
+export class EngineItems implements StoredItems, UndecodedItems {
+  readonly #digest: GroupDigest;
+  #pack = new ItemPack();
+  /** For each row; allocated when the first flag is set. */
+  #flags = new Uint8Array();
+  #tombstones: number[] = [];
+  #left = 0;
+  #live = 0;
+
+  constructor(digest: GroupDigest) {
+    this.#digest = digest;
+    digest.setUndecoded(this);
+  }
+
+  get live(): number {
+    return this.#live;
+  }
+
+  add(value: Span): void {
+    this.#pack.add(value);
+    this.#digest.addWithoutKey(checksumOf(value));
+    if (isTombstone(value)) this.#tombstones.push(this.#left);
+    else this.#live += 1;
+    this.#left += 1;
+  }
+
+  take(key: string): ItemRow | null {
+    const number = this.#pack.find(key);
+    return number === null || this.#hasFlag(number, taken) ? null : this.#take(number);
+  }
+
+  takeTombstones(): readonly ItemRow[] {
+    const numbers = this.#tombstones.filter((number) => !this.#hasFlag(number, taken));
+    this.#tombstones = [];
+    return numbers.map((number) => this.#take(number));
+  }
+
+  takeRest(): readonly ItemRow[] {
+    const rows: ItemRow[] = [];
+    for (let number = 0; number < this.#pack.length; number++) {
+      if (!this.#hasFlag(number, taken)) rows.push(this.#take(number));
+    }
+    return rows;
+  }
+
+  takeChecksum(key: string): number | null {
+    const number = this.#pack.find(key);
+    if (number === null || this.#hasFlag(number, inDigest)) return null;
+    this.#setFlags(number, inDigest);
+    return checksumOf(this.#pack.value(number));
+  }
+
+  *takeChecksums(): Generator<readonly [key: string, checksum: number]> {
+    for (let number = 0; number < this.#pack.length; number++) {
+      if (this.#hasFlag(number, inDigest)) continue;
+      this.#setFlags(number, inDigest);
+      yield [this.#pack.key(number), checksumOf(this.#pack.value(number))];
+    }
+  }
+
+  #take(number: number): ItemRow {
+    const value = this.#pack.value(number);
+    const row = decodeRow(contentOf(value));
+    assert(row.kind === 'item', () => `a ${row.kind} row is stored as an item`);
+    if (!this.#hasFlag(number, inDigest)) this.#digest.setKey(row.key, checksumOf(value));
+    this.#setFlags(number, taken | inDigest);
+    if (!isTombstone(value)) this.#live -= 1;
+    this.#left -= 1;
+    if (this.#left === 0) this.#clear();
+    return row;
+  }
+
+  #hasFlag(number: number, flags: number): boolean {
+    return ((this.#flags[number] ?? 0) & flags) !== 0;
+  }
+
+  #setFlags(number: number, flags: number): void {
+    if (this.#flags.length === 0) this.#flags = new Uint8Array(this.#pack.length);
+    this.#flags[number] = (this.#flags[number] ?? 0) | flags;
+  }
+
+  /** Frees the memory after the last row was taken. */
+  #clear(): void {
+    this.#pack = new ItemPack();
+    this.#flags = new Uint8Array();
+    this.#tombstones = [];
+  }
+}
+
+/**
+ * The encoded item rows of a group, where they were found, and without an object for each row. They are
+ * sorted by key, which is the order in which the engine returns them, so a binary search finds a row.
+ */
+class ItemPack {
+  readonly #memory: Buffer[] = [];
+  readonly #starts: number[] = [];
+  readonly #ends: number[] = [];
+  #lastKey: Span | null = null;
+
+  get length(): number {
+    return this.#starts.length;
+  }
+
+  /** Throws unless `value` is an item row with a higher key than the previous one. */
+  add({ memory, start, end }: Span): void {
+    const key = itemKeySpan(memory, start + valueHeadBytes);
+    if (this.#lastKey !== null && compare(this.#lastKey, key) >= 0) {
+      throw new Error('the rows are not sorted');
+    }
+    this.#lastKey = key;
+    this.#memory.push(memory);
+    this.#starts.push(start);
+    this.#ends.push(end);
+  }
+
+  /** Returns the number of the row, or null. */
+  find(key: string): number | null {
+    const memory = Buffer.from(key, 'utf8');
+    const wanted = { memory, start: 0, end: memory.length };
+    let low = 0;
+    let high = this.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const order = compare(this.#key(middle), wanted);
+      if (order === 0) return middle;
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return null;
+  }
+
+  key(number: number): string {
+    const { memory, start, end } = this.#key(number);
+    return memory.toString('utf8', start, end);
+  }
+
+  value(number: number): Span {
+    const [memory, start, end] = [this.#memory[number], this.#starts[number], this.#ends[number]];
+    const isThere = memory !== undefined && start !== undefined && end !== undefined;
+    assert(isThere, () => `there is no row ${number}`);
+    return { memory, start, end };
+  }
+
+  #key(number: number): Span {
+    const memory = this.#memory[number];
+    const start = this.#starts[number];
+    assert(memory !== undefined && start !== undefined, () => `there is no row ${number}`);
+    return itemKeySpan(memory, start + valueHeadBytes);
+  }
+}
+
+/** Compares unsigned bytes, like the engine. */
+function compare(a: Span, b: Span): number {
+  const length = Math.min(a.end - a.start, b.end - b.start);
+  for (let i = 0; i < length; i++) {
+    const order = (a.memory[a.start + i] as number) - (b.memory[b.start + i] as number);
+    if (order !== 0) return order;
+  }
+  return a.end - a.start - (b.end - b.start);
+}
+
+/** Their positions are stored, so new kinds are only added at the end. */
+const kinds = ['mark', 'point', 'row', 'item', 'tombstone', 'drop'] as const;
+
+const groupBytes = 4;
+
+export const valueHeadBytes = 9;
+
+const digestBytes = 12;
+
+const markBytes = 10;
+
+export interface EngineValue {
+  readonly kind: (typeof kinds)[number];
+  readonly group: GroupId;
+  readonly checksum: number;
+  readonly content: Buffer;
+}
+
+/** The end of the log at the time of a batch. After a restart, the log must reach at least this far. */
+export interface LogMark {
+  readonly segment: number;
+  readonly sequence: number;
+}
+
+export const logMarkKey = Buffer.from([0xff, 0xff, 0xff, 0xff]);
+
+export function engineKey(group: GroupId, rowKey: string): Buffer {
+  const key = Buffer.allocUnsafe(groupBytes + Buffer.byteLength(rowKey));
+  key.writeUInt32BE(group, 0);
+  key.write(rowKey, groupBytes);
+  return key;
+}
+
+export function pointKey(group: GroupId): Buffer {
+  return engineKey(group, '');
+}
+
+/** Different from all row keys, which start with a letter. */
+export function dropKey(group: GroupId): Buffer {
+  return engineKey(group, '\0');
+}
+
+/**
+ * The keys and values in the storage engine. Each group has a range of keys, with its applied point
+ * first. A value also contains its kind and its group, so that a node can read all values through the
+ * library without their keys, which takes a third less time.
+ *
+ *   key     group (4 bytes, big endian), then the key of the row
+ *           … or nothing, for the applied point; or a zero byte, for the last drop of the group
+ *           ff ff ff ff, for the log mark
+ *   value   checksum (4 bytes)   kind (1)   group (4)   content
+ */
+export function encodeValue(
+  kind: EngineValue['kind'],
+  group: GroupId,
+  content: Uint8Array,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(valueHeadBytes + content.length);
+  bytes.set(content, valueHeadBytes);
+  return writeHead(kind, group, bytes);
+}
+
+/** For content that already has `valueHeadBytes` of room before it. */
+export function writeHead(kind: EngineValue['kind'], group: GroupId, bytes: Buffer): Buffer {
+  bytes[4] = kinds.indexOf(kind);
+  bytes.writeUInt32LE(group, 5);
+  bytes.writeUInt32LE(crc32c(bytes, 4), 0);
+  return bytes;
+}
+
+/** Returns null if the value is damaged. */
+export function decodeValue(bytes: Buffer): EngineValue | null {
+  const value = { memory: bytes, start: 0, end: bytes.length };
+  const kind = checkedKindOf(value);
+  if (kind === null) return null;
+  const content = contentOf(value);
+  return { kind, group: groupOf(value), checksum: checksumOf(value), content };
+}
+
+/** Returns null if the value is damaged. */
+export function checkedKindOf(value: Span): EngineValue['kind'] | null {
+  const { memory, start, end } = value;
+  if (end - start < valueHeadBytes) return null;
+  if (checksumOf(value) !== crc32c(memory, start + 4, end)) return null;
+  return kinds[memory[start + 4] ?? kinds.length] ?? null;
+}
+
+function isTombstone({ memory, start }: Span): boolean {
+  return kinds[memory[start + 4] ?? kinds.length] === 'tombstone';
+}
+
+export function checksumOf({ memory, start }: Span): number {
+  return memory.readUInt32LE(start);
+}
+
+export function groupOf({ memory, start }: Span): GroupId {
+  return groupId(memory.readUInt32LE(start + 5));
+}
+
+/** Returns a slice. */
+export function contentOf({ memory, start, end }: Span): Buffer {
+  return memory.subarray(start + valueHeadBytes, end);
+}
+
+export function encodeMark({ segment, sequence }: LogMark): Buffer {
+  const content = Buffer.alloc(markBytes + 4);
+  content.writeUInt32LE(segment, 0);
+  content.writeUIntLE(sequence, 4, 6);
+  content.writeUInt32LE(storageFormat, markBytes);
+  return content;
+}
+
+/** The first version did not write its storage format. */
+export function formatOfMark(content: Buffer): number {
+  return content.length < markBytes + 4 ? 1 : content.readUInt32LE(markBytes);
+}
+
+export function decodeMark(content: Buffer): LogMark {
+  return { segment: content.readUInt32LE(0), sequence: content.readUIntLE(4, 6) };
+}
+
+/** The digest of all rows at the applied point, then the point. */
+export function encodePoint({ count, sum }: DigestValue, point: Uint8Array): Buffer {
+  const content = Buffer.alloc(digestBytes + point.length);
+  content.writeUIntLE(count, 0, 6);
+  content.writeUInt32LE(sum, 6);
+  content.set(point, digestBytes);
+  return content;
+}
+
+export function decodePoint(content: Buffer): { digest: DigestValue; point: Buffer } {
+  const digest = { count: content.readUIntLE(0, 6), sum: content.readUInt32LE(6) };
+  return { digest, point: content.subarray(digestBytes) };
+}

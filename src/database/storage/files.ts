@@ -1,0 +1,281 @@
+// File operations of the write-ahead log. Their effect, including changes of directories, is durable
+// when the promise resolves. Tests replace them to simulate a broken disk.
+
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
+import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { monotonicMs } from '../node/clock.ts';
+
+export interface DurableFile {
+  /** Must not be called again before the promise resolves. */
+  write(bytes: Uint8Array, position: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface Files {
+  makeDirectory(path: string): Promise<void>;
+  /** Returns an empty list if the directory does not exist. */
+  list(directory: string): Promise<string[]>;
+  read(path: string): Promise<Buffer>;
+  /** Creates or replaces a file of `size` bytes, with `head` and then zeros. */
+  create(path: string, head: Uint8Array, size: number): Promise<void>;
+  /** For writes that do not change the size of the file. */
+  open(path: string): Promise<DurableFile>;
+  rename(from: string, to: string): Promise<void>;
+  remove(path: string): Promise<void>;
+}
+
+/**
+ * If the disk is fast, writing a few bytes takes less time than passing them to another thread. Meanwhile
+ * the node does nothing else, so after a slow write the next one uses a thread.
+ */
+const fewBytes = 4096;
+const fastMs = 2;
+/** On Linux a write with O_DSYNC includes the sync. Other systems need a separate one. */
+const syncsOnWrite = process.platform === 'linux';
+const zeros = Buffer.alloc(1 << 20);
+
+export const realFiles: Files = {
+  async makeDirectory(path) {
+    const made = await mkdir(path, { recursive: true });
+    if (made !== undefined) await syncDirectory(dirname(made));
+  },
+  list: (directory) => readdir(directory).catch(noneIfMissing),
+  read: (path) => readFile(path),
+  create: createFile,
+  async open(path) {
+    const flags = constants.O_RDWR | (syncsOnWrite ? constants.O_DSYNC : 0);
+    return new SyncedFile(await open(path, flags));
+  },
+  async rename(from, to) {
+    await rename(from, to);
+    await syncDirectory(dirname(to));
+  },
+  async remove(path) {
+    // On macOS, the fsync of LevelDB leaves the state that replaces this file in the cache of the drive. The
+    // sync of Node.js (F_FULLFSYNC) flushes that cache, whichever file it is called for.
+    if (process.platform === 'darwin') await syncDirectory(dirname(path));
+    await rm(path, { force: true });
+    await syncDirectory(dirname(path));
+  },
+};
+
+function noneIfMissing(error: NodeJS.ErrnoException): string[] {
+  if (error.code === 'ENOENT') return [];
+  throw error;
+}
+
+/** Makes created, renamed and removed files of the directory durable. */
+export async function syncDirectory(path: string): Promise<void> {
+  const handle = await open(path, 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Writes the head last, as a proof that the rest is complete. */
+async function createFile(path: string, head: Uint8Array, size: number): Promise<void> {
+  const handle = await open(path, 'w');
+  try {
+    for (let at = 0; at < size; at += zeros.length) {
+      await writeAll(handle, zeros.subarray(0, Math.min(zeros.length, size - at)), at);
+    }
+    await handle.sync();
+    await writeAll(handle, head, 0);
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+  await syncDirectory(dirname(path));
+}
+
+class SyncedFile implements DurableFile {
+  readonly #handle: FileHandle;
+  #isFast = false;
+
+  constructor(handle: FileHandle) {
+    this.#handle = handle;
+  }
+
+  async write(bytes: Uint8Array, position: number): Promise<void> {
+    const began = monotonicMs();
+    if (syncsOnWrite && this.#isFast && bytes.length <= fewBytes) {
+      // The messages of this turn leave first.
+      await null;
+      writeAllSync(this.#handle, bytes, position);
+    } else {
+      await writeAll(this.#handle, bytes, position);
+      if (!syncsOnWrite) await this.#handle.sync();
+    }
+    this.#isFast = monotonicMs() - began < fastMs;
+  }
+
+  close(): Promise<void> {
+    return this.#handle.close();
+  }
+}
+
+function writeAllSync({ fd }: FileHandle, bytes: Uint8Array, position: number): void {
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+}
+
+/** A single write may be incomplete. */
+async function writeAll(handle: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
+  for (let done = 0; done < bytes.length; ) {
+    const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, position + done);
+    done += bytesWritten;
+  }
+}
+
+/**
+ * The errors of disks and of the storage engine, as users see them.
+ *
+ * The first failed write of a storage. It is final: after a failed fsync the content of the disk is
+ * unknown, so all later writes fail with the same error.
+ */
+export class DiskFailure {
+  #error: unknown = null;
+
+  get error(): unknown {
+    return this.#error;
+  }
+
+  /** Returns the first error. Errors without a code are bugs, and stay as they are. */
+  latch(cause: unknown): unknown {
+    this.#error ??= codesOf(cause).length === 0 ? cause : diskError(cause);
+    return this.#error;
+  }
+
+  check(): void {
+    if (this.#error !== null) throw this.#error;
+  }
+}
+
+export function diskError(cause: unknown): DsysError {
+  if (cause instanceof DsysError) return cause;
+  const why = messageOf(cause);
+  const isFull = /ENOSPC|EDQUOT|No space left|Disk quota/i.test(why);
+  const what = isFull ? 'the disk is full' : 'the disk reported an error';
+  return new DsysError({
+    code: isFull ? 'disk-full' : 'disk-failed',
+    message: `${what}: ${why}; acknowledged writes are safe`,
+    hint: isFull
+      ? advice`free some space, then start the node again: ${dsys`start`}`
+      : 'check the disk (dmesg); then start the node again, or replace it',
+    cause,
+  });
+}
+
+/** `directory` is that of the node, whose name is the last part. */
+export function corrupt(directory: string, message: string, cause?: unknown): DsysError {
+  return new DsysError({
+    code: 'storage-corrupt',
+    message,
+    hint: advice`replace the node: ${dsys`replace ${basename(directory)}`}`,
+    cause,
+  });
+}
+
+/** `location` is the directory of the engine. `finding` is damage that was found before. */
+export function engineError(
+  { directory, location }: { readonly directory: string; readonly location: string },
+  cause: unknown,
+  finding: string | null = null,
+): DsysError {
+  if (cause instanceof DsysError && finding === null) return cause;
+  if (codesOf(cause).includes('LEVEL_LOCKED')) {
+    return new DsysError({
+      code: 'storage-locked',
+      message: `another process uses ${directory}`,
+      hint: advice`the node is already running: ${dsys`status`}`,
+      cause,
+    });
+  }
+  const why = messageOf(cause);
+  if (/\b(ENOSPC|EIO|EROFS|EACCES|EMFILE)\b|No space left|Input\/output|denied/i.test(why)) {
+    return diskError(cause);
+  }
+  return corrupt(directory, `${finding ?? `${location} is damaged`}: ${why}`, cause);
+}
+
+/** Includes the causes, where the engine puts the message of the operating system. */
+export function messageOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const { cause } = error;
+  return cause === undefined ? error.message : `${error.message}: ${messageOf(cause)}`;
+}
+
+function codesOf(error: unknown): string[] {
+  if (!(error instanceof Error)) return [];
+  const { code } = error as { code?: unknown };
+  return [...(typeof code === 'string' ? [code] : []), ...codesOf(error.cause)];
+}
+
+/** The last block that is certainly on the disk ends at `end`. */
+export interface LogEnd {
+  readonly path: string;
+  readonly end: number;
+}
+
+interface Request {
+  /** The process that must fail. */
+  readonly pid: number;
+  /** Added by the process. */
+  readonly log?: LogEnd | null;
+}
+
+const zeroBytes = new Uint8Array(1 << 16);
+
+/**
+ * Simulates a power failure of one node, for `dsys kill --lose-unsynced`. A killed process leaves everything
+ * that it has written, because the operating system still has it. So the node records where its synced log
+ * ends and kills itself, and its next start erases the rest.
+ *
+ * Ends this process if a command has requested it. `directory` is that of the node.
+ */
+export function failIfRequested(directory: string, logEnd: () => LogEnd | null): void {
+  const path = requestPath(directory);
+  if (!existsSync(path)) return;
+  const { pid } = JSON.parse(readFileSync(path, 'utf8')) as Request;
+  if (pid !== process.pid) return;
+  writeFileSync(path, `${JSON.stringify({ pid, log: logEnd() })}\n`);
+  process.kill(pid, 'SIGKILL');
+}
+
+/** Called before the storage is opened. */
+export function eraseUnsynced(directory: string): void {
+  const path = requestPath(directory);
+  if (!existsSync(path)) return;
+  const { log } = JSON.parse(readFileSync(path, 'utf8')) as Request;
+  if (log && existsSync(log.path)) eraseFrom(log);
+  rmSync(path);
+}
+
+function requestPath(directory: string): string {
+  return join(directory, 'power-cut.json');
+}
+
+/** The unused rest of a log file contains zeros. */
+function eraseFrom({ path, end }: LogEnd): void {
+  const file = openSync(path, 'r+');
+  const { size } = statSync(path);
+  for (let at = end; at < size; at += zeroBytes.length)
+    writeSync(file, zeroBytes, 0, Math.min(zeroBytes.length, size - at), at);
+  fsyncSync(file);
+  closeSync(file);
+}

@@ -1,0 +1,141 @@
+// Atomic replacement of small files: write a temporary file, then rename it. The durable variant
+// also syncs the file and its directory, because otherwise a power failure can leave an empty file
+// or none.
+
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { open, readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { DsysError } from './errors.ts';
+import { decodeText } from './input/text-file.ts';
+
+/**
+ * Replaces the file atomically and durably. `syncOthers` runs before the rename, so that the new
+ * file never appears before the files that it depends on.
+ */
+export async function writeFileDurably(
+  path: string,
+  text: string,
+  syncOthers: () => Promise<unknown> = async () => {},
+): Promise<void> {
+  const draft = writeDraft(path, text);
+  try {
+    await Promise.all([syncAll([draft]), syncOthers()]);
+    renameSync(draft, path);
+  } catch (cause) {
+    rmSync(draft, { force: true });
+    throw cause;
+  }
+  await syncAll([dirname(path)]);
+}
+
+/** Replaces the file atomically, but not durably: a power failure may leave it empty. */
+export function writeFileWhole(path: string, text: string): void {
+  const draft = writeDraft(path, text);
+  try {
+    renameSync(draft, path);
+  } catch (cause) {
+    rmSync(draft, { force: true });
+    throw cause;
+  }
+}
+
+/** Syncs files and directories in parallel, which lets the disk combine the writes. */
+export async function syncAll(paths: readonly string[]): Promise<void> {
+  await Promise.all(paths.map(syncOne));
+}
+
+/** Syncs a directory and everything in it. */
+export async function syncTree(directory: string): Promise<void> {
+  const entries = await readdir(directory, { withFileTypes: true, recursive: true });
+  await syncAll([directory, ...entries.map((entry) => join(entry.parentPath, entry.name))]);
+}
+
+async function syncOne(path: string): Promise<void> {
+  const handle = await open(path, 'r');
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Leaves no partial file if the disk is full. */
+function writeDraft(path: string, text: string): string {
+  const draft = `${path}.${process.pid}.tmp`;
+  try {
+    writeFileSync(draft, text, { mode: 0o600 });
+    return draft;
+  } catch (cause) {
+    rmSync(draft, { force: true });
+    throw cause;
+  }
+}
+
+/** The content of the file, or null if it does not exist. */
+export function readTextIfAny(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (cause) {
+    if (isMissing(cause)) return null;
+    throw cause;
+  }
+}
+
+/** The text of a file that the user named. `expected` says what the file should be. */
+export function readGivenFile(path: string, expected: string): string {
+  return decodeText(readGivenBytes(path, expected), path);
+}
+
+export function readGivenBytes(path: string, expected: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: isMissing(cause) ? `${path} does not exist` : `cannot read ${path}: ${why}`,
+      hint: `use the path of ${expected}`,
+      cause,
+    });
+  }
+}
+
+/** Writes a file that the user named. */
+export function writeGivenFile(path: string, text: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: `cannot write ${path}: ${why}`,
+      hint: 'use a file in a directory that exists and can be written',
+      cause,
+    });
+  }
+}
+
+/** The JSON object in the file, or null if there is none. */
+export function readJsonObjectIfAny(path: string): Readonly<Record<string, unknown>> | null {
+  const text = readTextIfAny(path);
+  return text === null ? null : jsonObjectIn(text);
+}
+
+/** null: the text is something else. */
+export function jsonObjectIn(text: string): Readonly<Record<string, unknown>> | null {
+  try {
+    const value: unknown = JSON.parse(text);
+    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : null;
+  } catch {
+    return null;
+  }
+}
+
+export function isMissing(cause: unknown): boolean {
+  return hasCode(cause, 'ENOENT');
+}
+
+/** Errors of the system are no instances of this program's `Error` if jest runs it. */
+export function hasCode(cause: unknown, code: string): boolean {
+  return typeof cause === 'object' && cause !== null && 'code' in cause && cause.code === code;
+}

@@ -1,0 +1,285 @@
+// File layout: DSYS_HOME (default ~/.dsys) has one directory per cluster, and each of these one
+// directory per node. Also selects the cluster of a command: --name, DSYS_CLUSTER, ./dsys.yaml, the
+// one selected by `dsys use`, or the only one.
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
+import { didYouMean } from '../did-you-mean.ts';
+import { type Advice, advice, DsysError, dsys } from '../errors.ts';
+import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
+import { readConfigFile } from './settings.ts';
+
+export interface ClusterPaths {
+  readonly name: string;
+  readonly root: string;
+  readonly clusterFile: string;
+  readonly keys: string;
+  readonly events: string;
+  /** What a lesson has said on this cluster. */
+  readonly passages: string;
+  readonly faults: string;
+  /** Recorded runs of workloads. */
+  readonly runs: string;
+  /** Exists while `dsys record` is on. */
+  readonly recording: string;
+  /** The program of the nodes, if it is not the usual one (`dsys up --bug`). */
+  readonly program: string;
+}
+
+export interface NodePaths {
+  readonly root: string;
+  readonly identity: string;
+  readonly wal: string;
+  readonly state: string;
+  readonly log: string;
+  readonly pid: string;
+  readonly exit: string;
+  /** Of a server of the user: its exit status, as a shell reports it. */
+  readonly exitStatus: string;
+  readonly lastAction: string;
+  readonly faultsSeen: string;
+  readonly powerCut: string;
+  /** The port at which the node serves its metrics, as text. */
+  readonly metricsPort: string;
+}
+
+/** Holds the name of the default cluster. */
+const usedFile = 'current';
+const snapshots = 'snapshots';
+/** No cluster can have these names. */
+const reserved = [usedFile, snapshots];
+
+/** May not exist yet. */
+export function homeDirectory(): string {
+  return resolve(process.env.DSYS_HOME || join(homedir(), '.dsys'));
+}
+
+export function clusterPaths(name: string, home = homeDirectory()): ClusterPaths {
+  const root = join(home, assertClusterName(name));
+  return {
+    name,
+    root,
+    clusterFile: join(root, 'cluster.json'),
+    keys: join(root, 'keys'),
+    events: join(root, 'events.jsonl'),
+    passages: join(root, 'passages.jsonl'),
+    faults: join(root, 'faults.json'),
+    runs: join(root, 'runs'),
+    recording: join(root, 'recording'),
+    program: join(root, 'node.cjs'),
+  };
+}
+
+export function snapshotDirectory(): string {
+  return join(homeDirectory(), snapshots);
+}
+
+export function nodePaths(cluster: ClusterPaths, node: string): NodePaths {
+  const root = join(cluster.root, node);
+  const at = (file: string): string => join(root, file);
+  return {
+    root,
+    identity: at('identity.json'),
+    wal: at('wal'),
+    state: at('state'),
+    log: at('node.log'),
+    pid: at('pid'),
+    exit: at('exit.json'),
+    exitStatus: at('exit-status'),
+    lastAction: at('last-action.json'),
+    faultsSeen: at('faults-seen.json'),
+    powerCut: at('power-cut.json'),
+    metricsPort: at('metrics-port'),
+  };
+}
+
+/** Sorted names of all clusters. */
+export function clusterNames(home = homeDirectory()): string[] {
+  return entriesOf(home)
+    .filter((name) => isThere(join(home, name, 'cluster.json')))
+    .sort();
+}
+
+/**
+ * The cluster that a command or program works on; throws if it does not exist. ./dsys.yaml is ignored
+ * if `home` is given, because it belongs to the clusters in DSYS_HOME.
+ */
+export async function resolveCluster(
+  name: string | undefined,
+  home?: string,
+): Promise<ClusterPaths> {
+  const directory = home ?? homeDirectory();
+  const choice = await choiceOf(name, home);
+  const names = clusterNames(directory);
+  const found = choice?.name ?? (names.length === 1 ? names[0] : undefined);
+  if (found !== undefined && names.includes(found)) return clusterPaths(found, directory);
+  throw clusterNotFound(choice, { home: directory, names });
+}
+
+export const defaultName = 'lab';
+
+/**
+ * The cluster that `dsys up` creates or resumes: always the one that other commands would use. null if
+ * none is selected and none exists.
+ */
+export async function nameToStart(name: string | undefined): Promise<string | null> {
+  const choice = await choiceOf(name);
+  if (choice !== null) return choice.name;
+  const names = clusterNames();
+  if (names.length < 2) return names[0] ?? null;
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `several clusters exist, and none is selected: ${names.join(', ')}`,
+    hint: [
+      advice`start one: ${dsys`up --name ${names.slice(0, 1)}`}; `,
+      advice`or create another: ${dsys`up --name NAME`}`,
+    ],
+    details: { cluster: null, clusters: names },
+  });
+}
+
+interface Choice {
+  readonly name: string;
+  /** What selected the cluster, if the user may not be aware of it. */
+  readonly by: 'DSYS_CLUSTER' | './dsys.yaml' | null;
+}
+
+async function choiceOf(name: string | undefined, home?: string): Promise<Choice | null> {
+  if (name !== undefined) return { name, by: null };
+  const { DSYS_CLUSTER: variable } = process.env;
+  if (variable) return { name: variable, by: 'DSYS_CLUSTER' };
+  const configured = home === undefined ? (await readConfigFile())?.name : undefined;
+  if (configured !== undefined) return { name: configured, by: './dsys.yaml' };
+  const used = usedCluster(home);
+  return used === null ? null : { name: used, by: null };
+}
+
+/** Set for the commands of `dsys serve`, whose caller is not the user of the terminal. */
+export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';
+
+/** Makes this the default cluster. Returns the one that was it before, if that was another one. */
+export function useCluster(name: string): string | null {
+  const before = defaultBefore(name) ?? name;
+  writeFileWhole(join(homeDirectory(), usedFile), `${name}\n`);
+  return before === name ? null : before;
+}
+
+/** What the default was before this cluster existed. The only cluster is the default without being chosen. */
+export function defaultBefore(name: string): string | null {
+  const [only = null, ...more] = clusterNames().filter((other) => other !== name);
+  return usedCluster() ?? (more.length === 0 ? only : null);
+}
+
+/** The name of the cluster that commands use here without --name. */
+export async function selectedCluster(): Promise<string | null> {
+  return (await choiceOf(undefined))?.name ?? null;
+}
+
+/** True if commands find a cluster here without --name. */
+export async function hasCluster(): Promise<boolean> {
+  const [selected, names] = [await selectedCluster(), clusterNames()];
+  return selected === null ? names.length === 1 : names.includes(selected);
+}
+
+/** What selects another cluster than this one for later commands, or null. */
+export async function selectedInstead(name: string): Promise<string | null> {
+  const choice = await choiceOf(undefined);
+  return choice === null || choice.name === name ? null : `${choice.name} (${choice.by})`;
+}
+
+/** The default cluster, if it still exists. */
+export function usedCluster(home = homeDirectory()): string | null {
+  try {
+    const name = readFileSync(join(home, usedFile), 'utf8').trim();
+    return clusterNames(home).includes(name) ? name : null;
+  } catch {
+    return null;
+  }
+}
+
+function clusterNotFound(
+  choice: Choice | null,
+  { home, names }: { readonly home: string; readonly names: readonly string[] },
+): DsysError {
+  const there = names.length === 0 ? '' : `; existing clusters: ${names.join(', ')}`;
+  const by = choice?.by ? `, selected by ${choice.by},` : '';
+  const none =
+    there === '' ? `no cluster exists in ${home}` : `several clusters exist${there.slice(1)}`;
+  return new DsysError({
+    code: 'cluster-not-found',
+    message:
+      choice === null ? none : `cluster "${choice.name}"${by} does not exist in ${home}${there}`,
+    hint: notFoundHint(choice, names),
+    details: { cluster: choice?.name ?? null, clusters: names },
+  });
+}
+
+function notFoundHint(choice: Choice | null, names: readonly string[]): Advice {
+  const similar = choice === null ? null : didYouMean(choice.name, names);
+  if (choice?.by) return advice`create it: ${dsys`up`}; or use another one: --name NAME`;
+  if (similar !== null) return advice`did you mean ${similar}? ${dsys`use ${similar}`}`;
+  return names.length === 0
+    ? advice`create one: ${dsys`up --nodes 3`}`
+    : advice`select one: ${dsys`use NAME`}`;
+}
+
+export function assertClusterName(name: string): string {
+  if (/^[a-z0-9][a-z0-9_-]{0,31}$/i.test(name) && !reserved.includes(name)) return name;
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `${JSON.stringify(name)} is not a valid cluster name: use 1 to 32 letters, digits, "-" or "_"`,
+    hint: advice`choose another name: ${dsys`up --name lab`}`,
+  });
+}
+
+/** Empty only if the directory does not exist; other errors are thrown. */
+function entriesOf(directory: string): string[] {
+  try {
+    return readdirSync(directory);
+  } catch (cause) {
+    if (isMissing(cause)) return [];
+    throw new DsysError({
+      code: 'home-unusable',
+      message: `cannot read ${directory}: ${cause instanceof Error ? cause.message : cause}`,
+      hint: 'set DSYS_HOME to a readable directory',
+      cause,
+    });
+  }
+}
+
+/** True also for a file that this user cannot access. */
+function isThere(path: string): boolean {
+  try {
+    statSync(path);
+    return true;
+  } catch (cause) {
+    return !isMissing(cause) && !hasCode(cause, 'ENOTDIR');
+  }
+}
+
+/** Reads cluster.json, for commands and for the client library. */
+export function readClusterFile(paths: ClusterPaths): ClusterFile {
+  const { name, clusterFile } = paths;
+  const text = readText(clusterFile);
+  if (text !== null) return parseClusterFile(text, clusterFile);
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `cluster "${name}" does not exist (no ${clusterFile})`,
+    hint: advice`create it: ${dsys`up --name ${name}`}`,
+  });
+}
+
+function readText(path: string): string | null {
+  try {
+    return readTextIfAny(path);
+  } catch (cause) {
+    throw new DsysError({
+      code: 'home-unusable',
+      message: `cannot read ${path}: ${cause instanceof Error ? cause.message : cause}`,
+      hint: advice`check the permissions of the file; ${dsys`doctor`} checks this machine`,
+      cause,
+    });
+  }
+}

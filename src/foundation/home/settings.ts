@@ -1,0 +1,245 @@
+// The settings of a cluster, from the flags of commands and from dsys.yaml, which are parsed alike.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { consensusNames } from '../../core/model/configuration.ts';
+import { type ConflictRules, conflictPolicies } from '../../core/model/control-row.ts';
+import { hasCode, isMissing } from '../atomic-files.ts';
+import { didYouMean } from '../did-you-mean.ts';
+import { type Advice, advice, DsysError, dsys } from '../errors.ts';
+import { decodeText } from '../input/text-file.ts';
+import { packageRoot } from '../package.ts';
+import { isExtension, parseYaml } from './yaml.ts';
+
+interface Range {
+  readonly min: number;
+  readonly max: number;
+}
+
+export const ranges = {
+  nodes: { min: 1, max: 30 },
+  replication: { min: 1, max: 9 },
+  partitions: { min: 1, max: 1024 },
+  basePort: { min: 1024, max: 65_000 },
+  redis: { min: 1024, max: 65_535 },
+} as const satisfies Record<string, Range>;
+
+export function parseWhole(text: string, { min, max }: Range): number {
+  const number = Number(text);
+  if (/^-?\d+$/.test(text) && number >= min && number <= max) return number;
+  throw invalid(`${JSON.stringify(text)} is not a whole number from ${min} to ${max}`, {
+    hint: 'use a number in this range',
+  });
+}
+
+/** The amount of an increment in a file, which may also be written as `+5` or `1e3`. */
+export function parseDelta(text: string): number {
+  if (Number.isSafeInteger(Number(text))) return Number(text);
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `the increment must be an integer within ±(2^53 - 1), not ${text}`,
+    hint: 'store larger numbers as text, with put',
+  });
+}
+
+const unitMs: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  '': 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+/** Within the range of Node's timers. */
+const durationMsMax = 24 * 3_600_000;
+
+/** `250ms`, `2s`, `1.5m`, `1h` or `1d`; a number without a unit means seconds. 0: it is no duration. */
+export function millisecondsIn(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d|)$/.exec(text.trim());
+  return match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
+}
+
+/** For example `1d 2h 30m`. */
+export function exactDuration(ms: number): string {
+  const units = ['d', 'h', 'm', 's', 'ms'];
+  const sizeAt = (at: number): number => unitMs[units[at] ?? 'none'] ?? Number.POSITIVE_INFINITY;
+  const parts = units.map((unit, at) => `${Math.floor((ms % sizeAt(at - 1)) / sizeAt(at))}${unit}`);
+  return parts.filter((part) => !part.startsWith('0')).join(' ');
+}
+
+export function parseDuration(text: string): number {
+  const ms = millisecondsIn(text);
+  if (ms > 0 && ms <= durationMsMax) return ms;
+  throw invalid(`${JSON.stringify(text)} is not a valid duration`, {
+    hint: 'use a number with a unit, such as 250ms, 2s or 1m; at most 24h',
+  });
+}
+
+export function parseZone(text: string): string {
+  if (/^[\p{L}\p{N}._:/-]{1,64}$/u.test(text)) return text;
+  throw invalid(`${JSON.stringify(text)} is not a valid zone name`, {
+    hint: 'use up to 64 letters, digits or . _ : / -',
+  });
+}
+
+export const leaderChoices = ['together', 'spread'] as const;
+
+export const engineNames = ['dsys', 'etcd'] as const;
+export type EngineName = (typeof engineNames)[number];
+
+const parseChoice =
+  <Choice extends string>(choices: readonly Choice[]) =>
+  (text: string): Choice => {
+    const choice = choices.find((each) => each === text);
+    if (choice !== undefined) return choice;
+    throw invalid(`${JSON.stringify(text)} is not a valid choice`, {
+      hint: `use ${choices.join(' or ')}`,
+    });
+  };
+
+const parseLeaders = parseChoice(leaderChoices);
+const parseEngine = parseChoice(engineNames);
+const parseConsensus = parseChoice(consensusNames);
+
+/** `siblings` for all keys, or a policy for each prefix: `{"cart:": "siblings"}` */
+export function parseConflicts(text: string): ConflictRules {
+  const rules = text.startsWith('{') ? (JSON.parse(text) as Record<string, unknown>) : { '': text };
+  for (const [prefix, policy] of Object.entries(rules)) {
+    if (conflictPolicies.some((each) => each === policy)) continue;
+    throw invalid(`${JSON.stringify(policy)} is not a conflict policy (keys "${prefix}…")`, {
+      hint: `use ${conflictPolicies.join(', ')}`,
+    });
+  }
+  return rules as ConflictRules;
+}
+
+/** `a,b,c` */
+export function parseZones(text: string): readonly string[] {
+  return text.split(',').map((zone) => parseZone(zone.trim()));
+}
+
+function invalid(message: string, { hint }: { readonly hint: string }): DsysError {
+  return new DsysError({ code: 'usage', message, hint });
+}
+
+/** Every setting is parsed like the flag of the same name. */
+const parsers = {
+  name: (text: string) => text,
+  nodes: (text: string) => parseWhole(text, ranges.nodes),
+  replication: (text: string) => parseWhole(text, ranges.replication),
+  partitions: (text: string) => parseWhole(text, ranges.partitions),
+  basePort: (text: string) => parseWhole(text, ranges.basePort),
+  redis: (text: string) => parseWhole(text, ranges.redis),
+  leaders: parseLeaders,
+  engine: parseEngine,
+  consensus: parseConsensus,
+  zones: parseZones,
+  deadNodeTimeout: parseDuration,
+  conflicts: parseConflicts,
+};
+
+export const settingNames = Object.keys(parsers);
+
+export type ClusterConfig = {
+  readonly [Name in keyof typeof parsers]?: ReturnType<(typeof parsers)[Name]>;
+};
+
+/**
+ * Reads and creates dsys.yaml, which holds the flags of `dsys up` for a project. Reads `path`, or
+ * ./dsys.yaml if it exists. Throws if an explicit `path` does not exist.
+ */
+export async function readConfigFile(path?: string): Promise<ClusterConfig | null> {
+  const file = resolve(path ?? 'dsys.yaml');
+  const text = readText(file);
+  if (text !== null) return parseConfig(text, file);
+  if (path === undefined) return null;
+  throw invalidFile(file, 'file not found', 'check the path, or omit --config');
+}
+
+function readText(file: string): string | null {
+  try {
+    return decodeText(readFileSync(file), file);
+  } catch (cause) {
+    if (isMissing(cause)) return null;
+    if (cause instanceof DsysError) throw cause.with({ code: 'config-invalid' });
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw invalidFile(
+      file,
+      `cannot read the file: ${reason}`,
+      'check its permissions, or delete it',
+    );
+  }
+}
+
+/** `file` is only used in error messages. */
+export async function parseConfig(text: string, file: string): Promise<ClusterConfig> {
+  const { value } = await parseYaml(text, file, { hint: 'use lines such as `nodes: 3`' });
+  if (value === null || value === undefined) return {};
+  if (typeof value !== 'object' || Array.isArray(value))
+    throw invalidFile(
+      file,
+      'the file must contain settings such as `nodes: 3`',
+      advice`see ${dsys`up --help`}`,
+    );
+  return Object.fromEntries(
+    Object.entries(value)
+      .filter(([name]) => !isExtension(name))
+      .map(([name, found]) => [name, parseSetting(file, name, found)]),
+  );
+}
+
+/** `file` is only used in error messages. */
+export function parseSetting(file: string, name: string, found: unknown): unknown {
+  if (!settingNames.includes(name)) {
+    const similar = didYouMean(name, settingNames);
+    const hint =
+      similar === null
+        ? `available settings: ${settingNames.join(', ')}`
+        : `did you mean ${similar}?`;
+    throw invalidFile(file, `unknown setting ${JSON.stringify(name)}`, hint);
+  }
+  const isTable = name === 'conflicts' && typeof found === 'object';
+  if (!['string', 'number', 'boolean'].includes(typeof found) && !isTable)
+    throw invalidFile(file, `${name} must be text or a number`, advice`see ${dsys`up --help`}`);
+  try {
+    return parsers[name as keyof typeof parsers](isTable ? JSON.stringify(found) : String(found));
+  } catch (cause) {
+    if (!(cause instanceof DsysError)) throw cause;
+    throw invalidFile(file, `${name}: ${cause.message}`, cause.advice);
+  }
+}
+
+/** Copies the template to ./dsys.yaml and returns its path. Never overwrites a file. */
+export function createConfigFile(): string {
+  const path = resolve('dsys.yaml');
+  try {
+    const template = readFileSync(join(packageRoot(), 'templates/dsys.yaml'), 'utf8');
+    const text = template.replace(/^name: .*$/m, `name: ${nameOf(dirname(path))}`);
+    writeFileSync(path, text, { flag: 'wx' });
+    return path;
+  } catch (cause) {
+    const exists = hasCode(cause, 'EEXIST');
+    if (!exists) throw cause;
+    throw new DsysError({
+      code: 'already-exists',
+      message: `${path} already exists`,
+      hint: 'edit it, or delete it first',
+    });
+  }
+}
+
+/** Two projects should not share a cluster by accident. */
+function nameOf(directory: string): string {
+  const name = basename(directory)
+    .normalize('NFKD')
+    .replace(/\p{M}/gu, '')
+    .replace(/[^A-Za-z0-9_-]+/g, '-')
+    .replace(/^-+/, '')
+    .slice(0, 32)
+    .replace(/-+$/, '');
+  return name === '' ? 'lab' : name;
+}
+
+function invalidFile(file: string, message: string, hint: Advice): DsysError {
+  return new DsysError({ code: 'config-invalid', message: `${file}: ${message}`, hint });
+}

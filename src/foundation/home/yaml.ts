@@ -1,0 +1,215 @@
+// Parses YAML with the line of every value. The only file that imports `yaml`, which is loaded when it is
+// needed. Names and versions often look like numbers, so a number has the text that was typed: 1.10 is
+// not 1.1. Anchors, and `<<` to include one, work as in Docker Compose.
+
+import type { Document } from 'yaml';
+import { didYouMean } from '../did-you-mean.ts';
+import { DsysError } from '../errors.ts';
+import {
+  findStrayInSyntax,
+  findStrayInWord,
+  type StrayCharacter,
+  strayHint,
+} from '../input/characters.ts';
+
+type Path = readonly (string | number)[];
+
+interface YamlFile {
+  readonly value: unknown;
+  /** The line of the key or list item at this path, or of the closest one that exists. From 1. */
+  lineOf(path: Path): number;
+}
+
+export interface YamlOptions {
+  /** For errors that have no better one. */
+  readonly hint?: string;
+  /** Keys whose values are only shown to people, so they may contain any character. */
+  readonly proseKeys?: readonly string[];
+}
+
+/** `file` is only used in error messages. Throws `config-invalid`. */
+export async function parseYaml(
+  text: string,
+  file: string,
+  { hint = '', proseKeys = [] }: YamlOptions = {},
+): Promise<YamlFile> {
+  const { isMap, isNode, isPair, isScalar, LineCounter, parseDocument, visit } = await import(
+    'yaml'
+  );
+  const lines = new LineCounter();
+  const document = parseDocument(text, { lineCounter: lines, merge: true });
+  const refuse = (stray: StrayCharacter | null, offset: number): void => {
+    if (stray !== null) throw strayInYaml(stray, file, lines.linePos(offset + stray.index).line);
+  };
+  const isProse = (parent: unknown): boolean =>
+    isPair(parent) && proseKeys.includes(String(parent.key));
+  visit(document, {
+    Scalar: (role, scalar, parents) => {
+      scalar.value = asTyped(scalar.value, scalar.source);
+      if (scalar.type !== 'PLAIN' || (role !== 'key' && parents.some(isProse))) return;
+      const [start = 0, end = 0] = scalar.range ?? [];
+      refuse(findStrayInWord(text.slice(start, end)), start);
+    },
+  });
+  const [error] = document.errors;
+  if (error !== undefined) {
+    const { line } = lines.linePos(error.pos[0]);
+    refuse(findStrayInSyntax(text.split('\n')[line - 1] ?? ''), lines.lineStarts[line - 1] ?? 0);
+    throw invalidYaml(error, file, hint);
+  }
+  return {
+    value: resolvedValue(document, file, hint),
+    lineOf(path) {
+      for (let length = path.length; length > 0; length--) {
+        const parent = document.getIn(path.slice(0, length - 1), true);
+        const at = path[length - 1];
+        const key = isMap(parent)
+          ? parent.items.find(({ key }) => isScalar(key) && String(key.value) === String(at))?.key
+          : null;
+        const node = key ?? document.getIn(path.slice(0, length), true);
+        if (isNode(node) && node.range) return lines.linePos(node.range[0]).line;
+      }
+      return 1;
+    },
+  };
+}
+
+/** An alias without its anchor is only noticed here. */
+function resolvedValue(document: Document, file: string, hint: string): unknown {
+  try {
+    return document.toJS();
+  } catch (cause) {
+    throw cause instanceof Error ? invalidYaml(cause, file, hint) : cause;
+  }
+}
+
+function invalidYaml(cause: Error, file: string, hint: string): DsysError {
+  const [reason = ''] = cause.message.split('\n');
+  const message = `${file}: invalid YAML: ${reason.replace(/:$/, '')}`;
+  return new DsysError({ code: 'config-invalid', message, hint, cause });
+}
+
+function strayInYaml({ name }: StrayCharacter, file: string, line: number): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `${file}, line ${line}: ${name} outside of quotes`,
+    hint: `${strayHint}; to keep it in a key or value, put that in double quotes`,
+    details: { file, line },
+  });
+}
+
+/** Keeps a number or truth value only if it is written in its usual form. */
+function asTyped(value: unknown, source: string | undefined): unknown {
+  const isText = typeof value !== 'number' && typeof value !== 'boolean';
+  return isText || source === undefined || String(value) === source ? value : source;
+}
+
+/** Top-level keys that only hold anchors, as in Docker Compose. */
+export function isExtension(name: string): boolean {
+  return name.startsWith('x-');
+}
+
+interface Source extends Pick<YamlFile, 'lineOf'> {
+  readonly file: string;
+  /** For errors that have no better one. */
+  readonly hint: string;
+}
+
+export async function readYaml(
+  text: string,
+  file: string,
+  options: Required<YamlOptions>,
+): Promise<YamlValue> {
+  const { value, lineOf } = await parseYaml(text, file, options);
+  return new YamlValue({ file, hint: options.hint, lineOf }, value, []);
+}
+
+/** A value at its place in a file. If it is not what is asked for, `config-invalid` names its line. */
+export class YamlValue {
+  /** undefined: it is missing. */
+  readonly value: unknown;
+  readonly #source: Source;
+  readonly #path: Path;
+
+  constructor(source: Source, value: unknown, path: Path) {
+    this.value = value;
+    this.#source = source;
+    this.#path = path;
+  }
+
+  get line(): number {
+    return this.#source.lineOf(this.#path);
+  }
+
+  get shown(): string {
+    return (JSON.stringify(this.value) ?? 'nothing').slice(0, 60);
+  }
+
+  at(key: string | number): YamlValue {
+    const value = (this.value as Readonly<Record<string, unknown>> | null)?.[key];
+    return new YamlValue(this.#source, value, [...this.#path, key]);
+  }
+
+  /** null: the key is missing, or has no value. */
+  maybe(key: string): YamlValue | null {
+    const found = this.at(key);
+    return found.value === undefined || found.value === null ? null : found;
+  }
+
+  keys(expected: string): readonly string[] {
+    const { value } = this;
+    const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
+    return isMap ? Object.keys(value) : this.#unexpected(expected);
+  }
+
+  expectKeys(known: readonly string[], expected: string): void {
+    for (const key of this.keys(expected)) if (!isExtension(key)) this.at(key).oneOf(known, key);
+  }
+
+  /** At least one. */
+  items(expected: string): readonly YamlValue[] {
+    const { value } = this;
+    if (!Array.isArray(value) || value.length === 0) return this.#unexpected(expected);
+    return value.map((_, index) => this.at(index));
+  }
+
+  oneOrMore(): readonly YamlValue[] {
+    return Array.isArray(this.value) ? this.value.map((_, index) => this.at(index)) : [this];
+  }
+
+  /** Numbers and truth values are texts in other words. */
+  text(): string {
+    const { value } = this;
+    const isText = value === null || ['string', 'number', 'boolean'].includes(typeof value);
+    return isText ? String(value) : this.#unexpected('a text');
+  }
+
+  /** `word`: by default this value; may also be its key, or a part of it. */
+  oneOf<const Word extends string>(known: readonly Word[], word = this.text()): Word {
+    const found = known.find((each) => each === word);
+    if (found !== undefined) return found;
+    const similar = didYouMean(word, known);
+    const all = `known here: ${[...new Set(known)].join(', ') || 'nothing'}`;
+    return this.fail(`unknown word "${word}"`, similar === null ? all : `did you mean ${similar}?`);
+  }
+
+  parsed<Value>(parse: (text: string) => Value): Value {
+    const text = this.text();
+    try {
+      return parse(text);
+    } catch (cause) {
+      return this.fail(cause instanceof Error ? cause.message : String(cause));
+    }
+  }
+
+  fail(what: string, hint = this.#source.hint): never {
+    const details = { file: this.#source.file, line: this.line };
+    const message = `${details.file}, line ${details.line}: ${what}`;
+    throw new DsysError({ code: 'config-invalid', message, hint, details });
+  }
+
+  #unexpected(expected: string): never {
+    if (this.value !== undefined) return this.fail(`expected ${expected}, found ${this.shown}`);
+    return this.fail(`\`${this.#path.at(-1)}\` is missing: expected ${expected}`);
+  }
+}

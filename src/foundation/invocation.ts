@@ -1,0 +1,91 @@
+// Writes advice for the person who has run this command, so that its commands can be typed as printed. Where
+// `dsys` is not on the PATH, because it was started with npx, they begin with `npx dsys`; if it was started
+// by its path, they begin with that. After a command with --name, they name the same cluster.
+
+import { accessSync, constants } from 'node:fs';
+import { basename, delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { type Advice, adviceText, type Command, quoted } from './errors.ts';
+
+/** The folders that npx and npm add to the PATH of what they start. */
+const isOfNpm = (folder: string) => folder.endsWith(join(sep, 'node_modules', '.bin'));
+
+let known: string | null = null;
+
+/** How commands begin for the person at the terminal. */
+function invocation(): string {
+  known ??= isOnPath() ? 'dsys' : (ownPath() ?? 'npx dsys');
+  return known;
+}
+
+/** For example `./dsys` in an unpacked archive, where npx would not find it. */
+function ownPath(): string | null {
+  const [, program = ''] = process.argv;
+  if (!isAbsolute(program) || basename(program) !== 'dsys' || isOfNpm(dirname(program)))
+    return null;
+  const path = relative('.', program);
+  return quoted(path.startsWith('..') ? program : `./${path}`);
+}
+
+function isOnPath(): boolean {
+  const { PATH = '', npm_execpath: npm } = process.env;
+  const folders = PATH.split(delimiter).filter((folder) => folder !== '');
+  return folders.some((folder) => {
+    if (npm !== undefined && isOfNpm(folder)) return false;
+    try {
+      accessSync(join(folder, 'dsys'), constants.X_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** Commands that have no --name. */
+const withoutName = [
+  '--help',
+  'check',
+  'demo',
+  'doctor',
+  'init',
+  'learn',
+  'ls',
+  'replay',
+  'rm',
+  'sim',
+  'test',
+  'use',
+];
+
+function withCluster({ dsys: words }: Command): readonly string[] {
+  const [verb = '', ...others] = words;
+  const name = givenName(process.argv);
+  if (name === null || withoutName.includes(verb)) return words;
+  if (words.includes('--name') || words.includes('--help')) return words;
+  return verb === 'snapshot'
+    ? [verb, ...others.slice(0, 1), '--name', name, ...others.slice(1)]
+    : [verb, '--name', name, ...others];
+}
+
+/** The value of --name among the arguments of a command. */
+function givenName(argv: readonly string[]): string | null {
+  const end = argv.indexOf('--');
+  const words = end === -1 ? argv : argv.slice(0, end);
+  const at = words.findIndex((word) => /^--name(=|$)/.test(word));
+  return words[at]?.split('=')[1] ?? (at === -1 ? null : (words[at + 1] ?? null));
+}
+
+export function runnable(advice: Advice): string {
+  return adviceText(advice, (command) => [invocation(), ...withCluster(command)].join(' '));
+}
+
+/** The same for programs, which know how to start dsys. */
+export function runnableByProgram(advice: Advice): string {
+  return adviceText(advice, (command) => ['dsys', ...withCluster(command)].join(' '));
+}
+
+/** The words of `runnable`, between which a line may end: never inside of a command. */
+export function runnableWords(advice: Advice): readonly string[] {
+  const unbroken = '\u00A0';
+  const text = adviceText(advice, (command) => runnable(command).replaceAll(' ', unbroken));
+  return text.split(' ').map((word) => word.replaceAll(unbroken, ' '));
+}

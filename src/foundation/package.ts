@@ -1,0 +1,80 @@
+// The dsys package itself: where it is, its scenarios and lessons, and the environment of the programs that
+// it starts.
+
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { assert } from '../core/model/assert.ts';
+import { readGivenFile } from './atomic-files.ts';
+import { didYouMean } from './did-you-mean.ts';
+import { DsysError } from './errors.ts';
+
+export function packageRoot(): string {
+  let directory = dirname(fileURLToPath(import.meta.url));
+  while (!existsSync(join(directory, 'package.json'))) {
+    const parent = dirname(directory);
+    assert(parent !== directory, 'dsys must be installed with its package.json');
+    directory = parent;
+  }
+  return directory;
+}
+
+/** The entry point of a node process. */
+export function nodeProgram(): string {
+  return join(packageRoot(), 'bin', 'node.cjs');
+}
+
+type TemplateKind = 'scenario' | 'lesson';
+
+/** Paths by name, in order. A number at the beginning of a file's name only gives it its place. */
+function templatesOf(kind: TemplateKind): ReadonlyMap<string, string> {
+  const folder = join(packageRoot(), 'templates', `${kind}s`);
+  const files = readdirSync(folder)
+    .filter((file) => /^\w.*\.yaml$/.test(file))
+    .sort();
+  return new Map(files.map((file) => [file.replace(/^\d+-|\.yaml$/g, ''), join(folder, file)]));
+}
+
+export function templateNames(kind: TemplateKind): readonly string[] {
+  return [...templatesOf(kind).keys()];
+}
+
+interface Template {
+  /** Finds it again from any directory. */
+  readonly id: string;
+  /** For error messages. */
+  readonly file: string;
+  readonly text: string;
+}
+
+/** `word`: a path, or the name of one that comes with dsys. */
+export function readTemplate(kind: TemplateKind, word: string): Template {
+  const own = templatesOf(kind).get(word);
+  const isFile = existsSync(word) && !statSync(word).isDirectory();
+  if (isFile || /[./\\]/.test(word))
+    return { id: resolve(word), file: word, text: readGivenFile(word, `a ${kind}`) };
+  if (own !== undefined) return { id: word, file: basename(own), text: readFileSync(own, 'utf8') };
+  const names = templateNames(kind);
+  const similar = didYouMean(word, names);
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `there is no ${kind} or file ${word}`,
+    hint: similar === null ? `${kind}s: ${names.join(', ')}` : `did you mean ${similar}?`,
+  });
+}
+
+/** What `node --watch`, `node --test` and measurements of coverage tell the program that they start. */
+const forCaller = ['WATCH_REPORT_DEPENDENCIES', 'NODE_TEST_CONTEXT', 'NODE_V8_COVERAGE'];
+const heapSize = /--max[-_](?:old|semi)[-_]space[-_]size(?:[-_]percentage)?=\d+/g;
+
+/**
+ * The environment for the Node.js programs of dsys. NODE_OPTIONS is meant for the program of the caller: it
+ * can name files relative to its directory, or let a program wait for a debugger. Only the size of the heap
+ * is passed on.
+ */
+export function ownEnvironment(from: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
+  const { NODE_OPTIONS: options = '', ...others } = from;
+  const kept = options.match(heapSize)?.join(' ');
+  const env = Object.entries(others).filter(([name]) => !forCaller.includes(name));
+  return { ...Object.fromEntries(env), ...(kept && { NODE_OPTIONS: kept }) };
+}

@@ -1,0 +1,323 @@
+// The requests of clients and the replies of nodes. Old logs contain write operations and sessions, so
+// these must stay readable.
+import type { VersionVector } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type {
+  Change,
+  ClientSeal,
+  Conflict,
+  ConflictingWrite,
+  LockStatus,
+  Operation,
+  Records,
+  Refusal,
+  Reply,
+  Request,
+  Result,
+  ScanEntry,
+  Topology,
+  WriteOperation,
+} from '../../core/model/operation.ts';
+import type {
+  GroupStatus,
+  NodeStatus,
+  PbftStatus,
+  PeerStatus,
+  ReplicaHash,
+} from '../../core/model/status.ts';
+import type { GroupPart } from '../../core/model/transaction.ts';
+import { malformed } from './msgpack.ts';
+import {
+  abortCause,
+  bytes,
+  clientContext,
+  clientName,
+  controlRow,
+  copiedValue,
+  count,
+  departureKind,
+  dot,
+  fence,
+  flag,
+  group,
+  groupsMax,
+  incarnation,
+  index,
+  integer,
+  type Kinds,
+  key,
+  type Leaf,
+  list,
+  listMax,
+  lockHolder,
+  lockName,
+  lockValue,
+  matching,
+  member,
+  members,
+  membersMax,
+  node,
+  nodes,
+  nullable,
+  optional,
+  outcome,
+  part,
+  readValue,
+  real,
+  type Schema,
+  session,
+  storageId,
+  struct,
+  tentativeWrite,
+  term,
+  text,
+  timestamp,
+  union,
+  value,
+  vector,
+  version,
+  whole,
+  withDefault,
+  word,
+} from './schema.ts';
+
+/** Unlike a key it may be empty. */
+const keyPrefix = text(limits.keyBytesMax);
+
+const writesWith = (
+  value: Schema<Uint8Array>,
+  context: Schema<VersionVector>,
+): Kinds<WriteOperation> => ({
+  put: [
+    1,
+    {
+      key,
+      value,
+      ifVersion: nullable(index),
+      context: nullable(context),
+      ttlMs: optional(whole(1, limits.ttlMsMax)),
+    },
+  ],
+  delete: [2, { key, ifVersion: nullable(index), context: nullable(context) }],
+  increment: [3, { key, delta: integer }],
+});
+/** Inside a log entry, which is copied as a whole. */
+export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
+
+export const operation = union<Operation>({
+  ...writesWith(copiedValue, clientContext),
+  get: [4, { key, turn: optional(flag) }],
+  scan: [5, { group, prefix: keyPrefix, after: nullable(keyPrefix), limit: count }],
+  status: [6, {}],
+  topology: [7, {}],
+  hashes: [8, {}],
+  control: [9, {}],
+  join: [10, { member }],
+  leave: [11, { node, how: departureKind, force: flag, storageId: optional(storageId) }],
+  configure: [12, { replicationFactor: nullable(count), deadNodeTimeoutMs: nullable(count) }],
+  'hand-in': [13, { write: tentativeWrite }],
+  conflicts: [14, { group, after: count }],
+  transact: [15, { parts: list(struct<GroupPart>({ group, part: part(copiedValue) }), groupsMax) }],
+  watch: [
+    16,
+    { group, what: word({ key: 1, prefix: 2 }), text: keyPrefix, after: nullable(index) },
+  ],
+  'lease-begin': [17, { ttlMs: count, client: clientName }],
+  'lease-renew': [18, { lease: index }],
+  'lease-end': [19, { lease: index }],
+  'lock-ask': [20, { name: lockName, lease: index, value: lockValue, waits: flag }],
+  observe: [21, { name: lockName, after: nullable(index) }],
+  records: [22, { since: real }],
+});
+
+export const request = struct<Request>({
+  id: count,
+  operation,
+  consistency: word({ one: 1, quorum: 2, all: 3 }),
+  timeoutMs: count,
+  session: nullable(session),
+  forward: withDefault(flag, false),
+  fence: optional(fence),
+  seal: optional(struct<ClientSeal>({ publicKey: bytes(32), signature: bytes(64) })),
+});
+
+/** Requests that the nodes of a PBFT cluster execute together. */
+export const batch = list(request, listMax);
+
+const refusal = struct<Refusal>({
+  reason: word({
+    'not-leader': 1,
+    unavailable: 2,
+    overloaded: 3,
+    'condition-failed': 4,
+    'not-a-number': 5,
+    'session-expired': 6,
+    timeout: 7,
+    'not-at-all': 8,
+    invalid: 9,
+    'clock-ahead': 10,
+    stopping: 11,
+    'member-exists': 12,
+    'member-unknown': 13,
+    'member-needed': 14,
+    'feature-missing': 15,
+    fenced: 16,
+    'lease-gone': 17,
+    'lock-held': 18,
+    compacted: 19,
+  }),
+  effect: word({ none: 1, unknown: 2, committed: 3 }),
+  message: text(4096),
+  leader: nullable(node),
+  replicas: nodes,
+  reachable: nodes,
+  missing: nodes,
+  version: nullable(version),
+  issueAfter: nullable(timestamp),
+});
+
+const groupStatus = struct<GroupStatus>({
+  group,
+  role: word({ leader: 1, follower: 2, candidate: 3, 'pre-candidate': 4, learner: 5 }),
+  term,
+  leader: nullable(node),
+  lastIndex: index,
+  commitIndex: index,
+  appliedIndex: index,
+  voters: nodes,
+  learners: nodes,
+  keys: count,
+});
+
+const peerStatus = struct<PeerStatus>({
+  node,
+  connected: flag,
+  silentMs: real,
+  belief: withDefault(word({ unknown: 1, alive: 2, suspect: 3, dead: 4, left: 5 }), 'unknown'),
+  phi: withDefault(real, 0),
+});
+
+const counterName = text(128);
+/** Encoded as a list of pairs. */
+export const counters: Leaf<NodeStatus['counters']> = {
+  is: 'leaf',
+  range: { of: 'custom' },
+  write: Object.entries,
+  read: (pairs, name) => {
+    if (!Array.isArray(pairs)) return malformed(name, 'a list', pairs);
+    return Object.fromEntries(
+      pairs.map((pair: unknown) => {
+        if (!Array.isArray(pair)) return malformed(name, 'pairs', pair);
+        return [counterName.read(pair[0], name), count.read(pair[1], name)];
+      }),
+    );
+  },
+};
+
+const nodeStatus = struct<NodeStatus>({
+  node,
+  incarnation,
+  uptimeMs: real,
+  groups: list(groupStatus, groupsMax),
+  peers: list(peerStatus, membersMax),
+  keys: count,
+  leads: count,
+  pendingOneWrites: count,
+  conflicts: count,
+  counters,
+  localHealth: withDefault(count, 0),
+  transactions: withDefault(
+    list(struct({ name: text(256), group, keys: count, ageMs: real }), listMax),
+    [],
+  ),
+  pbft: optional(
+    struct<PbftStatus>({
+      view: term,
+      primary: node,
+      isChanging: flag,
+      executed: index,
+      checkpoint: index,
+    }),
+  ),
+  advance: optional(struct({ aheadMs: real, settled: list(group, groupsMax) })),
+});
+
+const topology = struct<Topology>({
+  members,
+  partitions: count,
+  groups: list(struct({ replicas: nodes, leader: nullable(node) }), groupsMax),
+});
+
+const replicaHash = struct<ReplicaHash>({
+  group,
+  appliedIndex: index,
+  hash: matching(/^[0-9a-f]{1,64}$/, 'hexadecimal digits'),
+});
+
+const scanEntry = struct<ScanEntry>({
+  key,
+  value,
+  version,
+  siblings: optional(list(value, listMax)),
+  expiresAt: optional(count),
+});
+
+const conflictingWrite = struct<ConflictingWrite>({
+  value: nullable(value),
+  dot: nullable(dot),
+  hlc: timestamp,
+});
+const conflict = struct<Conflict>({
+  key,
+  winner: conflictingWrite,
+  loser: conflictingWrite,
+  isOverwritten: flag,
+});
+
+const change = struct<Change>({
+  key,
+  value: nullable(value),
+  version,
+  txn: nullable(text(256)),
+});
+
+const lockStatus = struct<LockStatus>({
+  name: lockName,
+  holder: nullable(lockHolder),
+  client: clientName,
+  waiting: count,
+});
+
+export const result = union<Result>({
+  written: [1, { version, acks: nodes, number: nullable(integer), via: node }],
+  read: [
+    2,
+    {
+      value: nullable(value),
+      version: nullable(version),
+      via: node,
+      siblings: optional(list(value, listMax)),
+      expiresAt: optional(count),
+      turn: optional(flag),
+    },
+  ],
+  scanned: [3, { entries: list(scanEntry, listMax), next: nullable(keyPrefix) }],
+  status: [4, { status: nodeStatus }],
+  topology: [5, { topology }],
+  hashes: [6, { hashes: list(replicaHash, groupsMax) }],
+  refused: [7, { refusal }],
+  control: [8, { index, row: controlRow, locks: withDefault(list(lockStatus, listMax), []) }],
+  administered: [9, { index }],
+  'handed-in': [10, null],
+  conflicts: [11, { conflicts: list(conflict, listMax), next: nullable(count) }],
+  transacted: [
+    12,
+    { txn: text(256), outcome, why: nullable(abortCause), values: list(readValue, listMax) },
+  ],
+  changes: [13, { upTo: index, changes: list(change, listMax) }],
+  lease: [14, { lease: index }],
+  holder: [15, { holder: nullable(lockHolder) }],
+  records: [16, { records: struct<Records>({ until: real, text: text(listMax) }) }],
+});
+
+export const reply = struct<Reply>({ id: count, result });

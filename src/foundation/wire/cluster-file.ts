@@ -1,0 +1,315 @@
+// cluster.json: the settings and members of a cluster, for nodes, clients and commands. `dsys up`
+// creates it, and later commands update its members. The parser checks every field, so that the rest
+// of the program can rely on them.
+
+import type { Bootstrap } from '../../core/contract.ts';
+import { assert } from '../../core/model/assert.ts';
+import { isPbftSize } from '../../core/model/configuration.ts';
+import {
+  type ConflictPolicy,
+  type ConflictRules,
+  conflictPolicies,
+  featureLevelOfThisBuild,
+  features,
+  type Leaders,
+  type Member,
+  type Settings,
+} from '../../core/model/control-row.ts';
+import {
+  type ClusterId,
+  clusterId,
+  type NodeId,
+  nodeId,
+  type StorageId,
+  storageId,
+} from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import { advice, dsys } from '../errors.ts';
+import { assertIntact, formatCheckedFile, type JsonField, parseJsonFile } from './json-file.ts';
+import {
+  featureLevelMax,
+  groupsMax,
+  isEndpoint,
+  isNodeName,
+  isUuid,
+  isZ85Key,
+  membersMax,
+} from './schema.ts';
+
+export interface ClusterFile {
+  readonly schema: 1;
+  readonly name: string;
+  readonly clusterId: ClusterId;
+  /** ISO 8601, UTC. */
+  readonly createdAt: string;
+  /** All random numbers of the nodes derive from it. */
+  readonly seed: string;
+  readonly basePort: number;
+  /** First of the ports for metrics, one for each node. Absent in older files. */
+  readonly metricsPort?: number;
+  readonly settings: Settings;
+  /** The key that clients and commands use, in Z85. */
+  readonly clientPublicKey: string;
+  /** Invariant: at least one member; names are unique. */
+  readonly members: readonly Member[];
+  /** The initial state of every node, which never changes. Older files do not have it. */
+  readonly birth: Birth;
+  /** Only if the nodes are etcd servers. */
+  readonly etcd?: EtcdFacts;
+  /** Only if the nodes are a program of the user (`dsys run`). */
+  readonly servers?: ServerFacts;
+  /** The most recently removed members, oldest first, for error messages. */
+  readonly removed: readonly RemovedMember[];
+}
+
+export interface EtcdFacts {
+  /** With options for TLS and the login. */
+  readonly url: string;
+  /** The servers were started by somebody else. */
+  readonly isAttached: boolean;
+  /** What the servers call their cluster, in hexadecimal. Absent in older files, and before it is known. */
+  readonly id?: string;
+  /** More addresses of the members, `HOST:PORT`. */
+  readonly others?: Readonly<Record<string, readonly string[]>>;
+}
+
+/** Everything that another command needs to start a server again in the same way. */
+export interface ServerFacts {
+  /** With placeholders. */
+  readonly command: readonly string[];
+  readonly directory: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** A server is ready when a GET of this path succeeds. Absent: when it listens. */
+  readonly readyPath?: string;
+}
+
+export type Birth = Omit<Bootstrap, 'clusterId'>;
+
+export interface RemovedMember {
+  readonly node: NodeId;
+  readonly storageId: StorageId;
+  /** ISO 8601, UTC. */
+  readonly at: string;
+}
+
+const removedMax = 256;
+const hint = [
+  'restore the file from a backup; if you edited it, remove its line "checksum"; ',
+  advice`or remove the cluster: ${dsys`rm NAME`}`,
+];
+
+export function newClusterFile(
+  file: Omit<ClusterFile, 'schema' | 'birth' | 'removed'>,
+  { conflicts = {}, pbft }: Pick<Birth, 'conflicts' | 'pbft'> = {},
+): ClusterFile {
+  const { members, settings } = file;
+  const rules = Object.keys(conflicts).length === 0 ? {} : { conflicts };
+  const keys = pbft === undefined ? {} : { pbft };
+  const birth = { members, settings, featureLevel: featureLevelOfThisBuild, ...rules, ...keys };
+  return { schema: 1, ...file, birth, removed: [] };
+}
+
+/** Adds a member, or replaces the one with the same name. */
+export function withMember(file: ClusterFile, member: Member): ClusterFile {
+  const isRemoved = file.removed.some((each) => each.storageId === member.storageId);
+  assert(!isRemoved, () => `storage ${member.storageId} was removed and cannot be added again`);
+  const others = file.members.filter(({ node }) => node !== member.node);
+  return { ...file, members: [...others, member] };
+}
+
+/** Moves a member to `removed`. Returns `file` itself if there is no such member. */
+export function withoutMember(
+  file: ClusterFile,
+  { node, at }: Pick<RemovedMember, 'node' | 'at'>,
+): ClusterFile {
+  const member = file.members.find((each) => each.node === node);
+  if (member === undefined) return file;
+  const members = file.members.filter((each) => each !== member);
+  assert(members.length > 0, () => `${node} is the last member`);
+  const removed = [...file.removed, { node, storageId: member.storageId, at }];
+  return { ...file, members, removed: removed.slice(-removedMax) };
+}
+
+/** Peer, client, bulk. */
+export const portsPerNode = 3;
+
+/** Where a node serves its metrics, or null if no port is reserved for it. */
+export function metricsPortOf(
+  { basePort, metricsPort }: Pick<ClusterFile, 'basePort' | 'metricsPort'>,
+  { addresses }: Pick<Member, 'addresses'>,
+): number | null {
+  if (metricsPort === undefined) return null;
+  const port = Number(addresses.peer.split(':').at(-1));
+  const isInBlock = port >= basePort && port < metricsPort;
+  return isInBlock ? metricsPort + Math.floor((port - basePort) / portsPerNode) : null;
+}
+
+export function bootstrapOf({ clusterId: id, birth }: ClusterFile): Bootstrap {
+  return { clusterId: id, ...birth };
+}
+
+/** Throws `config-invalid`. */
+export function parseClusterFile(text: string, path: string): ClusterFile {
+  const root = parseJsonFile(text, { path, hint, schema: 1 });
+  assertIntact(root);
+  const file = {
+    schema: 1,
+    name: root.at('name').text('the name of the cluster', isNodeName),
+    clusterId: clusterId(root.at('clusterId').text('a UUID in lower case', isUuid)),
+    createdAt: root.at('createdAt').text('a time in ISO 8601', isTime),
+    seed: root.at('seed').text('text', isAny),
+    basePort: root.at('basePort').whole(1, 65_535),
+    settings: readSettings(root.at('settings')),
+    clientPublicKey: root.at('clientPublicKey').text(z85, isZ85Key),
+    members: readMembers(root.at('members')),
+  } as const;
+  const { members, settings } = file;
+  const initial = { members, settings, featureLevel: features.baseline };
+  const birth = root.at('birth').ifPresent(readBirth) ?? initial;
+  const etcd = root.at('etcd').ifPresent(readEtcd);
+  const servers = root.at('servers').ifPresent(readServers);
+  const metricsPort = root.at('metricsPort').ifPresent((field) => field.whole(1, 65_535));
+  const removed = root.at('removed').ifPresent(readRemoved) ?? [];
+  return {
+    ...file,
+    ...(metricsPort === null ? {} : { metricsPort }),
+    birth,
+    removed,
+    ...(etcd === null ? {} : { etcd }),
+    ...(servers === null ? {} : { servers }),
+  };
+}
+
+export function formatClusterFile(file: ClusterFile): string {
+  return formatCheckedFile(file);
+}
+
+const z85 = 'a key of 40 characters (Z85)';
+const isAny = (): boolean => true;
+const isTime = (text: string): boolean => !Number.isNaN(Date.parse(text));
+const isEtcdUrl = (text: string): boolean => text.startsWith('etcd://');
+const isHexadecimal = (text: string): boolean => /^[0-9a-f]{1,16}$/.test(text);
+const isZone = (text: string): boolean => text.length <= 64;
+const isResolver = (text: string): boolean => text === 'lww';
+const isLeaders = (text: string): boolean => text === 'together' || text === 'spread';
+
+function readSettings(field: JsonField): Settings {
+  const readTimeout = (timeout: JsonField) => timeout.whole(1, limits.deadNodeTimeoutMsMax);
+  const readLeaders = (leaders: JsonField) =>
+    leaders.text('together or spread', isLeaders) as Leaders;
+  const leaders = field.at('leaders').ifPresent(readLeaders);
+  return {
+    replicationFactor: field.at('replicationFactor').whole(1, membersMax),
+    partitions: field.at('partitions').whole(1, groupsMax),
+    resolver: field.at('resolver').text('lww', isResolver) as Settings['resolver'],
+    deadNodeTimeoutMs:
+      field.at('deadNodeTimeoutMs').ifPresent(readTimeout) ?? limits.deadNodeTimeoutMs,
+    ...(leaders === null ? {} : { leaders }),
+  };
+}
+
+function readEtcd(field: JsonField): EtcdFacts {
+  const id = field.at('id').ifPresent((each) => each.text('a hexadecimal number', isHexadecimal));
+  const others = field.at('others').ifPresent(readOthers);
+  return {
+    url: field.at('url').text('etcd://HOST:PORT', isEtcdUrl),
+    isAttached: field.at('isAttached').value === true,
+    ...(id === null ? {} : { id }),
+    ...(others === null ? {} : { others }),
+  };
+}
+
+function readServers(field: JsonField): ServerFacts {
+  const readText = (each: JsonField) => each.text('text', isAny);
+  const env = field.at('env');
+  const names = Object.keys((env.value ?? {}) as object);
+  const readyPath = field.at('readyPath').ifPresent(readText);
+  return {
+    command: field.at('command').list().map(readText),
+    directory: readText(field.at('directory')),
+    env: Object.fromEntries(names.map((name) => [name, readText(env.at(name))])),
+    ...(readyPath === null ? {} : { readyPath }),
+  };
+}
+
+function readOthers(field: JsonField): NonNullable<EtcdFacts['others']> {
+  const nodes = Object.keys((field.value ?? {}) as object);
+  const isAddress = (text: string) => isEndpoint(`tcp://${text}`);
+  const addressesOf = (node: string) =>
+    field
+      .at(node)
+      .list()
+      .map((each) => each.text('HOST:PORT', isAddress));
+  return Object.fromEntries(nodes.map((node) => [node, addressesOf(node)]));
+}
+
+function readBirth(field: JsonField): Birth {
+  const conflicts = field.at('conflicts').ifPresent(readRules);
+  const members = readMembers(field.at('members'));
+  const pbft = field.at('pbft').ifPresent((keys) => readSigningKeys(keys, members));
+  return {
+    members,
+    settings: readSettings(field.at('settings')),
+    featureLevel: field.at('featureLevel').whole(features.baseline, featureLevelMax),
+    ...(conflicts === null ? {} : { conflicts }),
+    ...(pbft === null ? {} : { pbft }),
+  };
+}
+
+function readSigningKeys(field: JsonField, members: readonly Member[]): NonNullable<Birth['pbft']> {
+  const names = Object.keys((field.value ?? {}) as object);
+  if (!isPbftSize(members.length) || names.length !== members.length)
+    field.refuse('one key for each of 4, 7, 10, … members');
+  const isKey = (text: string) => /^[0-9a-f]{64}$/.test(text);
+  return Object.fromEntries(
+    members.map(({ node }) => [node, field.at(node).text('64 hexadecimal digits', isKey)]),
+  );
+}
+
+function readRules(field: JsonField): ConflictRules {
+  const isPolicy = (text: string) => (conflictPolicies as readonly string[]).includes(text);
+  const prefixes = Object.keys((field.value ?? {}) as object);
+  const rules = prefixes.map((prefix) => {
+    const policy = field.at(prefix).text(conflictPolicies.join(', '), isPolicy);
+    return [prefix, policy as ConflictPolicy] as const;
+  });
+  return Object.fromEntries(rules);
+}
+
+function readRemoved(field: JsonField): readonly RemovedMember[] {
+  const removed = field.list().map((each) => ({
+    node: readName(each.at('node')),
+    storageId: readStorage(each.at('storageId')),
+    at: each.at('at').text('a time in ISO 8601', isTime),
+  }));
+  return removed.length > removedMax ? field.refuse(`at most ${removedMax} members`) : removed;
+}
+
+function readMembers(field: JsonField): readonly Member[] {
+  const members = field.list().map(readMember);
+  const names = new Set(members.map(({ node }) => node));
+  if (members.length === 0 || members.length > membersMax)
+    field.refuse(`1 to ${membersMax} members`);
+  if (names.size < members.length) field.refuse('unique names');
+  return members;
+}
+
+function readMember(field: JsonField): Member {
+  const addresses = field.at('addresses');
+  const address = (name: string) => addresses.at(name).text('tcp://HOST:PORT', isEndpoint);
+  return {
+    node: readName(field.at('node')),
+    storageId: readStorage(field.at('storageId')),
+    addresses: { peer: address('peer'), client: address('client'), bulk: address('bulk') },
+    publicKey: field.at('publicKey').text(z85, isZ85Key),
+    zone: field.at('zone').text('text of at most 64 characters', isZone),
+  };
+}
+
+function readName(field: JsonField): NodeId {
+  return nodeId(field.text('a name of letters, digits, . _ -', isNodeName));
+}
+
+function readStorage(field: JsonField): StorageId {
+  return storageId(field.text('a UUID in lower case', isUuid));
+}

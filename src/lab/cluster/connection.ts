@@ -1,0 +1,95 @@
+// Connects commands to a cluster in DSYS_HOME through the client library.
+
+import { dirname, join } from 'node:path';
+import type { ConnectOptions, Db } from '../../database/client/api.ts';
+import { can, expectAbility } from '../../database/client/capabilities.ts';
+import { readTextIfAny } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
+import { parseKeyFile } from '../../foundation/wire/json-file.ts';
+import { type Cluster, kindOf } from './cluster.ts';
+import { hasFaults } from './faults/faults.ts';
+import { isRunning, liveProcess } from './processes/node-process.ts';
+import { recordedProcess } from './processes/processes.ts';
+
+/** Loads the client library, and zeromq with it, only when a command needs a connection. */
+export async function connectTo(cluster: Cluster): Promise<Db> {
+  const { openClient } = await import('../../database/client/open-client.ts');
+  return openClient({
+    cluster: cluster.paths.name,
+    home: dirname(cluster.paths.root),
+    name: 'dsys',
+  });
+}
+
+/** For commands that only look at the cluster. null: dsys cannot talk to its nodes. */
+export async function connectIfStore(cluster: Cluster): Promise<Db | null> {
+  return can(kindOf(cluster), 'store') ? connectTo(cluster) : null;
+}
+
+/**
+ * Connects only to the nodes that are running, so that a query to all nodes does not wait for a
+ * paused or stopped one until its deadline.
+ */
+export async function withRunningNodes<Result>(
+  cluster: Cluster,
+  work: (db: Db) => Promise<Result>,
+): Promise<Result> {
+  const { openClient } = await import('../../database/client/open-client.ts');
+  expectAbility(kindOf(cluster), 'store');
+  const addresses = runningAddresses(cluster);
+  const isEtcd = cluster.file.etcd !== undefined;
+  if (addresses.length === 0 || isEtcd) return withConnection(cluster, work);
+  const path = join(cluster.paths.keys, 'client.json');
+  const text = readTextIfAny(path);
+  if (text === null) return withConnection(cluster, work);
+  const keys = parseKeyFile(text, path);
+  const db = await openClient({ addresses, keys, clusterId: cluster.file.clusterId, name: 'dsys' });
+  return closeAfter(db, work);
+}
+
+/** Runs `work` with a connection and closes it afterwards. */
+export async function withConnection<Result>(
+  cluster: Cluster,
+  work: (db: Db) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await closeAfter(await connectTo(cluster), work);
+  } catch (cause) {
+    throw withLocalHint(cluster, cause);
+  }
+}
+
+/** The client does not know why it cannot reach a node, and suggests starting it. */
+function withLocalHint(cluster: Cluster, cause: unknown): unknown {
+  if (!(cause instanceof DsysError)) return cause;
+  const isCutOff = cause.code === 'not-running' && allRun(cluster);
+  if ((cause.code === 'unavailable' || isCutOff) && hasFaults(cluster))
+    return cause.with({
+      hint: advice`end the active faults: ${dsys`heal`}; ${dsys`faults`} lists them`,
+    });
+  const paused = piecesOf(cause.advice).flatMap((piece) => {
+    const [verb, node = ''] = typeof piece === 'string' ? [] : piece.dsys;
+    const record = verb === 'start' ? liveProcess(cluster.paths, node) : null;
+    return record !== null && recordedProcess(record).condition === 'paused' ? [node] : [];
+  });
+  if (paused.length === 0) return cause;
+  return cause.with({ hint: advice`resume the paused node: ${dsys`resume ${paused}`}` });
+}
+
+function allRun({ nodes, paths }: Cluster): boolean {
+  return nodes.every((node) => liveProcess(paths, node) !== null);
+}
+
+async function closeAfter<Result>(db: Db, work: (db: Db) => Promise<Result>): Promise<Result> {
+  try {
+    return await work(db);
+  } finally {
+    await db.close();
+  }
+}
+
+function runningAddresses(cluster: Cluster): NonNullable<ConnectOptions['addresses']> {
+  return cluster.file.members.flatMap(({ node, addresses, publicKey }) => {
+    return isRunning(cluster.paths, node) ? [{ node, address: addresses.client, publicKey }] : [];
+  });
+}

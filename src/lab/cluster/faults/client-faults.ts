@@ -1,0 +1,95 @@
+// Checks what `dsys clients` or a test asks for, and makes faults of it.
+
+import { randomUUID } from 'node:crypto';
+import { type NodeId, nodeId } from '../../../core/model/ids.ts';
+import { expectAbility } from '../../../database/client/capabilities.ts';
+import {
+  type ClientFault,
+  clientWays,
+  type LiveEffect,
+  type LossRule,
+  lossesMax,
+} from '../../../database/faults/fault.ts';
+import { lossOperations } from '../../../database/faults/losses.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { hasProxy } from '../processes/proxy-process.ts';
+import { gatewayOf } from '../processes/redis-gateway.ts';
+import { gatewayName } from '../processes/sidecar.ts';
+
+interface Disturbance {
+  readonly how: ClientFault['how'];
+  readonly delayMs: number;
+  readonly first?: number | undefined;
+  readonly after?: boolean | undefined;
+}
+
+/** Why `first` does not work with these. */
+const uncounted: Partial<Record<Disturbance['how'], string>> = {
+  refuse: 'no request arrives that could be counted',
+  lose: 'it affects answers, not requests',
+  readonly: 'it lasts until a client connects again',
+};
+
+export function checkDisturbance({ how, first, after }: Disturbance): void {
+  if (!clientWays.includes(how))
+    throw usage(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
+  if (first !== undefined && uncounted[how])
+    throw usage(
+      `--first cannot be used with ${how}: ${uncounted[how]}`,
+      'use reset, ignore or slow',
+    );
+  if (after && how !== 'reset')
+    throw usage(`--after cannot be used with ${how}`, 'use it with reset');
+}
+
+export function clientFaults(nodes: readonly NodeId[], wanted: Disturbance): LiveEffect[] {
+  checkDisturbance(wanted);
+  const { how, first = null, after } = wanted;
+  if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
+    throw usage(`${after ? '--after' : how} works only for Redis clients`, 'use redis as the node');
+  const delayMs = how === 'slow' ? wanted.delayMs : 0;
+  return nodes.map((node) => ({
+    kind: 'clients',
+    how,
+    delayMs,
+    first,
+    node,
+    ...(after && { after }),
+  }));
+}
+
+interface Loss {
+  readonly key?: string | undefined;
+  readonly operation?: string | undefined;
+  readonly times?: number | undefined;
+  readonly before?: boolean | undefined;
+}
+
+/** `named`: empty for all nodes and the gateway. */
+export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Loss): LossRule {
+  expectAbility(kindOf(cluster), 'store');
+  const { key = '*', times = 1, before = false } = wanted;
+  const operation = wanted.operation?.toLowerCase() ?? null;
+  const gateways = gatewayOf(cluster.paths).map(nodeId);
+  if (typeof key !== 'string' || key === '')
+    throw usage('the key must be a pattern', "use one such as 'order:*'");
+  if (!Number.isInteger(times) || times < 1 || times > lossesMax)
+    throw usage(
+      `an answer cannot be lost ${times} times`,
+      `use a whole number from 1 to ${lossesMax}`,
+    );
+  // etcd has no increment: the library reads and puts.
+  const known = lossOperations.filter((name) => name !== 'incr' || !hasProxy(cluster));
+  const mayBeOfRedis = gateways.length > 0 && /^\w+$/.test(operation ?? '');
+  if (operation !== null && !known.includes(operation) && !mayBeOfRedis)
+    throw usage(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
+  // These requests do not say who sends them, so those of the gateway would be hit twice.
+  const isAnonymous = operation === 'get' || hasProxy(cluster);
+  const nodes = named.length === 0 && isAnonymous ? gateways : named;
+  return { kind: 'lose', nodes, key, operation, times, before, tally: randomUUID() };
+}
+
+function usage(message: string, hint: string): DsysError {
+  return new DsysError({ code: 'usage', message, hint });
+}

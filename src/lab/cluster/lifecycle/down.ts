@@ -1,0 +1,103 @@
+// `dsys down` stops nodes and keeps their data; `dsys rm` deletes a cluster. Both also work when
+// cluster.json is damaged: processes are then found by their pid files.
+
+import { readdirSync } from 'node:fs';
+import { expectAbility } from '../../../database/client/capabilities.ts';
+import { advice, DsysError, dsys, type ErrorCode } from '../../../foundation/errors.ts';
+import { type ClusterPaths, nodePaths, resolveCluster } from '../../../foundation/home/home.ts';
+import { type Cluster, kindOf, readCluster } from '../cluster.ts';
+import { recordEvent } from '../events.ts';
+import { expectNode } from '../faults/target.ts';
+import { killLeftovers, liveProcess, signalProcess, stopNode } from '../processes/node-process.ts';
+import { readPidRecord } from '../processes/processes.ts';
+import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
+import { gatewayOf } from '../processes/redis-gateway.ts';
+import { removeCluster } from './create.ts';
+
+interface DownResult {
+  readonly stopped: readonly string[];
+  /** Nodes that were not running. */
+  readonly already: readonly string[];
+}
+
+/** What is needed to find the processes of a cluster. */
+interface Stoppable extends Pick<Cluster, 'paths' | 'nodes'> {
+  /** Why cluster.json cannot be used, or null. */
+  readonly damage: string | null;
+}
+
+const damageCodes: readonly ErrorCode[] = ['config-invalid', 'home-unusable'];
+
+/** The selected cluster. If cluster.json is damaged, `nodes` are those that have a process. */
+export async function openStoppable(name: string | undefined): Promise<Stoppable> {
+  const paths = await resolveCluster(name);
+  try {
+    const cluster = readCluster(paths);
+    expectAbility(kindOf(cluster), 'processes');
+    return { ...cluster, damage: null };
+  } catch (cause) {
+    const isDamage = cause instanceof DsysError && damageCodes.includes(cause.code);
+    if (!isDamage) throw cause;
+    return { paths, nodes: runningNodes(paths), damage: cause.message };
+  }
+}
+
+/**
+ * Stops the named nodes, or all of them and the Redis gateway, in parallel. Rejects if one does not stop in
+ * time.
+ */
+export async function stopNodes(
+  cluster: Pick<Cluster, 'paths' | 'nodes'>,
+  words: readonly string[],
+  timeoutMs: number,
+): Promise<DownResult> {
+  const all = [...new Set([...cluster.nodes, ...gatewayOf(cluster.paths)])];
+  const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
+  const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
+  const ends = await Promise.allSettled(stopped.map((node) => stopNode(cluster, node, timeoutMs)));
+  await killLeftovers(cluster.paths, names);
+  await stopIdleProxy(cluster);
+  await confirmAddresses(cluster.paths, stopped);
+  recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
+  const failed = ends.find((end) => end.status === 'rejected');
+  if (failed !== undefined) throw failed.reason;
+  return { stopped, already: names.filter((node) => !stopped.includes(node)) };
+}
+
+/** Deletes all files of a stopped cluster. */
+export function deleteCluster(paths: ClusterPaths): void {
+  assertStopped(paths);
+  // If the nodes have crashed, the proxy and their children may still run.
+  for (const name of directoriesOf(paths)) {
+    const record = readPidRecord(nodePaths(paths, name));
+    if (record !== null) signalProcess(record, 'SIGKILL');
+  }
+  removeCluster(paths);
+}
+
+export function assertStopped(paths: ClusterPaths): void {
+  const running = runningNodes(paths);
+  const { name } = paths;
+  if (running.length > 0) {
+    throw new DsysError({
+      code: 'still-running',
+      message: `cluster ${name} is running: ${running.join(', ')}`,
+      hint: advice`stop it first: ${dsys`down --name ${name}`}`,
+      details: { cluster: name, running },
+    });
+  }
+}
+
+/** Finds nodes by their directories, because cluster.json may be damaged. */
+function runningNodes(paths: ClusterPaths): string[] {
+  return directoriesOf(paths).filter(
+    (name) => name !== proxyName && liveProcess(paths, name) !== null,
+  );
+}
+
+function directoriesOf(paths: ClusterPaths): string[] {
+  return readdirSync(paths.root, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map((entry) => entry.name)
+    .sort();
+}

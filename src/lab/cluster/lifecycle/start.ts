@@ -1,0 +1,409 @@
+// Starts nodes and waits, first until each one logs that it listens, then until the cluster is
+// ready. If a node exits meanwhile, the error has its reason and its last log lines.
+
+import { statSync } from 'node:fs';
+import { majority } from '../../../core/model/configuration.ts';
+import type { NodeStatus } from '../../../core/model/status.ts';
+import type { Db } from '../../../database/client/api.ts';
+import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
+import { nodePaths } from '../../../foundation/home/home.ts';
+import { startServer, waitForServers } from '../../servers/server-program.ts';
+import type { Cluster } from '../cluster.ts';
+import { connectTo, withConnection } from '../connection.ts';
+import { hasFaults, nodesWithoutClients } from '../faults/faults.ts';
+import { withStartLock } from '../lock-files.ts';
+import { type GroupView, groupViews } from '../membership/pending-moves.ts';
+import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
+import { etcdCommand } from '../processes/etcd-program.ts';
+import { lastLines, Tail } from '../processes/logs.ts';
+import {
+  isRunning,
+  killLeftovers,
+  killProcess,
+  liveProcess,
+  spawnNode,
+} from '../processes/node-process.ts';
+import {
+  type ExitRecord,
+  type PidRecord,
+  readExitRecord,
+  recordedProcess,
+} from '../processes/processes.ts';
+import {
+  confirmAddresses,
+  hasProxy,
+  ownPorts,
+  proxyName,
+  readProxyState,
+  routesOf,
+  startProxy,
+  stopIdleProxy,
+} from '../processes/proxy-process.ts';
+import { exitReason, reasonLines } from '../status/failed-operations.ts';
+import { probeCluster } from '../status/probe.ts';
+import type { ClusterReport } from '../status/report.ts';
+import { type Limit, notReady, waitUntil } from '../wait-until.ts';
+
+export interface StartedNode {
+  readonly name: string;
+  readonly record: PidRecord;
+  /** Log lines written since the start. */
+  readonly tail: Tail;
+}
+
+const pollMs = 10;
+const answerMs = 100;
+const shownLines = 8;
+
+/** Spawns the nodes in parallel; if one fails, kills the others. */
+export function startNodes(cluster: Cluster, names: readonly string[]): Promise<StartedNode[]> {
+  return withStartLock(cluster.paths, () => spawnAll(cluster, names));
+}
+
+async function spawnAll(cluster: Cluster, names: readonly string[]): Promise<StartedNode[]> {
+  const running = names.filter((name) => liveProcess(cluster.paths, name) !== null);
+  if (running.length > 0) throw alreadyStarted(running);
+  await killLeftovers(cluster.paths, names);
+  await startProxy(cluster);
+  const spawned = await Promise.allSettled(names.map((name) => startNode(cluster, name)));
+  const started = spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+  const failed = spawned.find((one) => one.status === 'rejected');
+  if (failed === undefined) return started;
+  await killStarted(started);
+  throw failed.reason;
+}
+
+async function startNode(cluster: Cluster, name: string): Promise<StartedNode> {
+  const path = nodePaths(cluster.paths, name).log;
+  const offset = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  const { etcd, servers } = cluster.file;
+  const record = servers
+    ? await startServer(cluster, name, servers)
+    : await spawnNode(cluster.paths, name, etcd && etcdCommand(cluster, name));
+  if (etcd)
+    await confirmAddresses(cluster.paths, [name]).catch(async (cause: unknown) => {
+      await killProcess(record);
+      throw cause;
+    });
+  return { name, record, tail: new Tail({ name, path }, offset) };
+}
+
+/** Resolves when every node has logged that it started. Of an etcd server only an answer counts. */
+export async function waitUntilListening(
+  cluster: Cluster,
+  nodes: readonly StartedNode[],
+  limit: Limit,
+): Promise<void> {
+  const pending = new Set(cluster.file.etcd === undefined ? nodes : []);
+  const done = await waitUntil({
+    ...limit,
+    everyMs: pollMs,
+    ask: () => {
+      assertAlive(cluster, nodes);
+      for (const node of pending)
+        if (hasStarted(node) || wasRemoved(cluster, node)) pending.delete(node);
+      return pending.size === 0 || null;
+    },
+  });
+  if (done !== null) return;
+  const names = [...pending].map((node) => node.name);
+  throw notReady(limit, [`${names.join(', ')} are not listening`]);
+}
+
+/**
+ * Resolves to the nodes' statuses when the cluster is ready. Nodes that turn out to have been
+ * removed from the cluster are ignored.
+ */
+export async function waitUntilReady(
+  cluster: Cluster,
+  options: { readonly db: Db; readonly started: readonly StartedNode[]; readonly limit: Limit },
+): Promise<readonly NodeStatus[]> {
+  const { db, started, limit } = options;
+  const { partitions } = cluster.file.settings;
+  const readiness = new Readiness({ nodes: cluster.nodes, partitions });
+  let missing: string[] = [];
+  const ready = await waitUntil({
+    ...limit,
+    everyMs: pollMs,
+    ask: async () => {
+      assertAlive(cluster, started);
+      const answers = await liveStatuses(db, answerMs);
+      missing = readiness.missing(answers, removedAtStart(cluster, started));
+      return missing.length === 0 ? answers : null;
+    },
+  });
+  if (ready === null) throw notReady(limit, missing);
+  return ready;
+}
+
+export async function killStarted(nodes: readonly StartedNode[]): Promise<void> {
+  await Promise.all(nodes.map(({ record }) => killProcess(record)));
+}
+
+function hasStarted({ record, tail }: StartedNode): boolean {
+  const own = `"pid":${record.pid}`;
+  for (const { line } of tail.newLines()) {
+    if (line.includes(' node-started ') && line.includes(own)) return true;
+  }
+  return false;
+}
+
+/** Nodes that exited because they are no longer members. */
+export function removedAtStart(cluster: Cluster, nodes: readonly StartedNode[]): string[] {
+  return nodes.filter((node) => wasRemoved(cluster, node)).map(({ name }) => name);
+}
+
+function wasRemoved(cluster: Cluster, node: StartedNode): boolean {
+  return isGone(node) && exitOf(cluster, node)?.code === 'member-removed';
+}
+
+function isGone({ record }: StartedNode): boolean {
+  return recordedProcess(record).condition === 'gone';
+}
+
+/** The exit record, if this process wrote it. */
+function exitOf({ paths }: Cluster, { name, record }: StartedNode): ExitRecord | null {
+  const exit = readExitRecord(nodePaths(paths, name));
+  return exit?.pid === record.pid ? exit : null;
+}
+
+function assertAlive(cluster: Cluster, nodes: readonly StartedNode[]): void {
+  const ended = nodes.find((node) => isGone(node) && !wasRemoved(cluster, node));
+  if (ended === undefined) return;
+  throw startFailed(
+    cluster,
+    ended,
+    nodes.filter((node) => node !== ended),
+  );
+}
+
+function alreadyStarted(names: readonly string[]): DsysError {
+  return new DsysError({
+    code: 'still-running',
+    message: `another command has already started ${names.join(', ')}`,
+    hint: advice`nothing else to do; see ${dsys`status`}`,
+    details: { nodes: names },
+  });
+}
+
+/** `others` were started at the same time and are killed again. */
+function startFailed(
+  cluster: Cluster,
+  node: StartedNode,
+  others: readonly StartedNode[],
+): DsysError {
+  const { name } = node;
+  const paths = nodePaths(cluster.paths, name);
+  const ending = lastLines(paths.log, reasonLines);
+  const lines = ending.slice(-shownLines);
+  const exit = exitOf(cluster, node);
+  const known = exit ?? exitReason(ending, paths.root);
+  const reason = known?.message ?? 'its process exited without a message';
+  const shown = lines.map((line) => `\n    ${line}`).join('');
+  return new DsysError({
+    code: 'start-failed',
+    message: `${name} did not start: ${reason}\n  last lines of ${paths.log}:${shown}`,
+    hint: hintAfter(known, others),
+    details: { node: name, exit, log: paths.log, lastLines: lines },
+  });
+}
+
+/** `dsys replace` needs the other nodes to run. */
+function hintAfter(exit: Pick<ExitRecord, 'hint'> | null, others: readonly StartedNode[]): Advice {
+  if (exit === null || exit.hint === '') return advice`${dsys`doctor`} checks this machine`;
+  const isReplacement = piecesOf(exit.hint).some(
+    (piece) => typeof piece !== 'string' && piece.dsys[0] === 'replace',
+  );
+  if (!isReplacement || others.length === 0) return exit.hint;
+  const names = others.map(({ name }) => name).join(',');
+  return advice`start the other nodes: ${dsys`start ${names}`}; then ${exit.hint}`;
+}
+
+/** Starts nodes and waits until they answer; returns their pids. */
+export async function bringUp(
+  cluster: Cluster,
+  names: readonly string[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  await killLeftovers(cluster.paths, names);
+  await assertPortsFree(names.flatMap((name) => portsOf(cluster, name)));
+  const started: StartedNode[] = [];
+  try {
+    started.push(...(await startNodes(cluster, names)));
+    await waitUntilBack(cluster, started, timeoutMs);
+  } catch (cause) {
+    await killStarted(started);
+    await stopIdleProxy(cluster);
+    throw cause;
+  }
+  return new Map(started.map(({ name, record }) => [name, record.pid]));
+}
+
+/** A server may need its peers to get ready. While they may be out of reach, it only has to listen. */
+async function waitUntilBack(
+  cluster: Cluster,
+  started: readonly StartedNode[],
+  timeoutMs: number,
+): Promise<void> {
+  const { file, paths, nodes } = cluster;
+  const isDisturbed = hasProxy(cluster) && hasFaults(cluster);
+  if (file.servers === undefined && !isDisturbed) {
+    await waitUntilListening(cluster, started, { timeoutMs });
+    return waitUntilAnswering(cluster, started, timeoutMs);
+  }
+  const isWhole = !isDisturbed && nodes.every((node) => isRunning(paths, node));
+  const names = started.map(({ name }) => name);
+  return waitForServers(
+    cluster,
+    names,
+    { timeoutMs },
+    isWhole ? file.servers?.readyPath : undefined,
+  );
+}
+
+/** The ports that must be free before the node starts. */
+export function portsOf(cluster: Cluster, name: string): number[] {
+  if (liveProcess(cluster.paths, proxyName) !== null) {
+    const { client, peer } = ownPorts(cluster, name);
+    const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
+    const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];
+    return [...new Set([client, peer, ...routes.map(({ port }) => port)])];
+  }
+  const member = cluster.file.members.find(({ node }) => node === name);
+  return member === undefined ? [] : portsOfAddresses(member.addresses);
+}
+
+/**
+ * Does not wait for nodes that were removed from the cluster, or that a fault hides from clients, nor for
+ * etcd servers without a majority, which answer nobody.
+ */
+async function waitUntilAnswering(
+  cluster: Cluster,
+  started: readonly StartedNode[],
+  timeoutMs: number,
+): Promise<void> {
+  const live = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) !== null);
+  const isMute = cluster.file.etcd !== undefined && live.length < majority(cluster.nodes.length);
+  if (started.length === 0 || isMute) return;
+  const db = await connectTo(cluster);
+  const answered = new Set<string>();
+  const silentNodes = (): string[] => {
+    const without = [...removedAtStart(cluster, started), ...nodesWithoutClients(cluster)];
+    const names = started.map(({ name }) => name);
+    return names.filter((name) => !answered.has(name) && !without.includes(name));
+  };
+  try {
+    const ask = async (): Promise<true | null> => {
+      for (const status of await liveStatuses(db, answerMs)) answered.add(status.node);
+      return silentNodes().length === 0 || null;
+    };
+    if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) return;
+  } finally {
+    await db.close();
+  }
+  const silent = silentNodes().join(', ');
+  throw new DsysError({
+    code: 'not-ready',
+    message: `${silent} did not answer within ${timeoutMs / 1000} s`,
+    hint: advice`see its log: ${dsys`logs ${silent.replace(/,/g, '')}`}`,
+  });
+}
+
+// A cluster is ready when every node answers and is connected to all others, and every group has a
+// leader that has committed the no-op entry of its term.
+
+interface ReadinessPlan {
+  readonly nodes: readonly string[];
+  /** Without the control group. */
+  readonly partitions: number;
+}
+
+export class Readiness {
+  readonly #plan: ReadinessPlan;
+  /**
+   * For each group, the term and last log index of its leader when it was first seen. The leader's
+   * no-op entry is committed once the commit index reaches it.
+   */
+  readonly #noops = new Map<number, { readonly term: number; readonly index: number }>();
+
+  constructor(plan: ReadinessPlan) {
+    this.#plan = plan;
+  }
+
+  /** What is still missing according to these answers; nodes in `without` are ignored. */
+  missing(answers: readonly NodeStatus[], without: readonly string[] = []): string[] {
+    const answered = new Set(answers.map((answer) => answer.node as string));
+    const nodes = this.#plan.nodes.filter((node) => !without.includes(node));
+    const silent = nodes.filter((node) => !answered.has(node));
+    const views = groupViews(answers, this.#plan.partitions + 1);
+    const leaderless = views.filter((view, group) => !this.#hasCommitted(view, group)).length;
+    return [
+      ...silent.map((node) => `${node} is not answering`),
+      ...answers.flatMap((answer) => lostPeers(answer, nodes)),
+      ...(leaderless === 0 ? [] : [`${leaderless} of ${views.length} groups have no leader`]),
+    ];
+  }
+
+  #hasCommitted(view: GroupView, group: number): boolean {
+    const leading = view.leader === null ? undefined : view.reports.get(view.leader);
+    if (leading === undefined) return false;
+    const known = this.#noops.get(group);
+    if (known?.term === leading.term) return leading.commitIndex >= known.index;
+    this.#noops.set(group, { term: leading.term, index: leading.lastIndex });
+    return leading.commitIndex >= leading.lastIndex;
+  }
+}
+
+async function liveStatuses(db: Db, timeoutMs: number): Promise<NodeStatus[]> {
+  const answers = await db.status({ timeoutMs });
+  return answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
+}
+
+function lostPeers(status: NodeStatus, nodes: readonly string[]): string[] {
+  return status.peers
+    .filter((peer) => !peer.connected && nodes.includes(peer.node))
+    .map((peer) => `${status.node} is not connected to ${peer.node}`);
+}
+
+const answerPollMs = 25;
+
+/** Resolves when no node is starting and every partition has a leader. */
+export async function waitUntilAvailable(cluster: Cluster, limit: Limit): Promise<void> {
+  const { servers } = cluster.file;
+  if (servers) return waitForServers(cluster, cluster.nodes, limit, servers.readyPath);
+  await withConnection(cluster, async (db) => {
+    let missing: string[] = [];
+    const ask = async (): Promise<true | null> => {
+      const report = await probeCluster(cluster, db);
+      missing = missingIn(report);
+      if (missing.length > 0) assertEnoughRun(report.nodes, report.consensus.quorum);
+      return missing.length === 0 || null;
+    };
+    if ((await waitUntil({ ...limit, everyMs: answerPollMs, ask })) === null)
+      throw notReady(limit, missing);
+  });
+}
+
+/** What prevents the cluster from being used. */
+export function missingIn({ nodes, data }: ClusterReport): string[] {
+  const starting = nodes.filter((node) => node.state === 'starting');
+  return [
+    ...starting.map((node) => `${node.name} is starting`),
+    ...(data.unavailable > 0 ? [`${data.unavailable} partitions have no leader`] : []),
+  ];
+}
+
+/** Throws if so many nodes are paused that the others are not a quorum. */
+export function assertEnoughRun(nodes: ClusterReport['nodes'], quorum: number): void {
+  const paused = nodes.filter(({ state }) => state === 'paused').map(({ name }) => name);
+  if (nodes.length - paused.length < quorum) throw nodesPaused(paused);
+}
+
+export function nodesPaused(names: readonly string[]): DsysError {
+  return new DsysError({
+    code: 'not-ready',
+    message: `the cluster is not ready: ${names.join(', ')} ${names.length === 1 ? 'is' : 'are'} paused`,
+    hint: advice`resume ${names.length === 1 ? 'it' : 'them'}: ${dsys`resume ${names.join(',')}`}`,
+    details: { paused: names },
+  });
+}

@@ -1,0 +1,85 @@
+// A cluster for a short while: for a test, a scenario, a lesson or the demo. It takes any free ports,
+// whatever dsys.yaml says, and is removed with all its processes when the work ends, however that
+// happens.
+
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { DsysError } from '../../../foundation/errors.ts';
+import { type ClusterPaths, clusterPaths } from '../../../foundation/home/home.ts';
+import type { ClusterConfig } from '../../../foundation/home/settings.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { type Cluster, readCluster } from '../cluster.ts';
+import { blockSize, randomBlock } from '../ports/port-blocks.ts';
+import { type Guard, spawnGuard } from '../processes/child-process.ts';
+import { assertNodeVersion } from '../processes/node-process.ts';
+import { noProgress, type WaitProgress } from '../wait-until.ts';
+import { executePlan, type UpResult } from './up.ts';
+import { nodesOf, planCreate, type UpOptions, type UpPlan } from './up-plan.ts';
+
+const triesMax = 10;
+
+export interface FreshOptions
+  extends Pick<UpOptions, 'basePort' | 'servers' | 'home' | 'seed' | 'bug' | 'limit'> {
+  readonly servesRedis?: boolean | undefined;
+  readonly progress?: WaitProgress;
+}
+
+export function freshName(purpose: string): string {
+  return `${purpose}-${randomBytes(3).toString('hex')}`;
+}
+
+/** `purpose`: the name begins with it. `startedMs`: how long the start took. */
+export async function withFreshCluster<Result>(
+  purpose: string,
+  wanted: ClusterConfig,
+  options: FreshOptions,
+  work: (cluster: Cluster, startedMs: number) => Promise<Result>,
+): Promise<Result> {
+  const paths = clusterPaths(freshName(purpose));
+  const guard = guardCluster(paths);
+  try {
+    const { elapsedMs } = await startFresh(paths.name, wanted, options);
+    return await work(readCluster(paths), elapsedMs);
+  } finally {
+    await guard.end();
+  }
+}
+
+/** Resolves when every partition has a leader. */
+export async function startFresh(
+  name: string,
+  wanted: ClusterConfig,
+  { servesRedis, progress = noProgress, ...given }: FreshOptions,
+): Promise<UpResult> {
+  assertNodeVersion();
+  const options = { ...given, wait: 'ready' } as const;
+  const plan = async (tries = 1): Promise<UpPlan> => {
+    const size = blockSize(nodesOf(wanted));
+    const basePort = given.basePort ?? (await randomBlock(size + 1));
+    const port = servesRedis ? { redis: basePort + size } : {};
+    try {
+      return await planCreate(name, { ...wanted, basePort, ...port }, options);
+    } catch (cause) {
+      // Another program may have checked the same ports at this moment.
+      const isBusy = cause instanceof DsysError && cause.code === 'port-busy';
+      if (!isBusy || tries === triesMax) throw cause;
+      return plan(tries + 1);
+    }
+  };
+  return executePlan(await plan(), { options, progress, again: () => plan() });
+}
+
+/** When the guard or this process ends, the nodes in the directory are killed, and it is deleted. */
+export function guardCluster({ root }: Pick<ClusterPaths, 'root'>): Guard {
+  const guard = newGuard();
+  guard.watchDirectory(root);
+  return guard;
+}
+
+export function newGuard(): Guard {
+  return spawnGuard([join(packageRoot(), 'dist/src/lab/cluster/processes/reaper.js')]);
+}
+
+export function destroyCluster(paths: ClusterPaths): Promise<void> {
+  return guardCluster(paths).end();
+}

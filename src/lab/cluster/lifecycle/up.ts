@@ -1,0 +1,226 @@
+// `dsys up` creates or resumes a cluster and returns when it is ready. If it fails, it kills the
+// processes that it started and deletes a new cluster.
+
+import type { Db } from '../../../database/client/api.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { clusterPaths } from '../../../foundation/home/home.ts';
+import { monotonicMs } from '../../../foundation/real-time.ts';
+import { waitForServers } from '../../servers/server-program.ts';
+import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
+import { connectTo } from '../connection.ts';
+import { recordEvent } from '../events.ts';
+import { hasFaults } from '../faults/faults.ts';
+import { withStartLock, withUpLock } from '../lock-files.ts';
+import { tryToRecoverWrites } from '../membership/leave.ts';
+import { blockSize } from '../ports/port-blocks.ts';
+import { liveProcess } from '../processes/node-process.ts';
+import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
+import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
+import { probeCluster, reportOfAnswers } from '../status/probe.ts';
+import type { ClusterReport } from '../status/report.ts';
+import type { WaitProgress } from '../wait-until.ts';
+import { createCluster, makeHome, removeCluster } from './create.ts';
+import {
+  killStarted,
+  removedAtStart,
+  type StartedNode,
+  startNodes,
+  waitUntilListening,
+  waitUntilReady,
+} from './start.ts';
+import { nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
+
+export interface UpResult {
+  readonly plan: UpPlan;
+  readonly pids: Readonly<Record<string, number>>;
+  readonly elapsedMs: number;
+  /** Nodes that the control group removed while they were down. */
+  readonly removed: readonly string[];
+  /** null unless the command waited until the cluster is ready. */
+  readonly report: ClusterReport | null;
+}
+
+const triesMax = 3;
+
+/**
+ * Runs `work` with a plan while holding the cluster's `up` lock. A second `up` waits for the first
+ * and then plans with its result.
+ */
+export async function withPlan<Result>(
+  options: UpOptions,
+  work: (plan: UpPlan) => Promise<Result>,
+): Promise<Result> {
+  const { name } = await nameAndConfig(options);
+  const paths = clusterPaths(name);
+  makeHome(paths);
+  // By its name: another command may have created a first cluster meanwhile.
+  const plan = () => planUp({ ...options, name });
+  return withUpLock(paths, options.limit, async () => work(await plan()));
+}
+
+/**
+ * Executes the plan. If another cluster has taken the ports meanwhile, tries the next free block,
+ * unless the user chose the ports.
+ */
+export async function executePlan(
+  plan: UpPlan,
+  {
+    options,
+    progress,
+    again = () => planUp({ ...options, name: plan.name }),
+  }: {
+    readonly options: UpOptions;
+    readonly progress: WaitProgress;
+    /** Makes another plan. */
+    readonly again?: () => Promise<UpPlan>;
+  },
+): Promise<UpResult> {
+  let current = plan;
+  for (let tries = 1; ; tries++) {
+    try {
+      return await tryUp(current, options, progress);
+    } catch (cause) {
+      const mayMove = plan.create !== null && options.basePort === undefined && tries < triesMax;
+      if (!mayMove || !lostPortRace(cause)) throw cause;
+      current = await again();
+    }
+  }
+}
+
+async function tryUp(plan: UpPlan, options: UpOptions, progress: WaitProgress): Promise<UpResult> {
+  const startedAt = monotonicMs();
+  progress.done(portsLine(plan));
+  const attempt = { plan, cluster: await clusterFor(plan), progress, startedAt, ...options };
+  return startAndWait(attempt);
+}
+
+async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<Cluster> {
+  if (create !== null) return createCluster(create);
+  const paths = clusterPaths(name);
+  return isMove ? moveCluster(paths, basePort) : readCluster(paths);
+}
+
+interface Attempt extends UpOptions {
+  readonly plan: UpPlan;
+  readonly cluster: Cluster;
+  readonly progress: WaitProgress;
+  readonly startedAt: number;
+}
+
+async function startAndWait(attempt: Attempt): Promise<UpResult> {
+  const { plan, cluster, progress } = attempt;
+  const started: StartedNode[] = [];
+  try {
+    progress.begin(`starting ${nodesText(plan.start.length)}`);
+    started.push(...(await startNodes(cluster, plan.start)));
+    const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
+    const shown = Object.values(pids).join(' ');
+    progress.done(timed(`${nodesText(started.length)} spawned (pids ${shown})`, attempt));
+    recordEvent(cluster.paths, { kind: plan.create ? 'up' : 'resume', detail: { pids } });
+    const report = await waitFor(attempt, started);
+    await serveRedis(attempt);
+    const elapsedMs = monotonicMs() - attempt.startedAt;
+    // A removed node may not have exited yet.
+    const without = report?.membership.removed ?? removedAtStart(cluster, started);
+    await Promise.all(without.map((node) => tryToRecoverWrites(cluster, node, progress.warn)));
+    const redis = gatewayReport(cluster.paths);
+    return { plan, pids, elapsedMs, removed: without, report: report && { ...report, redis } };
+  } catch (cause) {
+    await killStarted(started);
+    await stopIdleProxy(cluster);
+    if (plan.create !== null) await removeUnused(cluster);
+    throw withFaultHint(cluster, cause);
+  }
+}
+
+/** Faults outlast `dsys down`, and a server that is cut off may never get ready. */
+function withFaultHint(cluster: Cluster, cause: unknown): unknown {
+  const isLate = cause instanceof DsysError && cause.code === 'not-ready';
+  if (!isLate || !hasProxy(cluster) || !hasFaults(cluster)) return cause;
+  return cause.with({
+    hint: advice`end the active faults first: ${dsys`heal --name ${cluster.paths.name}`}`,
+  });
+}
+
+async function serveRedis(attempt: Attempt): Promise<void> {
+  const { plan, cluster, progress } = attempt;
+  if (plan.redis === null) return;
+  progress.begin('starting the Redis gateway');
+  const { port } = await startGateway(cluster, plan.redis);
+  progress.done(timed(`Redis clients can use 127.0.0.1:${port}`, attempt));
+}
+
+/** Keeps the cluster if another command has started its nodes meanwhile. */
+async function removeUnused(cluster: Cluster): Promise<void> {
+  const { paths, nodes } = cluster;
+  const remove = async (): Promise<void> => {
+    if (nodes.every((node) => liveProcess(paths, node) === null)) removeCluster(paths);
+  };
+  // On a full disk the lock cannot be created; delete the cluster anyway.
+  await withStartLock(paths, remove).catch(remove);
+}
+
+async function waitFor(
+  attempt: Attempt,
+  started: readonly StartedNode[],
+): Promise<ClusterReport | null> {
+  const { cluster, limit, progress } = attempt;
+  if (attempt.wait === 'none') return null;
+  progress.begin('waiting for the nodes to listen');
+  if (cluster.file.servers !== undefined) {
+    await waitForServers(cluster, cluster.nodes, limit, cluster.file.servers.readyPath);
+    progress.done(timed(`${nodesText(cluster.nodes.length)} ready`, attempt));
+    return probeCluster(cluster, null);
+  }
+  // Loads the client while the nodes start.
+  const db = await connectTo(cluster);
+  try {
+    await waitUntilListening(cluster, started, limit);
+    if (attempt.wait === 'listening') return null;
+    progress.begin('waiting for leaders');
+    return await waitForLeaders(attempt, started, db);
+  } finally {
+    await db.close();
+  }
+}
+
+async function waitForLeaders(
+  attempt: Attempt,
+  started: readonly StartedNode[],
+  db: Db,
+): Promise<ClusterReport> {
+  const { cluster, limit, progress } = attempt;
+  const answers = await waitUntilReady(cluster, { db, started, limit });
+  const report = await reportOfAnswers(cluster, db, answers);
+  const { algorithm, control, partitions } = report.consensus;
+  const led = partitions.filter((partition) => partition.leader !== null).length;
+  const share = `${led} ${led === 1 ? 'partition' : 'partitions'} led`;
+  const done =
+    algorithm === 'pbft'
+      ? `primary ${control.leader} (view ${control.term})`
+      : `leader ${control.leader} (term ${control.term}), ${share}`;
+  progress.done(timed(done, attempt));
+  return report;
+}
+
+/** A port that was free when it was checked is now in use. */
+function lostPortRace(cause: unknown): boolean {
+  if (!(cause instanceof DsysError) || cause.code !== 'start-failed') return false;
+  const { exit } = cause.details;
+  return typeof exit === 'object' && exit !== null && 'code' in exit && exit.code === 'port-busy';
+}
+
+/** If some nodes were running, only the ports of the others were checked. */
+function portsLine({ basePort, nodes, start }: UpPlan): string {
+  if (start.length < nodes) return `ports of ${start.join(', ')} free`;
+  return `ports ${basePort}–${basePort + blockSize(nodes) - 1} free`;
+}
+
+function nodesText(count: number): string {
+  return count === 1 ? '1 node' : `${count} nodes`;
+}
+
+function timed(text: string, attempt: Attempt): string {
+  const seconds = ((monotonicMs() - attempt.startedAt) / 1000).toFixed(1);
+  return `${text.padEnd(46)} ${seconds} s`;
+}

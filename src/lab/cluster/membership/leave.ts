@@ -1,0 +1,545 @@
+// `dsys leave` removes a node after moving its data. The control group removes the member once
+// every Raft group has replaced it; then its process is stopped and its directory deleted. A
+// removal that could lose data is refused. `--force` accepts the risk and keeps the directory.
+// Writes at consistency `one` that only this disk has are recovered first.
+
+import type { ControlRow, Member } from '../../../core/model/control-row.ts';
+import { nodeId } from '../../../core/model/ids.ts';
+import type { TentativeWrite } from '../../../core/model/operation.ts';
+import type { Db } from '../../../database/client/api.ts';
+import { expectAbility } from '../../../database/client/capabilities.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { nodePaths } from '../../../foundation/home/home.ts';
+import { nodeProgram } from '../../../foundation/package.ts';
+import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
+import { withMember, withoutMember } from '../../../foundation/wire/cluster-file.ts';
+import { decodeLogRecord } from '../../../foundation/wire/entry.ts';
+import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts';
+import { withConnection, withRunningNodes } from '../connection.ts';
+import { recordEvent } from '../events.ts';
+import { endFaultsOf } from '../faults/faults.ts';
+import { expectNode } from '../faults/target.ts';
+import { portsOf } from '../lifecycle/start.ts';
+import { lockMember } from '../lock-files.ts';
+import { assertPortsFree } from '../ports/port-blocks.ts';
+import { runProgram } from '../processes/child-process.ts';
+import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
+import { nodeArguments, recordedProcess } from '../processes/processes.ts';
+import { exitReason } from '../status/failed-operations.ts';
+import { probeCluster } from '../status/probe.ts';
+import type { ClusterReport } from '../status/report.ts';
+import { type Limit, type WaitProgress, waitUntil } from '../wait-until.ts';
+import {
+  admit,
+  draftReplacement,
+  hasData,
+  type JoinResult,
+  joiningMember,
+  removeNode,
+  setAside,
+} from './join.ts';
+import { waitFailed, waitForControl } from './pending-moves.ts';
+
+interface LeaveOptions {
+  readonly node: string;
+  readonly force: boolean;
+  readonly limit: Limit;
+}
+
+interface LeaveResult {
+  readonly node: string;
+  readonly how: 'leaving' | 'lost';
+  /** Groups that replaced the node. */
+  readonly moved: number;
+  readonly epoch: number;
+  /** Where the node's directory is kept; null if it was deleted. */
+  readonly kept: string | null;
+  readonly durationMs: number;
+}
+
+/** A removed node exits by itself as soon as it learns of its removal. */
+const endsByItselfMs = 5000;
+const killLimitMs = 5000;
+const controlMs = 2000;
+/** Longer than a leadership transfer; enough for most replicas to catch up after a restart. */
+const settleMs = 5000;
+const pollMs = 100;
+
+export async function leaveCluster(
+  cluster: Cluster,
+  options: LeaveOptions,
+  progress: WaitProgress,
+): Promise<LeaveResult> {
+  const startedAt = monotonicMs();
+  expectAbility(kindOf(cluster), 'members');
+  const node = expectNode(options.node, cluster.nodes);
+  const release = lockMember(cluster.paths, node);
+  try {
+    const left = await withConnection(cluster, async (db) => {
+      const how = await howToLeave(cluster, db, { node, force: options.force });
+      const done = await depart({ ...options, cluster, db, node, how, progress });
+      await ensureStopped(cluster, node);
+      const recover = options.force ? tryToRecoverWrites : rescueWrites;
+      const isSaved = await recover(cluster, node, progress.warn);
+      const kept = await forget(cluster, node, how === 'lost' || options.force || !isSaved);
+      await endFaultsOf(readCluster(cluster.paths), node).catch((cause: Error) =>
+        progress.warn(cause.message),
+      );
+      return { ...done, how, kept };
+    });
+    recordEvent(cluster.paths, { kind: 'left', node, detail: left });
+    return { node, ...left, durationMs: Math.round(monotonicMs() - startedAt) };
+  } finally {
+    release();
+  }
+}
+
+interface DepartRequest {
+  readonly cluster: Cluster;
+  readonly db: Db;
+  readonly node: string;
+  readonly how: 'leaving' | 'lost';
+  readonly force: boolean;
+  readonly limit: Limit;
+  readonly progress: WaitProgress;
+}
+
+/** Removes the node from the cluster; resolves immediately if it is no longer a member. */
+async function depart(
+  request: DepartRequest,
+): Promise<{ readonly moved: number; readonly epoch: number }> {
+  const { cluster, db, node, how, force, limit, progress } = request;
+  const storage = storageOf(cluster, node);
+  const first = await db.control({ timeoutMs: controlMs });
+  if (!isMember(first.row, node, storage)) return { moved: 0, epoch: first.row.epoch };
+  progress.begin(`removing ${node} from the cluster`);
+  const expected = storage === null ? {} : { storageId: storage };
+  await db.leave(node, { how, force, ...expected, timeoutMs: Math.min(limit.timeoutMs, 30_000) });
+  recordEvent(cluster.paths, { kind: 'leave', node, detail: { how, force } });
+  let total = 0;
+  let left = 0;
+  const watch = new ProcessWatch(cluster, node);
+  const state = await waitForControl(db, limit, ({ row }) => {
+    const departure = row.departures.find((one) => one.node === node);
+    left = departure?.groups.length ?? 0;
+    total = Math.max(total, left);
+    progress.count(`groups moved away from ${node}`, total - left, total);
+    if (how === 'leaving' && departure !== undefined) watch.assertAlive();
+    return !isMember(row, node, storage);
+  });
+  if (state !== null) {
+    progress.done(`${node} is no longer a member; ${total} groups moved`);
+    return { moved: total, epoch: state.row.epoch };
+  }
+  throw waitFailed(limit, {
+    message: `${total - left} of ${total} groups have moved away from ${node}, and the move continues`,
+    hint: advice`keep waiting: ${dsys`leave ${node} --timeout 5m`}; ${dsys`status`} shows the progress`,
+  });
+}
+
+/** A node with the same name but another storage is a different member. */
+function isMember(row: ControlRow, node: string, storage: string | null): boolean {
+  return row.members.some(
+    (member) => member.node === node && (storage === null || member.storageId === storage),
+  );
+}
+
+function storageOf({ file }: Cluster, node: string): string | null {
+  return file.members.find((member) => member.node === node)?.storageId ?? null;
+}
+
+async function howToLeave(
+  cluster: Cluster,
+  db: Db,
+  { node, force }: { readonly node: string; readonly force: boolean },
+): Promise<'leaving' | 'lost'> {
+  const { row } = await db.control({ timeoutMs: controlMs });
+  const running = isRunning(cluster, node);
+  // The node has been removed, or is being removed: this command continues an earlier one.
+  if (!isMember(row, node, storageOf(cluster, node))) return running ? 'leaving' : 'lost';
+  const begun = row.departures.find((departure) => departure.node === node);
+  if (begun !== undefined && !force) return begun.how;
+  const leaving = new Set<string>(row.departures.map((departure) => departure.node));
+  const staying = row.members.filter((member) => member.node !== node && !leaving.has(member.node));
+  if (staying.length === 0) throw lastMember(cluster, node);
+  const report = await reportWhenSettled(cluster, db);
+  if (!running && !force) throw notRunning(node);
+  if (report.data.unavailable > 0) throw unavailable(report, node);
+  if (!force && report.data.underReplicated > 0) throw underReplicated(report, node);
+  const { replicationFactor } = row.settings;
+  if (!force && staying.length < replicationFactor)
+    throw tooFew({ node, staying: staying.length, replicationFactor });
+  return running ? 'leaving' : 'lost';
+}
+
+/**
+ * While all nodes run, a missing leader or copy is usually temporary: a leadership transfer, or a
+ * replica that is catching up. Waits a moment before the removal is refused for it.
+ */
+async function reportWhenSettled(cluster: Cluster, db: Db): Promise<ClusterReport> {
+  const probe = () => probeCluster(cluster, db);
+  const isWhole = ({ data }: ClusterReport) => data.unavailable + data.underReplicated === 0;
+  let report = await probe();
+  const ask = async (): Promise<true | null> => {
+    if (isWhole(report) || !cluster.nodes.every((node) => isRunning(cluster, node))) return true;
+    report = await probe();
+    return null;
+  };
+  await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMs });
+  return report;
+}
+
+function isRunning({ paths }: Cluster, node: string): boolean {
+  const record = liveProcess(paths, node);
+  return record !== null && recordedProcess(record).condition === 'running';
+}
+
+async function ensureStopped({ paths }: Cluster, node: string): Promise<void> {
+  const record = liveProcess(paths, node);
+  if (record === null || (await waitForCondition(record, 'gone', endsByItselfMs))) return;
+  signalProcess(record, 'SIGKILL');
+  await waitForCondition(record, 'gone', killLimitMs);
+}
+
+/** Removes the node from cluster.json, and deletes or keeps its directory. */
+async function forget(cluster: Cluster, node: string, keep: boolean): Promise<string | null> {
+  const { paths } = cluster;
+  await changeCluster(paths, (file) =>
+    withoutMember(file, { node: nodeId(node), at: new Date(wallMs()).toISOString() }),
+  );
+  const kept = keep ? setAside(paths, node, 'left') : null;
+  removeNode(paths, node);
+  return kept;
+}
+
+/** Detects that a node exited while it was moving its data, rather than because it was removed. */
+class ProcessWatch {
+  readonly #cluster: Cluster;
+  readonly #node: string;
+  #goneSince: number | null = null;
+
+  constructor(cluster: Cluster, node: string) {
+    this.#cluster = cluster;
+    this.#node = node;
+  }
+
+  assertAlive(): void {
+    const isAlive = liveProcess(this.#cluster.paths, this.#node) !== null;
+    const now = monotonicMs();
+    this.#goneSince = isAlive ? null : (this.#goneSince ?? now);
+    if (this.#goneSince === null || now - this.#goneSince < endsByItselfMs) return;
+    const node = this.#node;
+    throw new DsysError({
+      code: 'not-running',
+      message: `${node} exited while its data was moving`,
+      hint: [
+        advice`start it to continue: ${dsys`start ${node}`}; `,
+        advice`or give up the data that only it has: ${dsys`leave ${node} --force`}`,
+      ],
+      details: { node },
+    });
+  }
+}
+
+function notRunning(node: string): DsysError {
+  return new DsysError({
+    code: 'not-running',
+    message: `${node} is not running, so its data cannot be moved and may be lost`,
+    hint: [
+      advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}; `,
+      advice`or give up its data: ${dsys`leave ${node} --force`}`,
+    ],
+    details: { node, reason: 'not-running' },
+  });
+}
+
+function lastMember(cluster: Cluster, node: string): DsysError {
+  return new DsysError({
+    code: 'member-needed',
+    message: `${node} is the last member: removing it would delete all data`,
+    hint: [
+      advice`stop it: ${dsys`down`}; then, `,
+      advice`to delete the cluster with its data: ${dsys`rm ${cluster.paths.name}`}`,
+    ],
+    details: { node, reason: 'last-member' },
+  });
+}
+
+function unavailable({ data }: ClusterReport, node: string): DsysError {
+  return new DsysError({
+    code: 'unavailable',
+    message: `${data.unavailable} partitions are unavailable, so their replicas cannot be moved`,
+    hint: advice`start the nodes that are down: ${dsys`start all`}`,
+    details: { node, unavailable: data.unavailable },
+  });
+}
+
+function underReplicated({ data }: ClusterReport, node: string): DsysError {
+  return new DsysError({
+    code: 'member-needed',
+    message:
+      `${data.underReplicated} partitions are under-replicated, ` +
+      `and ${node} may have one of their last copies`,
+    hint: [
+      advice`wait until all copies are back: ${dsys`start all`}, ${dsys`wait --for converged`}; `,
+      'or accept the risk: --force',
+    ],
+    details: { node, reason: 'under-replicated', underReplicated: data.underReplicated },
+  });
+}
+
+function tooFew(facts: {
+  readonly node: string;
+  readonly staying: number;
+  readonly replicationFactor: number;
+}): DsysError {
+  const { node, staying, replicationFactor } = facts;
+  return new DsysError({
+    code: 'member-needed',
+    message: `without ${node}, ${staying} nodes remain for ${replicationFactor} copies of each partition`,
+    hint: [
+      advice`add another node first (${dsys`join`}), reduce the number of copies `,
+      advice`(${dsys`configure --replication ${staying}`}), or use --force`,
+    ],
+    details: { ...facts, reason: 'too-few' },
+  });
+}
+
+// `dsys replace` gives a node a new disk when the old one is lost, damaged or outdated. The old
+// storage is removed from every group first; then the same name joins again with new storage and
+// keys on the same ports. Writes that only the old disk has are recovered, and its directory is
+// kept.
+
+interface ReplaceOptions {
+  readonly node: string;
+  readonly limit: Limit;
+}
+
+interface ReplaceResult extends JoinResult {
+  readonly replaced: string;
+}
+
+/** Long enough for the other nodes to notice that a killed node is gone. */
+const seenGoneMs = 10_000;
+const seenPollMs = 200;
+
+export async function replaceNode(
+  cluster: Cluster,
+  { node: word, limit }: ReplaceOptions,
+  progress: WaitProgress,
+): Promise<ReplaceResult> {
+  const startedAt = monotonicMs();
+  expectAbility(kindOf(cluster), 'members');
+  const node = expectNode(word, cluster.nodes);
+  const release = lockMember(cluster.paths, node);
+  try {
+    const old = memberOf(cluster, node);
+    // An interrupted command had already added the new member to cluster.json.
+    const isBegun = joiningMember(cluster.paths, node)?.storageId === old.storageId;
+    if (!isBegun) await assertReplaceable(cluster, node);
+    const joined = await withConnection(cluster, async (db) => {
+      const lost = { cluster, db, node, how: 'lost', force: true, limit, progress } as const;
+      if (!isBegun) {
+        await removeOld(lost);
+        await rescueWrites(cluster, node, progress.warn);
+      }
+      const draft = await draftReplacement(cluster, old, release);
+      // cluster.json keeps the old member until the control group has committed the new one.
+      const admission = { cluster, db, draft, wait: 'ready', limit, progress } as const;
+      const removed = { node: nodeId(node), at: new Date(wallMs()).toISOString() };
+      return admit(admission, (file, member) => withMember(withoutMember(file, removed), member));
+    });
+    recordEvent(cluster.paths, { kind: 'replaced', node, detail: { kept: joined.kept } });
+    const durationMs = Math.round(monotonicMs() - startedAt);
+    return { ...joined, replaced: old.storageId, durationMs };
+  } finally {
+    release();
+  }
+}
+
+/** Retries, because the control group refuses to give up a node that it still considers alive. */
+async function removeOld(request: DepartRequest): Promise<void> {
+  let refused: unknown = null;
+  const ask = async (): Promise<true | null> => {
+    try {
+      await depart(request);
+      return true;
+    } catch (cause) {
+      if (!(cause instanceof DsysError) || cause.code !== 'member-needed') throw cause;
+      refused = cause;
+      return null;
+    }
+  };
+  const done = await waitUntil({ ask, everyMs: seenPollMs, timeoutMs: seenGoneMs });
+  if (done === null) throw refused;
+}
+
+async function assertReplaceable(cluster: Cluster, node: string): Promise<void> {
+  const record = liveProcess(cluster.paths, node);
+  if (record === null) return assertPortsFree(portsOf(cluster, node));
+  throw new DsysError({
+    code: 'still-running',
+    message: `${node} is running (pid ${record.pid}); only a stopped node can be replaced`,
+    hint: advice`stop it first: ${dsys`kill ${node}`}; or remove it: ${dsys`leave ${node}`}`,
+    details: { node, pid: record.pid },
+  });
+}
+
+function memberOf({ file }: Cluster, node: string): Member {
+  const member = file.members.find((one) => one.node === node);
+  if (member !== undefined) return member;
+  throw new DsysError({ code: 'node-not-found', message: `${node} is not in cluster.json` });
+}
+
+// Nodes that the control group removed while they were down, either because they were considered
+// lost or because a `leave` was interrupted. They stay in cluster.json until the user replaces or
+// removes them. Writes that only their disks have are recovered.
+
+const askMs = 500;
+const readMs = 60_000;
+/** Limits for writes that are recovered in parallel. */
+const batchWrites = 2048;
+const batchBytes = 1 << 20;
+const mergeMs = 30_000;
+
+export type Warn = (text: string) => void;
+
+/** Names of removed nodes; empty if no running node can tell. */
+export async function removedNodes(cluster: Cluster): Promise<string[]> {
+  if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null)) return [];
+  const ask = () => withRunningNodes(cluster, (db) => db.control({ timeoutMs: askMs }));
+  const state = await ask().catch((cause: unknown) => {
+    if (cause instanceof DsysError) return null;
+    throw cause;
+  });
+  const removed = new Set(state?.row.removed.map(({ storageId }) => storageId));
+  const { members } = cluster.file;
+  return members.filter(({ storageId }) => removed.has(storageId)).map(({ node }) => node);
+}
+
+/**
+ * Recovers writes at consistency `one` that only this node accepted, by reading its disk after the
+ * process has exited. Returns their number; safe to repeat.
+ */
+async function recoverWrites(cluster: Cluster, node: string): Promise<number> {
+  if (!hasData(cluster.paths, node)) return 0;
+  const record = liveProcess(cluster.paths, node);
+  if (record !== null && !(await waitForCondition(record, 'gone', endsByItselfMs)))
+    throw stillRunning(node, record.pid);
+  const writes = await readWrites(cluster, node);
+  if (writes.length > 0) await withRunningNodes(cluster, (db) => sendRecovered(db, writes));
+  return writes.length;
+}
+
+/** Reports a failure as a warning and returns false. */
+export async function tryToRecoverWrites(
+  cluster: Cluster,
+  node: string,
+  warn: Warn,
+): Promise<boolean> {
+  try {
+    await recoverWrites(cluster, node);
+    return true;
+  } catch (cause) {
+    warn(notRecovered(node, cause));
+    return false;
+  }
+}
+
+/**
+ * Used before the disk is given up. An unreadable disk is reported as a warning; if the cluster
+ * cannot accept the writes now, the command fails and can be repeated.
+ */
+async function rescueWrites(cluster: Cluster, node: string, warn: Warn): Promise<boolean> {
+  try {
+    await recoverWrites(cluster, node);
+    return true;
+  } catch (cause) {
+    if (!(cause instanceof DsysError) || cause.code !== 'storage-corrupt') throw cause;
+    warn(notRecovered(node, cause));
+    return false;
+  }
+}
+
+/** Sends writes in parallel batches, bounded by size so that leaders are not overloaded. */
+export async function sendRecovered(
+  db: Pick<Db, 'handIn'>,
+  writes: readonly TentativeWrite[],
+): Promise<void> {
+  for (let next = 0; next < writes.length; ) {
+    const batch: Promise<void>[] = [];
+    for (let bytes = 0; batch.length < batchWrites && bytes < batchBytes; next++) {
+      const write = writes[next];
+      if (write === undefined) break;
+      bytes += write.value?.length ?? 0;
+      batch.push(db.handIn(write, { timeoutMs: mergeMs }));
+    }
+    await Promise.all(batch);
+  }
+}
+
+async function readWrites(cluster: Cluster, node: string): Promise<TentativeWrite[]> {
+  const args = [nodeProgram(), ...nodeArguments(cluster.paths.root, node), '--unmerged'];
+  const read = await runProgram({
+    file: process.execPath,
+    args,
+    timeoutMs: readMs,
+    only: 'stdout',
+  });
+  if (!read.ok) throw unreadable(cluster, node, read.output);
+  const records = read.output.split('\n').filter((line) => line !== '');
+  return records.flatMap((line) => {
+    const record = decodeLogRecord(Buffer.from(line, 'base64'));
+    return record.kind === 'tentative' ? [record.write] : [];
+  });
+}
+
+function notRecovered(node: string, cause: unknown): string {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  const advice = cause instanceof DsysError && cause.hint !== '' ? `; ${cause.hint}` : '';
+  return `writes with consistency one that only ${node} has could not be recovered: ${reason}${advice}`;
+}
+
+function stillRunning(node: string, pid: number): DsysError {
+  return new DsysError({
+    code: 'still-running',
+    message: `${node} is still running (pid ${pid})`,
+    hint: advice`force it to stop: ${dsys`kill ${node}`}; then recover them: ${dsys`start ${node}`}`,
+    details: { node, pid },
+  });
+}
+
+function unreadable(cluster: Cluster, node: string, output: string): DsysError {
+  const reason = exitReason(output.trim().split('\n'), nodePaths(cluster.paths, node).root);
+  return new DsysError({
+    // The lock is held by another command that is reading it.
+    code: reason?.code === 'storage-locked' ? 'storage-locked' : 'storage-corrupt',
+    message: `cannot read the disk of ${node}: ${reason?.message ?? output}`,
+    hint: 'keep its directory: it may still contain them',
+    details: { node },
+  });
+}
+
+/** The error for starting a removed node. Also recovers the writes that only it had. */
+export async function refuseRemoved(cluster: Cluster, node: string): Promise<DsysError> {
+  const outcome = await recoverWrites(cluster, node).then(recoveredText, (cause: unknown) =>
+    notRecovered(node, cause),
+  );
+  const also = outcome === '' ? '' : `; ${outcome}`;
+  return new DsysError({
+    code: 'member-removed',
+    message: `${node} was removed from the cluster, and its data is no longer used${also}`,
+    hint: [
+      advice`add it again with a new disk: ${dsys`replace ${node}`}; `,
+      advice`or remove it for good: ${dsys`leave ${node}`}`,
+    ],
+    details: { node },
+  });
+}
+
+function recoveredText(count: number): string {
+  if (count === 0) return '';
+  return count === 1
+    ? 'one write that only it had was recovered'
+    : `${count} writes that only it had were recovered`;
+}

@@ -1,0 +1,275 @@
+// Compares the desired placement, which the control group decides, with the actual voters of each
+// group.
+
+import { liarsMax } from '../../../core/model/configuration.ts';
+import type { ControlRow } from '../../../core/model/control-row.ts';
+import type { GroupStatus, NodeStatus } from '../../../core/model/status.ts';
+import type { ControlState, Db } from '../../../database/client/api.ts';
+import { type Advice, DsysError } from '../../../foundation/errors.ts';
+import { monotonicMs } from '../../../foundation/real-time.ts';
+import { type Limit, waitUntil } from '../wait-until.ts';
+
+export interface NodeMoves {
+  readonly node: string;
+  /** Partitions in which the node votes, out of those assigned to it. */
+  readonly moved: number;
+  readonly total: number;
+}
+
+export interface Departing {
+  readonly node: string;
+  readonly how: 'leaving' | 'lost';
+  /** Groups that the node has not left yet. */
+  readonly groups: number;
+}
+
+export interface Moves {
+  /** Desired partition replicas, and how many of them do not vote yet. */
+  readonly replicas: number;
+  readonly remaining: number;
+  /** Replicas that vote although the placement no longer includes them. */
+  readonly surplus: number;
+  readonly joining: readonly NodeMoves[];
+  readonly departures: readonly Departing[];
+}
+
+interface GroupMoves {
+  readonly wanted: readonly string[];
+  readonly missing: readonly string[];
+  readonly surplus: readonly string[];
+}
+
+/** Remaining moves. Groups without a responding leader are skipped. */
+export function movesOf(row: ControlRow, views: readonly GroupView[]): Moves {
+  const groups = groupMoves(row, views);
+  const nodes = row.members.map((member) => member.node as string);
+  const leaving = new Set<string>(row.departures.map(({ node }) => node));
+  const joining = nodes.filter((node) => !leaving.has(node) && isJoining(node, groups, leaving));
+  return {
+    replicas: sum(groups.map(({ wanted }) => wanted.length)),
+    remaining: sum(groups.map(({ missing }) => missing.length)),
+    surplus: sum(groups.map(({ surplus }) => surplus.length)),
+    joining: joining.map((node) => nodeMoves(row, views, node)),
+    departures: row.departures.map(({ node, how, groups: held }) => {
+      return { node, how, groups: held.length };
+    }),
+  };
+}
+
+export function nodeMoves(row: ControlRow, views: readonly GroupView[], node: string): NodeMoves {
+  const wanted = row.placement.flatMap((nodes, group) =>
+    group > 0 && (nodes as readonly string[]).includes(node) ? [group] : [],
+  );
+  const moved = wanted.filter((group) => views[group]?.voters.includes(node) === true);
+  return { node, moved: moved.length, total: wanted.length };
+}
+
+/** True if every partition assigned to the node has exactly its desired voters. */
+export function isInPlace(row: ControlRow, views: readonly GroupView[], node: string): boolean {
+  return (
+    hasJoinedControl(row, views[0], node) &&
+    row.placement.every((nodes, group) => {
+      if (group === 0 || !(nodes as readonly string[]).includes(node)) return true;
+      return isSettled(views[group], nodes);
+    })
+  );
+}
+
+/**
+ * The node takes part in the control group. If it should vote there and the number of voters is
+ * even, it is about to be promoted; waiting for that lets the group survive one more failure.
+ */
+function hasJoinedControl(row: ControlRow, control: GroupView | undefined, node: string): boolean {
+  if (control === undefined) return false;
+  if (control.voters.includes(node)) return true;
+  const isDue =
+    row.placement[0]?.some((voter) => voter === node) && control.voters.length % 2 === 0;
+  return !isDue && control.learners.includes(node);
+}
+
+/**
+ * Every partition has its desired voters, every member takes part in the control group, and no
+ * removal is in progress. Promotion to voter of the control group happens later and moves no data,
+ * so it does not count.
+ */
+export function isAllInPlace(row: ControlRow, views: readonly GroupView[]): boolean {
+  const control = views[0];
+  const hearing = [...(control?.voters ?? []), ...(control?.learners ?? [])];
+  return (
+    row.departures.length === 0 &&
+    row.members.every(({ node }) => hearing.includes(node)) &&
+    row.placement.every((nodes, group) => group === 0 || isSettled(views[group], nodes))
+  );
+}
+
+function isSettled(view: GroupView | undefined, nodes: readonly string[]): boolean {
+  if (view === undefined || view.leader === null) return false;
+  const same =
+    view.voters.length === nodes.length && nodes.every((node) => view.voters.includes(node));
+  return same && view.learners.length === 0;
+}
+
+function groupMoves(row: ControlRow, views: readonly GroupView[]): GroupMoves[] {
+  return row.placement.flatMap((wanted: readonly string[], group) => {
+    const view = views[group];
+    if (group === 0 || view === undefined || view.leader === null) return [];
+    const missing = wanted.filter((node) => !view.voters.includes(node));
+    const surplus = view.voters.filter((node) => !wanted.includes(node));
+    return [{ wanted, missing, surplus }];
+  });
+}
+
+/**
+ * A node is joining if it takes replicas from members that stay, or holds none yet. Taking over
+ * replicas of a leaving member, or additional copies, does not count.
+ */
+function isJoining(
+  node: string,
+  groups: readonly GroupMoves[],
+  leaving: ReadonlySet<string>,
+): boolean {
+  const missing = groups.filter((group) => group.missing.includes(node));
+  if (missing.length === 0) return false;
+  const wanted = groups.filter((group) => group.wanted.includes(node));
+  const takesOver = missing.some(({ surplus }) => surplus.some((other) => !leaving.has(other)));
+  return takesOver || missing.length === wanted.length;
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}
+
+// Reads the state of the placement from the nodes, and waits for a condition on it.
+
+interface PlacementState {
+  /** Index of the control group's log at which `row` was read. */
+  readonly index: number;
+  readonly row: ControlRow;
+  readonly views: readonly GroupView[];
+}
+
+/** Nodes answer more slowly while they move data. */
+const deadlineMs = 500;
+/** Every poll asks every node about every group, while the nodes move data. */
+const pollMs = 200;
+/** Much longer than an election of the control group. */
+const silentMsMax = 15_000;
+
+export async function readPlacement(db: Db): Promise<PlacementState> {
+  // Read the members first, so that new ones are asked too.
+  const { index, row } = await db.control({ timeoutMs: deadlineMs });
+  const answers = await db.status({ timeoutMs: deadlineMs });
+  const statuses = answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
+  return { index, row, views: groupViews(statuses, row.placement.length) };
+}
+
+/** Polls until `isDone`; null on timeout. Rejects if no node answers for a long time. */
+export function waitForPlacement(
+  db: Db,
+  limit: Limit,
+  isDone: (look: PlacementState) => boolean,
+): Promise<PlacementState | null> {
+  return waitForState(() => readPlacement(db), limit, isDone);
+}
+
+/** Like `waitForPlacement`, but reads only the control group. */
+export function waitForControl(
+  db: Db,
+  limit: Limit,
+  isDone: (state: ControlState) => boolean,
+): Promise<ControlState | null> {
+  return waitForState(() => db.control({ timeoutMs: deadlineMs }), limit, isDone);
+}
+
+async function waitForState<Look>(
+  readState: () => Promise<Look>,
+  limit: Limit,
+  isDone: (look: Look) => boolean,
+): Promise<Look | null> {
+  let seenAt = monotonicMs();
+  const ask = async (): Promise<Look | null> => {
+    const look = await readState().catch((cause: unknown) => {
+      if (!(cause instanceof DsysError) || monotonicMs() - seenAt > silentMsMax) throw cause;
+      return null;
+    });
+    if (look === null) return null;
+    seenAt = monotonicMs();
+    return isDone(look) ? look : null;
+  };
+  return waitUntil({ ...limit, everyMs: pollMs, ask });
+}
+
+/** The error for a wait that timed out or was interrupted while the cluster continues the work. */
+export function waitFailed(limit: Limit, state: { message: string; hint: Advice }): DsysError {
+  if (limit.signal?.aborted)
+    return new DsysError({
+      code: 'interrupted',
+      message: `interrupted; ${state.message}`,
+      hint: state.hint,
+    });
+  return new DsysError({
+    code: 'not-ready',
+    message: `${state.message} after ${limit.timeoutMs / 1000} s`,
+    hint: state.hint,
+  });
+}
+
+// Combines the nodes' reports about one Raft group: the highest term counts, and only a node that
+// reports itself as leader in that term is the leader.
+//
+// In a PBFT cluster, terms are views. A node that lies or is alone may claim any of them, so the highest one
+// counts that enough nodes have reached.
+
+export interface GroupView {
+  readonly leader: string | null;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly voters: readonly string[];
+  readonly learners: readonly string[];
+  readonly keys: number;
+  /** Reports by node. */
+  readonly reports: ReadonlyMap<string, GroupStatus>;
+}
+
+/** One view per group; a group without reports has no members and no leader. */
+export function groupViews(answers: readonly NodeStatus[], groups: number): GroupView[] {
+  const reports = Array.from({ length: groups }, () => new Map<string, GroupStatus>());
+  for (const answer of answers) {
+    for (const status of answer.groups) reports[status.group]?.set(answer.node, status);
+  }
+  const nodes = answers.find(({ pbft }) => pbft !== undefined)?.peers.length ?? 0;
+  return reports.map((each) => groupView(each, liarsMax(nodes + 1)));
+}
+
+/** The highest that more than `doubted` nodes have reached. */
+export function reached(numbers: readonly number[], doubted: number): number {
+  const falling = [...numbers].sort((a, b) => b - a);
+  return falling[Math.min(doubted, falling.length - 1)] ?? 0;
+}
+
+function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): GroupView {
+  const terms = [...reports.values()].map((status) => status.term);
+  const term = reached(terms, doubted);
+  const ofTerm = [...reports].filter(([, status]) => status.term === term);
+  const leading = ofTerm.find(([, status]) => status.role === 'leader');
+  const freshest = leading?.[1] ?? mostCommitted(ofTerm.map(([, status]) => status));
+  return {
+    leader: leading?.[0] ?? null,
+    term,
+    commitIndex: freshest?.commitIndex ?? 0,
+    voters: freshest?.voters ?? [],
+    learners: freshest?.learners ?? [],
+    keys: freshest?.keys ?? 0,
+    reports,
+  };
+}
+
+/** The leader that the followers name, if it does not answer itself. */
+export function withNamedLeader(view: GroupView): GroupView {
+  const ofTerm = [...view.reports.values()].filter(({ term }) => term === view.term);
+  return { ...view, leader: view.leader ?? ofTerm.find(({ leader }) => leader)?.leader ?? null };
+}
+
+function mostCommitted(statuses: readonly GroupStatus[]): GroupStatus | undefined {
+  return [...statuses].sort((a, b) => b.commitIndex - a.commitIndex)[0];
+}

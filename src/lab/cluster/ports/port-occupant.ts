@@ -1,0 +1,173 @@
+// Finds the process that listens on a TCP port, and the sockets of given processes. On Linux it looks up
+// the socket's inode in /proc/net and the process that has it open; elsewhere, or for processes of other
+// users, it tries `lsof`.
+
+import { spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { hasCode } from '../../../foundation/atomic-files.ts';
+import { runProgram } from '../processes/child-process.ts';
+import { processCommand } from '../processes/processes.ts';
+
+export interface Occupant {
+  readonly pid: number;
+  readonly command: string;
+}
+
+export async function portOccupant(port: number): Promise<Occupant | null> {
+  const pid =
+    (process.platform === 'linux' ? pidFromProc(port) : null) ?? (await pidFromLsof(port));
+  if (pid === null) return null;
+  return { pid, command: processCommand(pid) ?? 'unknown command' };
+}
+
+/** `pid 17 (redis-server *:6379)` */
+export function occupantText(occupant: Occupant | null): string {
+  if (occupant === null) return 'another process';
+  return `pid ${occupant.pid} (${occupant.command.replace(/\s+/g, ' ')})`;
+}
+
+const listening = '0A';
+
+/** Parses /proc/net/tcp or tcp6. */
+export function listeningInodes(table: string, port: number): string[] {
+  return socketsIn(table)
+    .filter(({ local, state }) => local === port && state === listening)
+    .map(({ inode }) => inode);
+}
+
+/** Without sockets that no process has open any more. */
+function socketsIn(table: string) {
+  // Most rows can be in the state TIME_WAIT (06), so these are rejected early.
+  const row = /^ *\d+: \w+:(\w+) \w+:(\w+) (?!06)(\w+)(?: +\S+){5} +([1-9]\d*)/gm;
+  return [...table.matchAll(row)].map(([, local = '', remote = '', state, inode = '']) => {
+    return { local: Number.parseInt(local, 16), remote: Number.parseInt(remote, 16), state, inode };
+  });
+}
+
+/** The local and the remote port of a socket. */
+export type Ends = `${number}>${number}`;
+type Protocol = 'tcp' | 'udp';
+
+export interface OpenSocket<Owner> {
+  readonly protocol: Protocol;
+  readonly local: number;
+  /** 0: it is not connected. */
+  readonly remote: number;
+  /** null: none of the given processes had it open when the listing began. */
+  readonly owner: Owner | null;
+}
+
+export interface SocketListing<Owner> {
+  readonly sockets: readonly OpenSocket<Owner>[];
+  /** Why sockets or their owners may be missing; null: the listing is complete. */
+  readonly problem: string | null;
+}
+
+const tableFiles = ['/proc/net/tcp', '/proc/net/tcp6'];
+const lsofMsMax = 5000;
+
+/** All sockets that some process has open. `owners` are by pid. */
+export function listSockets<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+  platform = process.platform,
+): SocketListing<Owner> {
+  return platform === 'linux'
+    ? socketsFromProc(owners, protocols)
+    : socketsFromLsof(owners, protocols);
+}
+
+/** Reads the owners first. A socket that its owner closes in between is then missing, and not ownerless. */
+function socketsFromProc<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+): SocketListing<Owner> {
+  const byInode = new Map<string, Owner>();
+  let problem: string | null = null;
+  for (const [pid, owner] of owners) {
+    const inodes = inodesOf(pid);
+    if (inodes === null) problem = `no permission to read /proc/${pid}/fd`;
+    for (const inode of inodes ?? []) byInode.set(inode, owner);
+  }
+  const sockets = protocols.flatMap((protocol) => {
+    const tables = [`/proc/net/${protocol}`, `/proc/net/${protocol}6`].map(readText);
+    if (tables[0] === '') problem = `cannot read /proc/net/${protocol}`;
+    return tables.flatMap(socketsIn).map(({ local, remote, inode }) => {
+      return { protocol, local, remote, owner: byInode.get(inode) ?? null };
+    });
+  });
+  return { sockets, problem };
+}
+
+/** lsof prints `pPID` for a process, then `PPROTOCOL` and `nHOST:PORT[->HOST:PORT]` for each socket. */
+function socketsFromLsof<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  protocols: readonly Protocol[],
+): SocketListing<Owner> {
+  const args = ['-nPw', '-FpPn', ...protocols.map((protocol) => `-i${protocol.toUpperCase()}`)];
+  const options = { encoding: 'utf8', timeout: lsofMsMax, maxBuffer: 64 << 20 } as const;
+  const { stdout, stderr, error, signal } = spawnSync('lsof', args, options);
+  // The exit code is also 1 if there is no socket of one protocol.
+  const failure = error?.message ?? signal ?? stderr.trim().split('\n')[0];
+  if (failure) return { sockets: [], problem: `lsof failed: ${failure}` };
+  const sockets = stdout.split(/^p/m).flatMap((lines) => {
+    const owner = owners.get(Number.parseInt(lines, 10)) ?? null;
+    const rows = lines.matchAll(/^P(TCP|UDP)\nn.*?:(\d+)(?:->.*:(\d+))?$/gm);
+    return [...rows].map(([, name, local, remote = 0]): OpenSocket<Owner> => {
+      const protocol = name === 'TCP' ? 'tcp' : 'udp';
+      return { protocol, local: Number(local), remote: Number(remote), owner };
+    });
+  });
+  return { sockets, problem: null };
+}
+
+function pidFromProc(port: number): number | null {
+  const tables = tableFiles.map(readText);
+  const inodes = new Set(tables.flatMap((table) => listeningInodes(table, port)));
+  if (inodes.size === 0) return null;
+  const pids = listDirectory('/proc').filter((name) => /^\d+$/.test(name));
+  const owner = pids.find((pid) => inodesOf(Number(pid))?.some((inode) => inodes.has(inode)));
+  return owner === undefined ? null : Number(owner);
+}
+
+/** null: the process belongs to another user, or has changed its user. */
+function inodesOf(pid: number): readonly string[] | null {
+  try {
+    const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
+    return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
+  } catch (cause) {
+    // The directory of a process that is exiting belongs to root, too. It has no command line any more.
+    return hasCode(cause, 'EACCES') && readText(`/proc/${pid}/cmdline`) !== '' ? null : [];
+  }
+}
+
+async function pidFromLsof(port: number): Promise<number | null> {
+  const args = ['-nP', `-iTCP:${port}`, '-sTCP:LISTEN', '-t'];
+  const { output } = await runProgram({ file: 'lsof', args, timeoutMs: 2000 });
+  const pid = Number(output.split('\n')[0]);
+  return Number.isInteger(pid) && pid > 0 ? pid : null;
+}
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+function listDirectory(path: string): string[] {
+  try {
+    return readdirSync(path);
+  } catch {
+    return [];
+  }
+}
+
+function readLink(path: string): string {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,347 @@
+// Starts, signals and waits for the processes of one node. Signals go only to the process recorded in
+// the pid file (pid and start time) and, for a server of the user, to those that it has started.
+
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
+import { constants } from 'node:os';
+import type { NodeId } from '../../../core/model/ids.ts';
+import { writeFileWhole } from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { type ClusterPaths, type NodePaths, nodePaths } from '../../../foundation/home/home.ts';
+import { ownEnvironment } from '../../../foundation/package.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import type { Cluster } from '../cluster.ts';
+import { waitUntil } from '../wait-until.ts';
+import { type Launch, spawnDetached, spawnMonitored } from './child-process.ts';
+import { programOf } from './known-bugs.ts';
+import {
+  descriptorMark,
+  markVariable,
+  nodeArguments,
+  type PidRecord,
+  type ProcessCondition,
+  type ProcessId,
+  ProcessTable,
+  ProcessTree,
+  processFacts,
+  readPidRecord,
+  recordedProcess,
+  signalIfAlive,
+  writeLastAction,
+  writePidRecord,
+} from './processes.ts';
+
+export type SignalName = NodeJS.Signals;
+
+const pollMs = 5;
+
+/**
+ * Nodes do not use TLS, and reading NODE_EXTRA_CA_CERTS would double their startup time. Variables of etcd
+ * would contradict its arguments, except for the one without which it does not start on some machines.
+ */
+function nodeEnvironment(): NodeJS.ProcessEnv {
+  const isUsed = (name: string) =>
+    name === 'ETCD_UNSUPPORTED_ARCH' || !/^(NODE_EXTRA_CA_CERTS$|ETCD_)/.test(name);
+  return Object.fromEntries(Object.entries(ownEnvironment()).filter(([name]) => isUsed(name)));
+}
+
+/** How the usual nodes are started. */
+function nodeCommand(cluster: ClusterPaths, node: string): readonly string[] {
+  return [process.execPath, programOf(cluster), ...nodeArguments(cluster.root, node)];
+}
+
+/**
+ * Starts the node's process and records its pid. Returns immediately; the node may still fail. If
+ * the pid cannot be recorded, the process is killed, because no later command could find it. V8
+ * flags are avoided: with any, Node recompiles its built-in modules at each start.
+ */
+export async function spawnNode(
+  cluster: ClusterPaths,
+  node: string,
+  command: readonly string[] = nodeCommand(cluster, node),
+): Promise<PidRecord> {
+  const paths = preparePaths(cluster, node);
+  const pid = spawnDetached({ command, cwd: cluster.root, env: nodeEnvironment() }, paths.log);
+  return recordOrKill(paths, { ...identify(pid, node, paths), startedAt: wallMs() });
+}
+
+/**
+ * Starts a program of the user. Nothing in its command line says that it is a node, so it begins only when
+ * its record is written: the guard finds it there, whenever this command dies. `prepare` runs in between.
+ */
+export async function spawnServer(
+  cluster: ClusterPaths,
+  node: string,
+  launch: Launch,
+  prepare: () => Promise<void>,
+): Promise<PidRecord> {
+  const paths = preparePaths(cluster, node);
+  const logOffset = statSync(paths.log, { throwIfNoEntry: false })?.size ?? 0;
+  const mark = randomUUID();
+  const env = { ...launch.env, [markVariable]: mark };
+  const child = await spawnMonitored({ ...launch, env }, paths);
+  if (child === null) throw spawnFailed(node, paths.log);
+  let mayStart = false;
+  try {
+    const monitor = identify(child.monitorPid, node, paths);
+    const marks = [`${markVariable}=${mark}`, ...descriptorMark(child.pid)];
+    const record = await recordOrKill(paths, {
+      ...identify(child.pid, node, paths),
+      startedAt: wallMs(),
+      isGroup: true,
+      server: { monitor, marks, logOffset },
+    });
+    await prepare().catch(async (cause: unknown) => {
+      await killProcess(record);
+      throw cause;
+    });
+    // The guard deletes cluster.json before it reads the records.
+    mayStart = existsSync(cluster.clusterFile);
+    return record;
+  } finally {
+    child.open(mayStart);
+  }
+}
+
+function preparePaths(cluster: ClusterPaths, node: string): NodePaths {
+  const paths = nodePaths(cluster, node);
+  mkdirSync(paths.root, { recursive: true, mode: 0o700 });
+  for (const old of [paths.exit, paths.exitStatus, paths.lastAction]) rmSync(old, { force: true });
+  return paths;
+}
+
+function identify(pid: number | null, node: string, paths: NodePaths): ProcessId {
+  const startTime = pid === null ? null : processFacts(pid).startTime;
+  if (pid === null || startTime === null) throw spawnFailed(node, paths.log);
+  return { pid, startTime };
+}
+
+async function recordOrKill(paths: NodePaths, record: PidRecord): Promise<PidRecord> {
+  try {
+    writePidRecord(paths, record);
+    return record;
+  } catch (cause) {
+    await killProcess(record);
+    throw cause;
+  }
+}
+
+/** Resolves when it is gone. */
+export async function killProcess(record: PidRecord | null): Promise<void> {
+  if (record !== null) await endProcess(record, ['SIGKILL'], effectLimitMs);
+}
+
+/** Sends the signals and waits until all processes of the node are gone. Resolves to false on timeout. */
+async function endProcess(
+  record: PidRecord,
+  signals: readonly SignalName[],
+  timeoutMs: number,
+): Promise<boolean> {
+  if (!record.isGroup) {
+    for (const signal of signals) signalProcess(record, signal);
+    return waitForCondition(record, 'gone', timeoutMs);
+  }
+  const tree = new ProcessTree(record);
+  const isKill = signals.includes('SIGKILL');
+  // A stopped tree does not grow, and no member reacts to the death of another.
+  await tree.freeze(timeoutMs);
+  for (const signal of isKill ? signals : new Set([...signals, 'SIGCONT'] as const))
+    tree.signal(signal);
+  const ask = () =>
+    ((isKill ? !tree.signal('SIGKILL') : tree.isGone) && !isMonitored(record)) || null;
+  return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
+}
+
+/** False as soon as the exit status of a server is written, and for other nodes. */
+export function isMonitored({ server, startedAt }: PidRecord): boolean {
+  return (
+    server !== undefined && recordedProcess({ ...server.monitor, startedAt }).condition !== 'gone'
+  );
+}
+
+/** Kills what crashed servers have left behind, such as the child of a script. */
+export async function killLeftovers(
+  cluster: ClusterPaths,
+  nodes: readonly string[],
+): Promise<void> {
+  const records = nodes.flatMap((node) => readPidRecord(nodePaths(cluster, node)) ?? []);
+  const ended = records.filter((record) => recordedProcess(record).condition === 'gone');
+  await Promise.all(ended.map(killProcess));
+}
+
+/** The node's process, if it is running or paused. */
+export function liveProcess(cluster: ClusterPaths, node: string): PidRecord | null {
+  const record = readPidRecord(nodePaths(cluster, node));
+  return record !== null && recordedProcess(record).condition !== 'gone' ? record : null;
+}
+
+/** The node of every process that belongs to one, by pid. */
+export function nodesByPid({ paths, file }: Cluster): ReadonlyMap<number, NodeId> {
+  const table = new ProcessTable();
+  const nodes = new Map<number, NodeId>();
+  for (const { node } of file.members) {
+    const record = readPidRecord(nodePaths(paths, node));
+    for (const { pid } of record === null ? [] : new ProcessTree(record).members(table))
+      nodes.set(pid, node);
+  }
+  return nodes;
+}
+
+/** False while it is paused. */
+export function isRunning(cluster: ClusterPaths, node: string): boolean {
+  const record = liveProcess(cluster, node);
+  return record !== null && recordedProcess(record).condition === 'running';
+}
+
+/** Returns false if the process no longer exists. */
+export function signalProcess(record: PidRecord, signal: SignalName): boolean {
+  if (record.isGroup) return new ProcessTree(record).signal(signal);
+  if (recordedProcess(record).condition === 'gone') return false;
+  signalIfAlive(record.pid, signal);
+  return true;
+}
+
+/** Resolves to false on timeout. */
+export async function waitForCondition(
+  record: PidRecord,
+  wanted: ProcessCondition,
+  timeoutMs: number,
+): Promise<boolean> {
+  const ask = () => recordedProcess(record).condition === wanted || null;
+  return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
+}
+
+function spawnFailed(node: string, log: string): DsysError {
+  return new DsysError({
+    code: 'start-failed',
+    message: `could not start the process of ${node}`,
+    hint: advice`see ${log}; ${dsys`doctor`} checks this machine`,
+  });
+}
+
+export const signalNames = Object.keys(constants.signals) as SignalName[];
+
+// Stops, kills, pauses and resumes one node, and waits until the operating system shows the effect.
+// The intention is recorded before the signal is sent, so that `dsys status` does not report a
+// crash.
+
+type Located = Pick<Cluster, 'paths'>;
+
+/** Usually milliseconds; longer if the process is in an uninterruptible disk wait. */
+const effectLimitMs = 5000;
+
+/**
+ * Signals that Node.js handles or ignores, or that the system ignores. That includes those that stop a
+ * program from its terminal, because nodes have none.
+ */
+const harmless: readonly string[] = [
+  ...['SIGUSR1', 'SIGUSR2', 'SIGPIPE', 'SIGCHLD', 'SIGURG', 'SIGXFSZ', 'SIGWINCH', 'SIGINFO'],
+  ...['SIGTSTP', 'SIGTTIN', 'SIGTTOU'],
+];
+
+/** What a node does when it gets this signal. */
+export function effectOf(signal: SignalName): 'kill' | 'pause' | 'resume' | 'none' {
+  if (signal === 'SIGSTOP') return 'pause';
+  if (signal === 'SIGCONT') return 'resume';
+  return harmless.includes(signal) ? 'none' : 'kill';
+}
+
+export async function killNode(
+  cluster: Located,
+  node: string,
+  signal: SignalName,
+): Promise<number> {
+  const effect = effectOf(signal);
+  if (effect === 'pause') return pauseNode(cluster, node);
+  if (effect === 'resume') return resumeNode(cluster, node);
+  const record = expectProcess(cluster, node);
+  if (effect === 'none') signalProcess(record, signal);
+  else {
+    writeLastAction(nodePaths(cluster.paths, node), record, { action: 'kill', signal });
+    await endNode(node, record, [signal], effectLimitMs);
+  }
+  return record.pid;
+}
+
+/** Like a power failure: the node also loses what it has written, but not synced. */
+export async function cutPower(cluster: Located, node: string): Promise<number> {
+  const record = expectProcess(cluster, node);
+  const paths = nodePaths(cluster.paths, node);
+  writeLastAction(paths, record, { action: 'kill', signal: 'SIGKILL' });
+  writeFileWhole(paths.powerCut, `${JSON.stringify({ pid: record.pid })}\n`);
+  await endNode(node, record, waking(record, 'SIGUSR2'), effectLimitMs);
+  return record.pid;
+}
+
+/** Sends SIGTERM, which lets the node drain, and resumes it if it is paused. */
+export async function stopNode(cluster: Located, node: string, timeoutMs: number): Promise<number> {
+  const record = expectProcess(cluster, node);
+  const paths = nodePaths(cluster.paths, node);
+  writeLastAction(paths, record, { action: 'stop', signal: 'SIGTERM' });
+  await endNode(node, record, waking(record, 'SIGTERM'), timeoutMs);
+  return record.pid;
+}
+
+export async function pauseNode(cluster: Located, node: string): Promise<number> {
+  const record = expectProcess(cluster, node);
+  if (record.isGroup) await new ProcessTree(record).freeze(effectLimitMs);
+  else signalProcess(record, 'SIGSTOP');
+  await waitForCondition(record, 'paused', effectLimitMs);
+  return record.pid;
+}
+
+export async function resumeNode(cluster: Located, node: string): Promise<number> {
+  const record = expectProcess(cluster, node);
+  signalProcess(record, 'SIGCONT');
+  await waitForCondition(record, 'running', effectLimitMs);
+  return record.pid;
+}
+
+function expectProcess(cluster: Located, node: string): PidRecord {
+  const record = liveProcess(cluster.paths, node);
+  if (record !== null) return record;
+  throw new DsysError({
+    code: 'not-running',
+    message: `${node} is not running`,
+    hint: advice`start it: ${dsys`start ${node}`}`,
+    details: { node },
+  });
+}
+
+/** A paused process handles a signal only after it is resumed. */
+function waking(record: PidRecord, signal: SignalName): readonly SignalName[] {
+  return recordedProcess(record).condition === 'paused' ? [signal, 'SIGCONT'] : [signal];
+}
+
+async function endNode(
+  node: string,
+  record: PidRecord,
+  signals: readonly SignalName[],
+  timeoutMs: number,
+): Promise<void> {
+  if (await endProcess(record, signals, timeoutMs)) return;
+  throw new DsysError({
+    code: 'still-running',
+    message: `${node} (pid ${record.pid}) is still running after ${timeoutMs / 1000} s`,
+    hint: advice`wait longer (--timeout 60s), or force it to stop: ${dsys`kill ${node}`}`,
+    details: { node, pid: record.pid },
+  });
+}
+
+// Checks the Node.js version before anything is started, because an older one fails later and less
+// clearly.
+
+export const nodeVersionFix = 'install the current LTS release of Node.js from https://nodejs.org';
+
+/** Must match `engines` in package.json. */
+export function isNodeVersionSupported(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > 20 || (major === 20 && minor >= 19);
+}
+
+export function assertNodeVersion(): void {
+  const { node } = process.versions;
+  if (isNodeVersionSupported(node)) return;
+  const message = `Node.js 20.19 or newer is needed; this is ${node}`;
+  throw new DsysError({ code: 'start-failed', message, hint: nodeVersionFix });
+}

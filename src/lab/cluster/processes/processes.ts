@@ -1,0 +1,542 @@
+// Files that connect a node with its process: `pid` identifies the process, `last-action.json`
+// records what a command did to it, and `exit.json` why it exited. Each applies only to a process
+// with the same pid and start time.
+
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { uptime } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import {
+  hasCode,
+  readJsonObjectIfAny,
+  readTextIfAny,
+  writeFileWhole,
+} from '../../../foundation/atomic-files.ts';
+import type { Advice } from '../../../foundation/errors.ts';
+import type { NodePaths } from '../../../foundation/home/home.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import { waitUntil } from '../wait-until.ts';
+
+/** Pids are reused, so only both values together identify a process. */
+export interface ProcessId {
+  readonly pid: number;
+  readonly startTime: string;
+}
+
+export interface PidRecord extends ProcessId {
+  /** Milliseconds since the epoch. */
+  readonly startedAt: number;
+  /** The node is a server of the user, and includes all processes that this one has started. */
+  readonly isGroup?: boolean;
+  /** Absent in the records of servers that an earlier version has started. */
+  readonly server?: ServerRecord;
+}
+
+interface ServerRecord {
+  /** The parent of the server, which leads its session and records its exit status. */
+  readonly monitor: ProcessId;
+  /** What `marksOf` returns for the server, and for the processes that inherit from it. */
+  readonly marks: readonly string[];
+  /** The size of the log before the start. */
+  readonly logOffset: number;
+}
+
+type Ending = 'stop' | 'kill';
+
+export interface LastAction {
+  readonly action: Ending;
+  readonly pid: number;
+  readonly startTime: string;
+  readonly at: number;
+  readonly signal: string;
+}
+
+export interface ExitRecord {
+  /** Milliseconds since the epoch. */
+  readonly at: number;
+  readonly pid: number;
+  readonly exitCode: number;
+  readonly code: string;
+  readonly message: string;
+  readonly hint: Advice;
+}
+
+export function writePidRecord(paths: NodePaths, record: PidRecord): void {
+  writeFileWhole(paths.pid, `${JSON.stringify(record)}\n`);
+}
+
+/** null if the node has no process and was probably never started. */
+export function readPidRecord(paths: NodePaths): PidRecord | null {
+  try {
+    const text = readTextIfAny(paths.pid);
+    if (text !== null) return parsePidRecord(text);
+  } catch {
+    // If the file is damaged, the command line still identifies the process.
+    return findProcess(paths);
+  }
+  // If there is a log but no pid file, the command that started the node may have been killed in
+  // between.
+  return existsSync(paths.log) ? findProcess(paths) : null;
+}
+
+function parsePidRecord(text: string): PidRecord {
+  const { pid, startTime, startedAt, ...others } = JSON.parse(text) as Partial<PidRecord>;
+  if (typeof pid !== 'number' || typeof startTime !== 'string') throw new Error('no pid record');
+  return { pid, startTime, startedAt: startedAt ?? 0, ...others };
+}
+
+function findProcess({ root }: NodePaths): PidRecord | null {
+  const endings = [
+    nodeArguments(dirname(root), basename(root)).join(' '),
+    `--data-dir ${join(root, 'etcd')}`,
+  ];
+  const program = runningPrograms().find(({ command }) =>
+    endings.some((ending) => command.endsWith(` ${ending}`)),
+  );
+  const startTime = program === undefined ? null : processFacts(program.pid).startTime;
+  if (program === undefined || startTime === null) return null;
+  return { pid: program.pid, startTime, startedAt: startedAt(startTime) };
+}
+
+export function nodeArguments(clusterRoot: string, node: string): readonly string[] {
+  return ['--home', clusterRoot, '--node', node];
+}
+
+/**
+ * Records that this process is stopped on purpose. Returns false if that fails, because a node must
+ * still be stoppable when the disk is full.
+ */
+export function writeLastAction(
+  paths: NodePaths,
+  record: PidRecord,
+  action: { readonly action: Ending; readonly signal: string },
+): boolean {
+  const { pid, startTime } = record;
+  const text = JSON.stringify({ ...action, pid, startTime, at: wallMs() });
+  try {
+    writeFileWhole(paths.lastAction, `${text}\n`);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+export function readLastAction(paths: NodePaths): LastAction | null {
+  const found = readJsonObjectIfAny(paths.lastAction);
+  if (found === null || (found.action !== 'stop' && found.action !== 'kill')) return null;
+  return {
+    action: found.action,
+    pid: Number(found.pid),
+    startTime: String(found.startTime),
+    at: Number(found.at),
+    signal: String(found.signal),
+  };
+}
+
+/** Earlier versions wrote only the text of the hint. */
+export function hintOf({ hint, advice }: Readonly<Record<string, unknown>>): Advice {
+  return Array.isArray(advice) ? (advice as Advice) : String(hint ?? '');
+}
+
+export function readExitRecord(paths: NodePaths): ExitRecord | null {
+  const found = readJsonObjectIfAny(paths.exit);
+  if (found === null) return null;
+  return {
+    at: Date.parse(String(found.at)),
+    pid: Number(found.pid),
+    exitCode: Number(found.exitCode),
+    code: String(found.code),
+    message: String(found.message),
+    hint: hintOf(found),
+  };
+}
+
+/** The digest of faults.json; null: the process has not read it yet, or does not know faults. */
+export function readSeenFaults(paths: NodePaths, record: PidRecord): string | null {
+  const seen = readJsonObjectIfAny(paths.faultsSeen);
+  return seen?.pid === record.pid && typeof seen.digest === 'string' ? seen.digest : null;
+}
+
+/** Current state of the recorded process; `gone` if the pid now belongs to another one. */
+export function recordedProcess(record: PidRecord): ProcessFacts {
+  const facts = processFacts(record.pid);
+  const same = facts.startTime === record.startTime || isFormerStartTime(record, facts.startTime);
+  return same ? facts : { condition: 'gone', startTime: null };
+}
+
+/** Cheap enough for polling. Outside of Linux it avoids `ps`, and so is misled by a reused pid. */
+export function hasEnded(record: PidRecord): boolean {
+  if (process.platform === 'linux') return recordedProcess(record).condition === 'gone';
+  return !send(record.pid, 0);
+}
+
+/** True if the machine has been rebooted since: the node was shut down and did not crash. */
+export function isFromBeforeBoot(record: PidRecord): boolean {
+  const slackMs = 2000;
+  return record.startedAt + slackMs < wallMs() - uptime() * 1000;
+}
+
+// Process information from the operating system: from /proc on Linux, from `ps` elsewhere.
+
+/** `gone` includes zombies. */
+export type ProcessCondition = 'running' | 'paused' | 'gone';
+
+interface ProcessFacts {
+  readonly condition: ProcessCondition;
+  /** Opaque value that identifies the process together with its pid. */
+  readonly startTime: string | null;
+}
+
+const gone: ProcessFacts = { condition: 'gone', startTime: null };
+
+export function processFacts(pid: number): ProcessFacts {
+  return process.platform === 'linux' ? factsFromProc(pid) : factsFromPs(pid);
+}
+
+/**
+ * The command line of a process, or null if it cannot be read. White space in arguments is kept, because
+ * nodes are recognized by their directories.
+ */
+export function processCommand(pid: number): string | null {
+  if (process.platform !== 'linux') return ps(pid, 'command=');
+  const text = readProc(`/proc/${pid}/cmdline`);
+  return text === null ? null : text.replace(/\0+$/, '').replaceAll('\0', ' ') || readComm(pid);
+}
+
+export interface RunningProgram {
+  readonly pid: number;
+  readonly command: string;
+}
+
+/** All processes with a readable command line. */
+export function runningPrograms(): RunningProgram[] {
+  if (process.platform !== 'linux') return programsFromPs();
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+  return pids.map(Number).flatMap((pid) => {
+    const command = processCommand(pid);
+    return command === null ? [] : [{ pid, command }];
+  });
+}
+
+/** The children of every process that has any. */
+export function childrenOf(): ReadonlyMap<number, readonly number[]> {
+  const children = new Map<number, number[]>();
+  for (const { pid, parent } of new ProcessTable().entries.values())
+    children.set(parent, [...(children.get(parent) ?? []), pid]);
+  return children;
+}
+
+/** Converts a `startTime` to milliseconds since the epoch. */
+function startedAt(startTime: string): number {
+  if (process.platform !== 'linux') return Date.parse(startTime);
+  const bootedAt = wallMs() - uptime() * 1000;
+  return Math.round(bootedAt + Number(startTime) * msPerTick);
+}
+
+/** Linux reports start times in hundredths of a second. */
+const msPerTick = 10;
+
+/**
+ * Parses `/proc/<pid>/stat`, where the program name may contain spaces and parentheses. A killed process can
+ * be a zombie while some of its threads still exit. Until the last one has, its ports and files are open.
+ */
+export function parseProcStat(stat: string): ProcessFacts {
+  return factsOfFields(statFields(stat));
+}
+
+function statFields(stat: string): readonly string[] {
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+}
+
+function factsOfFields(fields: readonly string[]): ProcessFacts {
+  const state = fields[0] ?? '';
+  const startTime = fields[19];
+  const threads = Number(fields[17]);
+  if (startTime === undefined || (/[ZXx]/.test(state) && threads <= 1)) return gone;
+  return { condition: /[Tt]/.test(state) ? 'paused' : 'running', startTime };
+}
+
+function factsFromProc(pid: number): ProcessFacts {
+  const stat = readProc(`/proc/${pid}/stat`);
+  return stat === null ? gone : parseProcStat(stat);
+}
+
+/** The start time in the language and time zone of no one: commands may run in another than the nodes. */
+const neutral = { LC_ALL: 'C', TZ: 'UTC' };
+/** In the language C, `ps` would escape all letters but those of English. */
+const readable = { LC_ALL: 'en_US.UTF-8' };
+
+function factsFromPs(pid: number): ProcessFacts {
+  return parsePs(runPs(['-p', String(pid), '-o', 'state=,lstart='], neutral));
+}
+
+/** Parses `S    Thu Dec 24 17:28:48 2026`. */
+export function parsePs(line: string | null): ProcessFacts {
+  const [, state = 'Z', start = ''] = /^(\S+)\s+(.+)$/.exec(line ?? '') ?? [];
+  const at = Date.parse(`${start} UTC`);
+  if (state.startsWith('Z') || Number.isNaN(at)) return gone;
+  const condition = state.startsWith('T') ? 'paused' : 'running';
+  return { condition, startTime: new Date(at).toISOString() };
+}
+
+/**
+ * True if earlier versions of dsys have written this start time for a process that started at `now`. They
+ * stored it in the language and time zone of the user, so only the time of the record can be compared.
+ */
+export function isFormerStartTime(
+  former: { readonly startTime: string; readonly startedAt: number },
+  now: string | null,
+): boolean {
+  if (now === null || !/\s/.test(former.startTime)) return false;
+  const startedAt = former.startedAt || Date.parse(former.startTime);
+  return Math.abs(Date.parse(now) - startedAt) < spawnMsMax;
+}
+
+/** Between the start of a process and its record. */
+const spawnMsMax = 10_000;
+
+function programsFromPs(flags: readonly string[] = []): RunningProgram[] {
+  const lines = runPs([...flags, '-axo', 'pid=,command='], readable)?.split('\n') ?? [];
+  return lines.flatMap((line) => {
+    const [, pid, command] = /^\s*(\d+) (.+)$/.exec(line) ?? [];
+    return pid === undefined || command === undefined ? [] : [{ pid: Number(pid), command }];
+  });
+}
+
+interface ProcessEntry extends ProcessId {
+  readonly parent: number;
+  /** The pid of the session leader. The `ps` of macOS does not tell it; there it is the group leader. */
+  readonly leader: number;
+  readonly isPaused: boolean;
+  /** It is in an uninterruptible wait, after which it handles signals before anything else. */
+  readonly isBlocked: boolean;
+}
+
+/** An inherited environment variable and an inherited file descriptor mark the processes of a server. */
+export const markVariable = 'DSYS_PROCESS_MARK';
+export const markDescriptor = 7;
+const markPattern = new RegExp(`\\b${markVariable}=[\\w-]+`);
+
+/** The live processes of the machine at one moment. */
+export class ProcessTable {
+  readonly entries: ReadonlyMap<number, ProcessEntry>;
+  readonly #marks = new Map<number, readonly string[]>();
+  #environments: readonly RunningProgram[] | undefined;
+
+  constructor() {
+    const entries = process.platform === 'linux' ? entriesFromProc() : entriesFromPs();
+    this.entries = new Map(entries.map((entry) => [entry.pid, entry]));
+  }
+
+  /**
+   * Either mark alone is not enough: PostgreSQL, Redis and nginx overwrite their environment with a
+   * process title, and Python and Node.js close descriptors in their children.
+   */
+  marksOf(pid: number): readonly string[] {
+    const marks = this.#marks.get(pid) ?? [
+      ...(markPattern.exec(this.#environmentOf(pid)) ?? []),
+      ...descriptorMark(pid),
+    ];
+    this.#marks.set(pid, marks);
+    return marks;
+  }
+
+  #environmentOf(pid: number): string {
+    if (process.platform === 'linux') return readProc(`/proc/${pid}/environ`) ?? '';
+    this.#environments ??= programsFromPs(['-Eww']);
+    return this.#environments.find((program) => program.pid === pid)?.command ?? '';
+  }
+}
+
+/** Such as `socket:[4711]`. Empty if the descriptor is closed, and outside of Linux. */
+export function descriptorMark(pid: number): readonly string[] {
+  try {
+    return [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)];
+  } catch {
+    return [];
+  }
+}
+
+function entriesFromProc(): readonly ProcessEntry[] {
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+  return pids.flatMap((pid) => {
+    const fields = statFields(readProc(`/proc/${pid}/stat`) ?? '');
+    const [state, parent, , leader] = fields;
+    return entryOf([pid, parent, leader], factsOfFields(fields), state === 'D');
+  });
+}
+
+function entriesFromPs(): readonly ProcessEntry[] {
+  const lines = runPs(['-axo', 'pid=,ppid=,pgid=,state=,lstart='], neutral)?.split('\n') ?? [];
+  return lines.flatMap((line) => {
+    const [pid, parent, leader, ...rest] = line.trim().split(/\s+/);
+    const facts = rest.join(' ');
+    return entryOf([pid, parent, leader], parsePs(facts), /^[DU]/.test(facts));
+  });
+}
+
+function entryOf(
+  pids: readonly (string | undefined)[],
+  { condition, startTime }: ProcessFacts,
+  isBlocked: boolean,
+): readonly ProcessEntry[] {
+  const [pid = 0, parent = 0, leader = 0] = pids.map(Number);
+  if (startTime === null) return [];
+  return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', isBlocked }];
+}
+
+function readProc(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return null;
+  }
+}
+
+function readComm(pid: number): string | null {
+  return readProc(`/proc/${pid}/comm`)?.trim() ?? null;
+}
+
+function ps(pid: number, columns: string): string | null {
+  return runPs(['-p', String(pid), '-o', columns], readable);
+}
+
+function runPs(args: readonly string[], language: NodeJS.ProcessEnv): string | null {
+  const env = { ...process.env, ...language };
+  try {
+    return (
+      execFileSync('ps', args, {
+        encoding: 'utf8',
+        stdio: 'pipe',
+        env,
+        maxBuffer: 64 << 20,
+      }).trim() || null
+    );
+  } catch {
+    return null;
+  }
+}
+
+// A program and all processes that it has started, directly or not. A process group is not enough: every
+// child of PostgreSQL leaves it, and a program in a session of its own could not use the terminal.
+
+const treePollMs = 2;
+
+export class ProcessTree {
+  readonly #record: PidRecord | null;
+  /** The start times of the members by pid, also of those that have ended or lost their parent since. */
+  readonly #known = new Map<number, string | null>();
+
+  /** With the record of a server, orphans are found too, even after the server has ended. */
+  constructor(root: number | PidRecord) {
+    if (typeof root === 'number') {
+      this.#record = null;
+      this.#known.set(root, processFacts(root).startTime);
+      return;
+    }
+    const isOver = isFromBeforeBoot(root) && recordedProcess(root).condition === 'gone';
+    this.#record = isOver ? null : root;
+    for (const { pid, startTime } of isOver ? [] : [root, root.server?.monitor ?? root])
+      this.#known.set(pid, startTime);
+  }
+
+  get isGone(): boolean {
+    return this.members().length === 0;
+  }
+
+  /** The live members. The monitor of a server is none. */
+  members(table = new ProcessTable()): readonly ProcessEntry[] {
+    const members = new Set<ProcessEntry>();
+    // A child can have a lower pid than its parent.
+    for (let size = -1; size < members.size; ) {
+      size = members.size;
+      for (const entry of table.entries.values()) {
+        if (members.has(entry) || !this.#includes(entry, table)) continue;
+        members.add(entry);
+        this.#known.set(entry.pid, entry.startTime);
+      }
+    }
+    return [...members].filter(({ pid }) => pid !== this.#record?.server?.monitor.pid);
+  }
+
+  /** Returns false if there is no member. */
+  signal(signal: NodeJS.Signals): boolean {
+    const members = this.members();
+    // A parent such as `su` stops itself when it finds its child stopped.
+    for (const { pid } of signal === 'SIGCONT' ? members.toReversed() : members) send(pid, signal);
+    return members.length > 0;
+  }
+
+  /**
+   * Stops all members. Until it has stopped, a member can fork, so this ends only after a listing that
+   * began when all had stopped. Members that run as another user cannot be stopped.
+   */
+  async freeze(timeoutMs: number): Promise<void> {
+    const signaled = new Set<number>();
+    const isStill = ({ pid, isPaused, isBlocked }: ProcessEntry): boolean => {
+      const wasSignaled = signaled.has(pid);
+      signaled.add(pid);
+      // The caller of vfork() stays blocked as long as its child is stopped.
+      return isPaused ? wasSignaled : !send(pid, 'SIGSTOP') || (isBlocked && wasSignaled);
+    };
+    let stillListings = 0;
+    const ask = (): true | null => {
+      stillListings = this.members().map(isStill).every(Boolean) ? stillListings + 1 : 0;
+      return stillListings === 2 || null;
+    };
+    await waitUntil({ ask, everyMs: treePollMs, timeoutMs });
+  }
+
+  #includes(entry: ProcessEntry, table: ProcessTable): boolean {
+    // A pid is not reused while a session has it as its id, so the leader may have ended.
+    const isKnown = (pid: number): boolean =>
+      this.#known.has(pid) &&
+      (!table.entries.has(pid) || table.entries.get(pid)?.startTime === this.#known.get(pid));
+    return [entry.pid, entry.parent, entry.leader].some(isKnown) || this.#isOrphan(entry, table);
+  }
+
+  /** An orphan is adopted by an ancestor of the server, so the marks of few processes must be read. */
+  #isOrphan({ pid, parent, startTime }: ProcessEntry, table: ProcessTable): boolean {
+    const server = this.#record?.server;
+    if (server === undefined) return false;
+    const since = orderOf(server.monitor.startTime);
+    const adopter = table.entries.get(parent);
+    if (orderOf(startTime) < since || (adopter && orderOf(adopter.startTime) > since)) return false;
+    return table.marksOf(pid).some((mark) => server.marks.includes(mark));
+  }
+}
+
+/** Larger for a later start. */
+function orderOf(startTime: string): number {
+  return process.platform === 'linux' ? Number(startTime) : Date.parse(startTime);
+}
+
+/** False if the process has ended, or runs as another user, such as a child of `sudo`. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal);
+  } catch (cause) {
+    if (hasCode(cause, 'ESRCH') || hasCode(cause, 'EPERM')) return false;
+    throw cause;
+  }
+}
+
+/** The node, gateway or proxy that has this command line, in any DSYS_HOME. */
+export function nodeOfCommand(
+  command: string,
+): { readonly clusterRoot: string; readonly node: string } | null {
+  const usual =
+    /(?:node\.cjs|proxy\/main\.js|redis\/main\.js --port \d+) --home (\S.*) --node (\S+)$/s;
+  const etcd = /--data-dir (\S.*)\/([^/]+)\/etcd$/s;
+  const [, clusterRoot, node] = usual.exec(command) ?? etcd.exec(command) ?? [];
+  return clusterRoot === undefined || node === undefined ? null : { clusterRoot, node };
+}
+
+/** A negative `pid` is a process group. macOS answers EPERM for one that has only zombies. */
+export function signalIfAlive(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (cause) {
+    if (!hasCode(cause, 'ESRCH') && !(pid < 0 && hasCode(cause, 'EPERM'))) throw cause;
+  }
+}

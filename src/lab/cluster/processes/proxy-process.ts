@@ -1,0 +1,228 @@
+// The process in front of the servers of etcd and of `dsys run` (src/lab/proxy), and its ports. It runs
+// while a node runs. It listens at the addresses in cluster.json, so these stay what they are without it; the
+// ports behind it are a block of their own, which is noted in its directory.
+
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { assert } from '../../../core/model/assert.ts';
+import type { NodeId } from '../../../core/model/ids.ts';
+import {
+  readJsonObjectIfAny,
+  readTextIfAny,
+  writeFileWhole,
+} from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
+import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
+import { withStartLock } from '../lock-files.ts';
+import {
+  assertPortsFree,
+  busyPorts,
+  portsFrom,
+  portsOfAddresses,
+  randomBlock,
+} from '../ports/port-blocks.ts';
+import { waitUntil } from '../wait-until.ts';
+import { lastLines } from './logs.ts';
+import { killProcess, liveProcess, signalProcess } from './node-process.ts';
+import { hasEnded, type PidRecord, readPidRecord, readSeenFaults } from './processes.ts';
+import { startSidecar } from './sidecar.ts';
+
+/** What arrives at `port` is passed on to `target`, where the node `to` listens. */
+export interface Route {
+  readonly port: number;
+  /** Who is given this port. */
+  readonly from: 'clients' | 'peers' | { readonly node: NodeId };
+  readonly to: NodeId;
+  readonly target: number;
+}
+
+/** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
+export type Call = Omit<Route, 'port'>;
+
+/** What the running proxy tells commands. */
+export interface ProxyState {
+  readonly pid: number;
+  /** The nodes whose addresses are closed because their servers have ended. */
+  readonly down: readonly NodeId[];
+  /** It should listen at their ports, but cannot. */
+  readonly lostRoutes: readonly Route[];
+  /** Without duplicates. Connections that are still open are included once a fault is active. */
+  readonly calls: readonly Call[];
+  /** Where it has applied the active faults to a connection without knowing the caller. */
+  readonly guesses: readonly {
+    readonly to: NodeId;
+    readonly asClient: boolean;
+    readonly reason: string;
+  }[];
+}
+
+interface ServerPorts {
+  readonly client: number;
+  readonly peer: number;
+}
+
+export const proxyName = 'tcp.proxy';
+const program = 'dist/src/lab/proxy/main.js';
+const shownLines = 8;
+const pollMs = 5;
+/** The proxy answers within milliseconds; more on a very busy machine. */
+const confirmMsMax = 10_000;
+
+export function hasProxy(cluster: Pick<Cluster, 'file'>): boolean {
+  return ['etcd', 'servers'].includes(kindOf(cluster));
+}
+
+/** An earlier version of dsys has started its servers, directly at their addresses. */
+export function runsWithoutProxy(cluster: Cluster): boolean {
+  return hasProxy(cluster) && firstPort(cluster.paths) === null && !isIdle(cluster);
+}
+
+/** Nodes run, but nobody can reach them. */
+export function hasLostProxy(cluster: Cluster): boolean {
+  const { paths } = cluster;
+  return firstPort(paths) !== null && liveProcess(paths, proxyName) === null && !isIdle(cluster);
+}
+
+/** Where others connect to the node. */
+export function publicPorts({ file }: Cluster, node: string): ServerPorts {
+  const member = file.members.find((each) => each.node === node);
+  assert(member !== undefined, () => `${node} is not a member`);
+  const [peer = 0, client = 0] = portsOfAddresses(member.addresses);
+  return { client, peer };
+}
+
+/** Where the node itself listens. */
+export function ownPorts(cluster: Cluster, node: string): ServerPorts {
+  const first = firstPort(cluster.paths);
+  if (first === null) return publicPorts(cluster, node);
+  const client = first + cluster.nodes.indexOf(node) * portsPerServer(cluster);
+  const hasTwo = cluster.file.servers?.command.some((word) => word.includes('{peer-port}')) ?? true;
+  return { client, peer: hasTwo ? client + 1 : client };
+}
+
+export function routesOf(cluster: Cluster): readonly Route[] {
+  const nodes = cluster.file.members.map(({ node }) => node);
+  return nodes.flatMap((to): Route[] => {
+    const [outer, own] = [publicPorts(cluster, to), ownPorts(cluster, to)];
+    const callers = cluster.file.servers ? nodes.filter((node) => node !== to) : [];
+    return [
+      { port: outer.client, from: 'clients', to, target: own.client },
+      { port: outer.peer, from: 'peers', to, target: own.peer },
+      ...callers.map((node, at) => {
+        return { port: own.client + 2 + at, from: { node }, to, target: own.peer };
+      }),
+    ];
+  });
+}
+
+/** Two at which it listens, then one for the link from each other node. etcd cannot use those. */
+function portsPerServer({ file, nodes }: Cluster): number {
+  return 2 + (file.servers ? nodes.length - 1 : 0);
+}
+
+/** Resolves when it listens and plays the active faults. The caller holds the start lock. */
+export async function startProxy(cluster: Cluster): Promise<void> {
+  if (!hasProxy(cluster) || runsWithoutProxy(cluster)) return;
+  const { paths } = cluster;
+  if (isIdle(cluster)) {
+    // One that has outlived the nodes may listen at former addresses.
+    await killProcess(liveProcess(paths, proxyName));
+    await choosePorts(cluster);
+  }
+  if (liveProcess(paths, proxyName) === null) await spawnProxy(paths);
+}
+
+export async function restartLostProxy(cluster: Cluster): Promise<void> {
+  if (hasLostProxy(cluster)) await withStartLock(cluster.paths, () => startProxy(cluster));
+}
+
+/** True if the node was started and has ended. */
+export function isDown(paths: ClusterPaths, node: string): boolean {
+  const record = readPidRecord(nodePaths(paths, node));
+  return record !== null && hasEnded(record);
+}
+
+/**
+ * Waits until the addresses of these nodes refuse connections if their servers have ended, and accept them
+ * otherwise. Rejects with `port-busy` if another program has taken one of them meanwhile.
+ */
+export async function confirmAddresses(
+  paths: ClusterPaths,
+  nodes: readonly string[],
+): Promise<void> {
+  const proxy = liveProcess(paths, proxyName);
+  if (proxy === null || readProxyState(paths) === null) return;
+  signalProcess(proxy, 'SIGUSR2');
+  const ask = (): readonly Route[] | null => {
+    const state = readProxyState(paths);
+    if (state === null) return [];
+    const isCurrent = nodes.every(
+      (node) => state.down.some((each) => each === node) === isDown(paths, node),
+    );
+    return isCurrent ? state.lostRoutes.filter(({ to }) => nodes.includes(to)) : null;
+  };
+  const lost = await waitUntil({ ask, everyMs: pollMs, timeoutMs: confirmMsMax });
+  await assertPortsFree((lost ?? []).map(({ port }) => port));
+}
+
+/** null: there is no proxy, or it is that of an earlier version. */
+export function readProxyState(paths: ClusterPaths): ProxyState | null {
+  const state = readJsonObjectIfAny(stateFile(paths));
+  const isCurrent = state !== null && state.pid === liveProcess(paths, proxyName)?.pid;
+  return isCurrent ? (state as unknown as ProxyState) : null;
+}
+
+export function writeProxyState(paths: ClusterPaths, state: ProxyState): void {
+  writeFileWhole(stateFile(paths), `${JSON.stringify(state)}\n`);
+}
+
+function stateFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, proxyName).root, 'state.json');
+}
+
+/** A cluster without running nodes has no process and no open port. */
+export async function stopIdleProxy(cluster: Pick<Cluster, 'paths' | 'nodes'>): Promise<void> {
+  const { paths } = cluster;
+  if (liveProcess(paths, proxyName) === null || !isIdle(cluster)) return;
+  const stop = () => killProcess(isIdle(cluster) ? liveProcess(paths, proxyName) : null);
+  // On a full disk the lock cannot be created.
+  await withStartLock(paths, stop).catch(stop);
+}
+
+function isIdle({ paths, nodes }: Pick<Cluster, 'paths' | 'nodes'>): boolean {
+  return nodes.every((node) => liveProcess(paths, node) === null);
+}
+
+function firstPort(paths: ClusterPaths): number | null {
+  return Number(readTextIfAny(portFile(paths))) || null;
+}
+
+function portFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, proxyName).root, 'first-port');
+}
+
+/** Keeps the former ports if they are free: servers may have stored the addresses of their peers. */
+async function choosePorts(cluster: Cluster): Promise<void> {
+  const { paths, file, nodes } = cluster;
+  const size = nodes.length * portsPerServer(cluster);
+  const former = firstPort(paths);
+  if (former !== null && (await busyPorts(portsFrom(former, size))).length === 0) return;
+  const own = { basePort: file.basePort, nodes: nodes.length };
+  const first = await randomBlock(size, [own, ...knownBlocks()]);
+  mkdirSync(nodePaths(paths, proxyName).root, { recursive: true, mode: 0o700 });
+  writeFileWhole(portFile(paths), `${first}\n`);
+}
+
+async function spawnProxy(paths: ClusterPaths): Promise<void> {
+  const files = nodePaths(paths, proxyName);
+  const isReady = (record: PidRecord) => readSeenFaults(files, record) !== null;
+  if ((await startSidecar(paths, { name: proxyName, program, isReady })) !== null) return;
+  const lines = lastLines(files.log, shownLines);
+  throw new DsysError({
+    code: 'start-failed',
+    message: `the proxy did not start:${lines.map((line) => `\n    ${line}`).join('')}`,
+    hint: advice`try again; ${dsys`doctor`} checks this machine`,
+    details: { exit: lines.at(-1)?.includes('EADDRINUSE') ? { code: 'port-busy' } : null },
+  });
+}

@@ -1,0 +1,59 @@
+// Ends processes and deletes directories when the process that needed them ends, however it ends. That
+// process holds the other end of this program's standard input, and the system closes it.
+
+import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { clusterNames, clusterPaths, nodePaths } from '../../../foundation/home/home.ts';
+import { pause } from '../wait-until.ts';
+import type { GuardOrder } from './child-process.ts';
+import { killProcess } from './node-process.ts';
+import { nodeOfCommand, readPidRecord, runningPrograms, signalIfAlive } from './processes.ts';
+
+const pollMs = 20;
+
+const directories: string[] = [];
+const groups = new Set<number>();
+
+createInterface({ input: process.stdin }).on('line', obey).on('error', end).on('close', end);
+
+function obey(line: string): void {
+  const order = JSON.parse(line) as GuardOrder;
+  if ('directory' in order) directories.push(order.directory);
+  else if (order.runs) groups.add(order.group);
+  else groups.delete(order.group);
+}
+
+async function end(): Promise<void> {
+  for (const group of groups) signalIfAlive(-group, 'SIGKILL');
+  for (const directory of directories) {
+    await Promise.allSettled(clustersIn(directory).map(killServers));
+    // Also finds nodes that are still starting, and kills paused ones.
+    for (let pids = nodesIn(directory); pids.length > 0; pids = nodesIn(directory)) {
+      for (const pid of pids) signalIfAlive(pid, 'SIGKILL');
+      await pause(pollMs);
+    }
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+/** The directory is that of a cluster, or a home. */
+function clustersIn(directory: string): readonly string[] {
+  if (existsSync(join(directory, 'cluster.json'))) return [directory];
+  return clusterNames(directory).map((name) => join(directory, name));
+}
+
+/** Programs of the user are known only by their records. None starts once cluster.json is gone. */
+async function killServers(root: string): Promise<void> {
+  const paths = clusterPaths(basename(root), dirname(root));
+  rmSync(paths.clusterFile, { force: true });
+  const nodes = readdirSync(root, { withFileTypes: true }).filter((entry) => entry.isDirectory());
+  const records = nodes.map(({ name }) => readPidRecord(nodePaths(paths, name)));
+  await Promise.all(records.filter((record) => record?.isGroup).map(killProcess));
+}
+
+function nodesIn(directory: string): readonly number[] {
+  return runningPrograms()
+    .filter(({ command }) => `${nodeOfCommand(command)?.clusterRoot}/`.startsWith(`${directory}/`))
+    .map(({ pid }) => pid);
+}

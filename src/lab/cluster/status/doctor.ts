@@ -1,0 +1,259 @@
+// `dsys doctor` checks whether this machine can run a cluster. It leaves nothing behind.
+
+import {
+  closeSync,
+  fdatasyncSync,
+  mkdirSync,
+  openSync,
+  rmSync,
+  statfsSync,
+  writeSync,
+} from 'node:fs';
+import { release } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import type { OpenTransaction } from '../../../core/model/status.ts';
+import type { LockInfo } from '../../../database/client/api.ts';
+import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { monotonicMs } from '../../../foundation/real-time.ts';
+import { damagedClusters, readCluster } from '../cluster.ts';
+import { blockPorts, busyPorts, defaultBasePort } from '../ports/port-blocks.ts';
+import { occupantText, portOccupant } from '../ports/port-occupant.ts';
+import { runProgram } from '../processes/child-process.ts';
+import { isNodeVersionSupported, liveProcess, nodeVersionFix } from '../processes/node-process.ts';
+import { nodeOfCommand, type RunningProgram, runningPrograms } from '../processes/processes.ts';
+import { clusterList, probeOnce } from './probe.ts';
+import type { ClusterReport } from './report.ts';
+
+type Verdict = 'ok' | 'warn' | 'fail';
+
+export interface CheckResult {
+  readonly name: string;
+  readonly verdict: Verdict;
+  readonly found: string;
+  /** Empty if there is nothing to do. */
+  readonly fix: Advice;
+}
+
+type Check = () => CheckResult | Promise<CheckResult>;
+
+const syncSlowMs = 20;
+const spaceMiBMin = 512;
+const loadTimeoutMs = 10_000;
+/** An open transaction that is older needs help. */
+const transactionMsMax = 5000;
+
+/** Runs all checks; one that throws has failed. */
+export async function runDoctor(): Promise<CheckResult[]> {
+  const checks: Readonly<Record<string, Check>> = {
+    'node version': nodeVersion,
+    'DSYS_HOME writable': homeWritable,
+    'disk sync': diskSync,
+    'disk space': diskSpace,
+    'loopback ports': loopbackPorts,
+    'zeromq loads': () => packageLoads('zeromq loads', 'zeromq'),
+    'storage engine loads': () => packageLoads('storage engine loads', 'classic-level'),
+    clusters,
+    'locks and transactions': coordination,
+    'leftover processes': leftoverProcesses,
+  };
+  return Promise.all(Object.entries(checks).map(([name, check]) => guarded(name, check)));
+}
+
+async function guarded(name: string, check: Check): Promise<CheckResult> {
+  try {
+    return await check();
+  } catch (cause) {
+    const found = cause instanceof Error ? cause.message : String(cause);
+    return { name, verdict: 'fail', found, fix: advice`fix this, then run ${dsys`doctor`} again` };
+  }
+}
+
+function nodeVersion(): CheckResult {
+  const { node } = process.versions;
+  const fits = isNodeVersionSupported(node);
+  return result({ name: 'node version', fits, found: `v${node}`, fix: nodeVersionFix });
+}
+
+function homeWritable(): CheckResult {
+  const home = homeDirectory();
+  mkdirSync(home, { recursive: true, mode: 0o700 });
+  const probe = join(home, `.doctor-${process.pid}`);
+  closeSync(openSync(probe, 'w', 0o600));
+  rmSync(probe);
+  return result({ name: 'DSYS_HOME writable', fits: true, found: home, fix: '' });
+}
+
+/** Every acknowledged write waits for a disk sync. */
+function diskSync(): CheckResult {
+  const home = homeDirectory();
+  mkdirSync(home, { recursive: true, mode: 0o700 });
+  const probe = join(home, `.doctor-sync-${process.pid}`);
+  const file = openSync(probe, 'w', 0o600);
+  try {
+    const times = Array.from({ length: 20 }, () => timeOfSync(file)).sort((a, b) => a - b);
+    const median = times[10] ?? 0;
+    const verdict = median > syncSlowMs ? 'warn' : 'ok';
+    const fix = verdict === 'ok' ? '' : 'writes will be slow; move DSYS_HOME to a local SSD';
+    return { name: 'disk sync', verdict, found: `median ${median.toFixed(2)} ms`, fix };
+  } finally {
+    closeSync(file);
+    rmSync(probe);
+  }
+}
+
+function timeOfSync(file: number): number {
+  const startedAt = monotonicMs();
+  writeSync(file, Buffer.alloc(4096));
+  fdatasyncSync(file);
+  return monotonicMs() - startedAt;
+}
+
+function diskSpace(): CheckResult {
+  const { bavail, bsize } = statfsSync(homeDirectory());
+  const freeMiB = Math.floor((bavail * bsize) / (1 << 20));
+  return result({
+    name: 'disk space',
+    fits: freeMiB >= spaceMiBMin,
+    found: `${freeMiB} MiB free`,
+    fix: 'free some disk space',
+  });
+}
+
+async function loopbackPorts(): Promise<CheckResult> {
+  const name = 'loopback ports';
+  const busy = await busyPorts(blockPorts(defaultBasePort, 3));
+  const last = defaultBasePort + blockPorts(defaultBasePort, 3).length - 1;
+  const [port] = busy;
+  if (port === undefined)
+    return result({ name, fits: true, found: `${defaultBasePort}–${last} free`, fix: '' });
+  const occupant = await portOccupant(port);
+  const who = occupantText(occupant);
+  const fix = advice`${dsys`up`} avoids the ports of other clusters; for other programs, use --base-port N`;
+  return { name, verdict: 'warn', found: `${busy.length} in use; ${port} by ${who}`, fix };
+}
+
+/** Loads the package in another process, because a broken native module can crash it. */
+async function packageLoads(name: string, specifier: string): Promise<CheckResult> {
+  const script = `await import('${specifier}')`;
+  const args = ['--input-type=module', '-e', script];
+  const cwd = packageRoot();
+  const run = await runProgram({ file: process.execPath, args, timeoutMs: loadTimeoutMs, cwd });
+  const reason = run.output.split('\n').find((line) => line.includes('Error')) ?? 'does not load';
+  return result({
+    name,
+    fits: run.ok,
+    found: run.ok ? specifier : reason.trim(),
+    fix: addonFix({ platform: process.platform, arch: process.arch, release: release() }, cwd),
+  });
+}
+
+/** What to do if a native addon does not load. `release` is that of the kernel. */
+export function addonFix(
+  system: { readonly platform: string; readonly arch: string; readonly release: string },
+  root: string,
+): string {
+  const reinstall = 'install dsys again (npm install, or unpack its archive)';
+  if (system.platform !== 'darwin') return reinstall;
+  // The addons of zeromq are built for these versions. Darwin 23 is macOS 14.
+  const macOsMin = system.arch === 'arm64' ? 14 : 15;
+  if (Number.parseInt(system.release, 10) < macOsMin + 9)
+    return `update to macOS ${macOsMin} or newer, for which the addons are built`;
+  // In a project, the addons are beside the package.
+  const folder = basename(dirname(root)) === 'node_modules' ? dirname(root) : root;
+  const command = `xattr -dr com.apple.quarantine '${folder.replaceAll("'", "'\\''")}'`;
+  return `macOS blocks downloaded addons; if you trust these, run ${command}; otherwise ${reinstall}`;
+}
+
+function clusters(): CheckResult {
+  const [damaged] = damagedClusters();
+  if (damaged !== undefined) {
+    const { message, advice: fix } = damaged.error;
+    return { name: 'clusters', verdict: 'fail', found: message, fix };
+  }
+  const list = clusterList(null);
+  const partly = list.filter(
+    ({ running, nodes }) => running !== null && running > 0 && running < nodes,
+  );
+  const found = list
+    .map(({ name, running, nodes }) => `${name} ${running ?? '-'}/${nodes}`)
+    .join(', ');
+  const fix = partly.flatMap(({ name }) => ['; ', dsys`up --name ${name}`]).slice(1);
+  return {
+    name: 'clusters',
+    verdict: partly.length === 0 ? 'ok' : 'warn',
+    found: found || 'none',
+    fix: partly.length === 0 ? '' : advice`start the stopped nodes: ${fix}`,
+  };
+}
+
+/** Locks are held as long as their holders want, but a transaction should be over in a moment. */
+async function coordination(): Promise<CheckResult> {
+  const name = 'locks and transactions';
+  const running = clusterList(null).filter((cluster) => cluster.running !== 0);
+  const reports = (await Promise.all(running.map((cluster) => reportsOf(cluster.name)))).flat();
+  const found = reports.flatMap(({ cluster, locks, transactions }) => [
+    ...locks.map((lock) => `${cluster.name}: ${lockText(lock)}`),
+    ...transactions.map((open) => `${cluster.name}: ${transactionText(open)}`),
+  ]);
+  const isStuck = reports.some(({ transactions }) =>
+    transactions.some(({ ageMs }) => ageMs > transactionMsMax),
+  );
+  return {
+    name,
+    verdict: isStuck ? 'warn' : 'ok',
+    found: found.join('; ') || 'none',
+    fix: isStuck ? advice`a partition may have no leader; see ${dsys`status --view raft`}` : '',
+  };
+}
+
+/** None if the user of an attached etcd may not see its status, which is no problem of this machine. */
+async function reportsOf(name: string): Promise<readonly ClusterReport[]> {
+  try {
+    return [await probeOnce(readCluster(clusterPaths(name)))];
+  } catch (cause) {
+    if (cause instanceof DsysError && cause.details.reason === 'permission denied') return [];
+    throw cause;
+  }
+}
+
+function lockText({ name, holder, ageMs, waiting }: LockInfo): string {
+  if (holder === null) return `lock ${name} is free again in a moment`;
+  const seconds = Math.round((ageMs ?? 0) / 1000);
+  return `lock ${name} held by ${holder.value || holder.client} for ${seconds} s, ${waiting} waiting`;
+}
+
+function transactionText({ name, keys, ageMs }: OpenTransaction): string {
+  return `transaction ${name} locks ${keys} keys for ${Math.round(ageMs)} ms`;
+}
+
+function leftoverProcesses(): CheckResult {
+  const orphans = findOrphans();
+  const found = orphans.map(({ pid, command }) => `pid ${pid} (${command})`).join(', ');
+  return {
+    name: 'leftover processes',
+    verdict: orphans.length === 0 ? 'ok' : 'warn',
+    found: found || 'none',
+    fix: orphans.length === 0 ? '' : `stop them: kill ${orphans.map(({ pid }) => pid).join(' ')}`,
+  };
+}
+
+function result(check: {
+  readonly name: string;
+  readonly fits: boolean;
+  readonly found: string;
+  /** Shown if the check failed. */
+  readonly fix: Advice;
+}): CheckResult {
+  const { name, fits, found, fix } = check;
+  return { name, verdict: fits ? 'ok' : 'fail', found, fix: fits ? '' : fix };
+}
+
+function findOrphans(): RunningProgram[] {
+  return runningPrograms().filter(({ pid, command }) => {
+    const owner = nodeOfCommand(command);
+    if (owner === null || dirname(owner.clusterRoot) !== homeDirectory()) return false;
+    return liveProcess(clusterPaths(basename(owner.clusterRoot)), owner.node)?.pid !== pid;
+  });
+}

@@ -1,0 +1,112 @@
+// `dsys explain`: collects what is known of a key, and explains it.
+
+import type { Db, ReadResult } from '../../../database/client/api.ts';
+import { expectAbility } from '../../../database/client/capabilities.ts';
+import type { TimelineEvent } from '../../../database/timeline/event.ts';
+import { explainElection } from '../../../database/timeline/explain/election.ts';
+import {
+  type Explanation,
+  explainFailure,
+  explainKey,
+} from '../../../database/timeline/explain/explain.ts';
+import { explainRequest } from '../../../database/timeline/explain/request.ts';
+import type { FailedOperation, KeyFacts } from '../../../database/timeline/explain/steps.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import { historyOf } from '../../runs/history-file.ts';
+import { recordedTimeline } from '../../runs/run-timeline.ts';
+import { findRun, programTests } from '../../runs/runs.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { connectTo } from '../connection.ts';
+import { readFailures } from './failed-operations.ts';
+import { pastOf } from './timelines.ts';
+
+const readMs = 500;
+
+function onClockOf(events: readonly TimelineEvent[], failed: FailedOperation): FailedOperation {
+  const opening = events.find((event) => event.kind === 'opening');
+  const epochMs = opening?.epochMs ?? 0;
+  return { ...failed, began: failed.began - epochMs, ended: failed.ended - epochMs };
+}
+
+/**
+ * `subject`: a key, or the id of an operation that has failed. If there is no such key, a node or `leader`
+ * stands for the last election that it has won.
+ */
+export async function explain(cluster: Cluster, subject: string): Promise<Explanation> {
+  expectAbility(kindOf(cluster), 'memory');
+  const stored = readFailures(cluster.paths).find(({ id }) => id === subject);
+  const events = await pastOf(cluster);
+  const failed = stored && onClockOf(events, stored);
+  const db = await connectTo(cluster);
+  try {
+    const facts = await factsOf(db, cluster, failed?.key ?? subject);
+    if (failed !== undefined) return explainFailure(failed, facts, events);
+    const election = facts.version === null ? explainElection(subject, events) : null;
+    return election ?? explainKey(facts, events);
+  } finally {
+    await db.close();
+  }
+}
+
+/** `subject`: a run of `dsys test` and a line of its history, such as `3-lin-kv:57`. null: it is not. */
+export function explainTested(subject: string): Explanation | null {
+  const [, name, line] = /^(\d+-[a-z-]+)(?::(\d+))?$/.exec(subject) ?? [];
+  const run = name === undefined ? null : findRun(programTests(), name);
+  if (run === null || run.name !== name) return null;
+  const { operations, events } = recordedTimeline(historyOf(run));
+  const operation = operations.findLast((each) => each.line <= Number(line));
+  if (operation === undefined || operation.line !== Number(line))
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: `name a line of ${run.history} on which a request begins`,
+      hint: advice`for example: ${dsys`explain ${name}:${operation?.line ?? 1}`}`,
+    });
+  const [call, end] = operation.times;
+  const request = {
+    client: `c${operation.client}`,
+    from: call / 1000,
+    until: (end ?? Infinity) / 1000,
+  };
+  return explainRequest(request, events);
+}
+
+async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts> {
+  const partition = groupOfKey(key, cluster.file.settings.partitions);
+  const options = { timeoutMs: readMs };
+  const [topology, read, conflicts] = await Promise.all([
+    db.topology(options),
+    readKey(db, key),
+    db.conflicts({ key, ...options }).catch(() => []),
+  ]);
+  return {
+    key,
+    partition,
+    replicas: topology.groups[partition]?.replicas ?? [],
+    version: read?.version?.index ?? null,
+    isRead: read !== null,
+    conflicts: conflicts.map(({ winner, loser }) => ({
+      winner: valueWords(winner.text),
+      loser: valueWords(loser.text),
+    })),
+  };
+}
+
+/** null: no replica answered. */
+async function readKey(db: Db, key: string): Promise<ReadResult | null> {
+  for (const consistency of ['quorum', 'one'] as const) {
+    const read = await db.get(key, { consistency, timeoutMs: readMs }).catch((cause: unknown) => {
+      if (cause instanceof DsysError) return null;
+      throw cause;
+    });
+    if (read !== null) return read;
+  }
+  return null;
+}
+
+const shownMax = 40;
+
+function valueWords(text: string | null): string {
+  if (text === null) return 'a deletion or binary value';
+  return JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}…` : text);
+}

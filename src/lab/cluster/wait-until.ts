@@ -1,0 +1,72 @@
+// How commands wait: polling with a time limit, and reports of their progress.
+
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { monotonicMs, setImmediate, setTimeout } from '../../foundation/real-time.ts';
+
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/**
+ * Calls `ask` every `everyMs` until it returns something other than null. Returns null on timeout
+ * or if `signal` aborts.
+ */
+export async function waitUntil<Answer>(options: {
+  readonly ask: () => Promise<Answer | null> | Answer | null;
+  readonly everyMs: number;
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}): Promise<Answer | null> {
+  const deadline = monotonicMs() + options.timeoutMs;
+  for (;;) {
+    const answer = await options.ask();
+    if (answer !== null) return answer;
+    if (monotonicMs() >= deadline || options.signal?.aborted) return null;
+    await pause(options.everyMs);
+  }
+}
+
+/** Lets pending events run first: signals, input, the spinner's next frame. */
+export function breathe(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
+export interface Limit {
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The error for a wait that timed out or was interrupted by Ctrl-C. */
+export function notReady(limit: Limit, missing: readonly string[]): DsysError {
+  assertNotInterrupted(limit);
+  const shown = missing.slice(0, 4).join('; ');
+  return new DsysError({
+    code: 'not-ready',
+    message: `not ready after ${limit.timeoutMs / 1000} s: ${shown}`,
+    hint: advice`allow more time (--timeout 60s); ${dsys`doctor`} checks this machine`,
+    libraryWording: { hint: advice`raise timeoutMs; ${dsys`doctor`} checks this machine` },
+    details: { missing },
+  });
+}
+
+export function assertNotInterrupted({ signal }: Pick<Limit, 'signal'>): void {
+  if (signal?.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
+}
+
+export interface WaitProgress {
+  /** Starts a step. */
+  begin(text: string): void;
+  /** Updates the current step. */
+  count(text: string, done: number, total: number): void;
+  /** Ends the current step. */
+  done(text: string): void;
+  /** Reports a problem that does not stop the operation. */
+  warn(text: string): void;
+}
+
+export const noProgress: WaitProgress = {
+  begin: () => {},
+  count: () => {},
+  done: () => {},
+  warn: () => {},
+};

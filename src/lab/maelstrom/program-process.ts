@@ -1,0 +1,115 @@
+// One process of a user's program, with everything that it starts: lines go in and come out, and its standard
+// error is appended to a log.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
+import { setImmediate } from '../../foundation/real-time.ts';
+import { type Guard, gated } from '../cluster/processes/child-process.ts';
+import { signalIfAlive } from '../cluster/processes/processes.ts';
+
+export interface ProgramLaunch {
+  readonly command: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  readonly log: string;
+  readonly guard: Guard;
+}
+
+export interface Listener {
+  readonly onLine: (line: string) => void;
+  /** Not after `kill`. For example `exit code 1`. */
+  readonly onEnd: (how: string) => void;
+}
+
+/** A real or a simulated process. */
+export interface NodeProcess {
+  readonly printout: Printout;
+  /** The length of what it has not read yet, and of its unfinished line. */
+  readonly backlog: number;
+  send(line: string): void;
+  signal(name: 'SIGSTOP' | 'SIGCONT'): void;
+  kill(): Promise<void>;
+}
+
+/** Cuts the standard output of a process into lines. */
+export class Printout {
+  /** What it has printed since its last line ended. */
+  unfinished = '';
+  readonly #onLine: Listener['onLine'];
+
+  constructor(onLine: Listener['onLine']) {
+    this.#onLine = onLine;
+  }
+
+  add(text: string): void {
+    const lines = text.split('\n');
+    lines[0] = this.unfinished + lines[0];
+    this.unfinished = lines.pop() ?? '';
+    for (const line of lines) if (line.trim() !== '') this.#onLine(line);
+  }
+}
+
+export class ProgramProcess implements NodeProcess {
+  readonly printout: Printout;
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<void>;
+  #unsent = '';
+  #isOver = false;
+
+  constructor({ command, env, log, guard }: ProgramLaunch, { onLine, onEnd }: Listener) {
+    const file = openSync(log, 'a', 0o600);
+    // It begins only after the guard knows of it, so it cannot outlive dsys, whenever that dies.
+    const [shell = '', ...args] = gated(command);
+    // In a process group of its own: `go run` and shell scripts start the real program as their child.
+    const child = spawn(shell, args, {
+      env,
+      detached: true,
+      stdio: ['pipe', 'pipe', file],
+    });
+    closeSync(file);
+    this.#child = child;
+    const forget = child.pid === undefined ? null : guard.watchGroup(child.pid);
+    // Its end says more than a broken pipe.
+    child.stdin?.on('error', () => undefined).write('\n');
+    this.printout = new Printout((line) => this.#isOver || onLine(line));
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => this.printout.add(text));
+    this.#ended = new Promise<string>((resolve) => {
+      child.on('error', ({ message }) => resolve(message));
+      child.on('exit', (code, signal) => resolve(signal ?? `exit code ${code}`));
+    }).then((how) => {
+      if (!this.#isOver) onEnd(how);
+      this.#end();
+      forget?.();
+    });
+  }
+
+  get backlog(): number {
+    return (this.#child.stdin?.writableLength ?? 0) + this.printout.unfinished.length;
+  }
+
+  /** The lines of one turn of the event loop are written together. */
+  send(line: string): void {
+    if (this.#unsent === '')
+      setImmediate(() => {
+        if (!this.#isOver) this.#child.stdin?.write(this.#unsent);
+        this.#unsent = '';
+      });
+    this.#unsent += `${line}\n`;
+  }
+
+  signal(name: NodeJS.Signals): void {
+    const { pid } = this.#child;
+    if (pid !== undefined && !this.#isOver) signalIfAlive(-pid, name);
+  }
+
+  kill(): Promise<void> {
+    this.#end();
+    return this.#ended;
+  }
+
+  #end(): void {
+    this.signal('SIGKILL');
+    this.#isOver = true;
+    this.#child.stdin?.destroy();
+    this.#child.stdout?.destroy();
+  }
+}

@@ -1,0 +1,124 @@
+// The services that nodes can use as if they were other nodes: three key-value stores with different
+// promises, and a source of growing numbers. The weaker stores really do what their promises allow.
+
+import type { Random } from '../../core/model/random.ts';
+import {
+  canonical,
+  type Json,
+  type JsonMap,
+  show,
+} from '../../verification/checkers/history/json.ts';
+import { errors } from './protocol.ts';
+
+/** Returns the body of the answer. */
+export type Store = (request: JsonMap, sender: string) => JsonMap;
+
+export function newStores(
+  random: Random,
+  { isMaelstrom = false } = {},
+): ReadonlyMap<string, Store> {
+  return new Map([
+    ['lin-kv', linearizable()],
+    ['seq-kv', sequential(random.stream('seq-kv'))],
+    ['lww-kv', lastWriteWins(random.stream('lww-kv'), isMaelstrom)],
+    ['lin-tso', timestamps()],
+  ]);
+}
+
+const error = (code: number, text: string): JsonMap => ({ type: 'error', code, text });
+const keyOf = ({ key = null }: JsonMap): string => canonical(key);
+
+interface Executed {
+  readonly answer: JsonMap;
+  /** The next value of the key; absent if nothing is written. */
+  readonly written?: Json;
+}
+
+/** `value`: undefined if the key has none. */
+function execute(request: JsonMap, value: Json | undefined): Executed {
+  const { type = null, key, from = null, to = null } = request;
+  if (type !== 'read' && type !== 'write' && type !== 'cas')
+    return { answer: error(errors.unsupported, `${show(type)} is not read, write or cas`) };
+  if (key === undefined) return { answer: error(errors.malformed, 'the request has no key') };
+  const answer = { type: `${type}_ok` };
+  if (type === 'write') return { answer, written: request.value ?? null };
+  if (value === undefined) {
+    if (type === 'cas' && request.create_if_not_exists === true) return { answer, written: to };
+    return { answer: error(errors.missingKey, 'key does not exist') };
+  }
+  if (type === 'read') return { answer: { ...answer, value } };
+  if (canonical(value) === canonical(from)) return { answer, written: to };
+  return { answer: error(errors.otherValue, `the value is ${show(value)}, not ${show(from)}`) };
+}
+
+function linearizable(): Store {
+  const values = new Map<string, Json>();
+  return (request) => {
+    const { answer, written } = execute(request, values.get(keyOf(request)));
+    if (written !== undefined) values.set(keyOf(request), written);
+    return answer;
+  };
+}
+
+/** How many writes a reader can be behind. */
+const behindMax = 32;
+
+/**
+ * A request that changes nothing in an older state may be executed there: a read, a cas that fails, or a
+ * write of the same value. That is any state between the last one that its sender has seen and the present.
+ */
+function sequential(random: Random): Store {
+  const values = new Map<string, Json>();
+  /** What the latest writes have replaced. */
+  const replaced: { readonly key: string; readonly value: Json | undefined }[] = [];
+  const seen = new Map<string, number>();
+  let writes = 0;
+  return (request, sender) => {
+    const key = keyOf(request);
+    const unseen = Math.min(replaced.length, writes - (seen.get(sender) ?? 0));
+    const drawn = random.between(0, unseen);
+    const old = replaced.slice(replaced.length - drawn).find((each) => each.key === key);
+    const value = values.get(key);
+    const stale = old === undefined ? value : old.value;
+    const early = execute(request, stale);
+    const isPure =
+      early.written === undefined ||
+      (stale !== undefined && canonical(early.written) === canonical(stale));
+    const { answer, written } = isPure ? { answer: early.answer } : execute(request, value);
+    if (written !== undefined) {
+      values.set(key, written);
+      writes += 1;
+      if (replaced.push({ key, value }) > behindMax) replaced.shift();
+    }
+    seen.set(sender, isPure ? writes - drawn : writes);
+    return answer;
+  };
+}
+
+const mergeShare = 0.3;
+
+/** Each request reaches one of two replicas. Now and then, both take the latest write of its key. */
+function lastWriteWins(random: Random, isMaelstrom: boolean): Store {
+  const replicas = [new Map<string, Json>(), new Map<string, Json>()] as const;
+  const latest = new Map<string, Json>();
+  return (request) => {
+    const key = keyOf(request);
+    const winner = latest.get(key);
+    if (winner !== undefined && random.chance(mergeShare))
+      for (const each of replicas) each.set(key, winner);
+    const replica = replicas[random.chance(0.5) ? 0 : 1];
+    // Maelstrom's lww-kv does not know this option.
+    const known = isMaelstrom ? { ...request, create_if_not_exists: false } : request;
+    const { answer, written } = execute(known, replica.get(key));
+    if (written !== undefined) for (const each of [replica, latest]) each.set(key, written);
+    return answer;
+  };
+}
+
+function timestamps(): Store {
+  let next = 0;
+  return ({ type = null }) =>
+    type === 'ts'
+      ? { type: 'ts_ok', ts: next++ }
+      : error(errors.unsupported, `${show(type)} is not ts`);
+}

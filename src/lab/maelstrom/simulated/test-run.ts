@@ -1,0 +1,206 @@
+// One run of `dsys test --simulate`: the same stage, clients and checker as in a live test, but the nodes are
+// guests of the sandbox, and time is that of an agenda.
+
+import { writeFileSync } from 'node:fs';
+import { seededRandom } from '../../../core/model/random.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { trueMs } from '../../../simulation/cluster/machines/machine.ts';
+import { Directory } from '../../../simulation/runtime/directory.ts';
+import type { Globals } from '../../../simulation/runtime/globals.ts';
+import { Agenda } from '../../../simulation/runtime/scheduler.ts';
+import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
+import { Saboteur } from '../../../simulation/search/nemesis.ts';
+import type { Played } from '../../../simulation/search/search.ts';
+import { type Step, storyOf } from '../../../simulation/search/trace.ts';
+import { show } from '../../../verification/checkers/history/json.ts';
+import { showOperation } from '../../../verification/checkers/report.ts';
+import { noProgress } from '../../cluster/wait-until.ts';
+import { timelineFile } from '../../runs/run-timeline.ts';
+import type { Run } from '../../runs/runs.ts';
+import { type Listener, type NodeProcess, Printout } from '../program-process.ts';
+import type { ProgramHost } from '../program-system.ts';
+import type { Message } from '../protocol.ts';
+import { commandOf, type Judged, logOf, nodeOfClient, recordTrial, Trial } from '../test-run.ts';
+import { Journal } from '../timeline-writer.ts';
+import { Ambusher, type AmbushPlan } from './generate-faults.ts';
+
+export interface PlayedTrial extends Played {
+  readonly judged: Omit<Judged, 'history'>;
+  /** When the last operation that proves the failure began. */
+  readonly provedMs: number;
+}
+
+interface Surroundings {
+  readonly globals: Globals;
+  /** Where it is recorded; null: nowhere. */
+  readonly run: Run | null;
+  /** Before code of this node runs; null: of dsys. */
+  readonly onTurn: (node: string | null) => void;
+  readonly onMessage: () => void;
+}
+
+/** Of all that the nodes print in one run. */
+const messagesMax = 1_000_000;
+const printedMax = 256 << 20;
+/** Of a longer log, only the end is kept. */
+const logLengthMax = 4 << 20;
+
+export class SimulatedTrial implements ProgramHost {
+  readonly #plan: AmbushPlan;
+  readonly #around: Surroundings;
+  readonly #agenda = new Agenda();
+  readonly #refused = new AbortController();
+  readonly #trial: Trial;
+  readonly #saboteur: Saboteur;
+  readonly #ambusher: Ambusher;
+  readonly #nodes = new Map<
+    string,
+    { readonly directory: Directory; starts: number; log: string }
+  >();
+  readonly #steps: Step[] = [];
+  readonly #trace: string[] = [];
+  /** How many messages of each type were sent. */
+  readonly #types = new Map<string, number>();
+  #printed = 0;
+
+  constructor(plan: AmbushPlan, around: Surroundings) {
+    const { run } = around;
+    const journal =
+      run &&
+      new Journal(timelineFile(run), { source: 'simulated', cluster: run.name, epochMs: null });
+    const nemesis = () => this.#ambusher.play(plan).then(() => this.#saboteur.counts);
+    this.#plan = plan;
+    this.#around = around;
+    this.#trial = new Trial(plan.trial, {
+      host: this,
+      journal,
+      signal: this.#refused.signal,
+      nemesis,
+      onCheck: () => around.onTurn(null),
+    });
+    this.#saboteur = new Saboteur(this.#trial.stage, this.#agenda, (text) =>
+      this.#steps.push({ t: this.monotonicMs(), who: '', role: 'fault', text }),
+    );
+    this.#ambusher = new Ambusher(this.#agenda, this.#saboteur);
+  }
+
+  async play(): Promise<PlayedTrial> {
+    const { run } = this.#around;
+    const whole = await this.#agenda
+      .run(this.#trial.play(noProgress))
+      .finally(() => this.#refused.signal.throwIfAborted());
+    if (run !== null) {
+      recordTrial(this.#plan.trial, run, whole);
+      for (const [node, { log }] of this.#nodes) writeFileSync(logOf(run, node), log);
+    }
+    const { history, ...judged } = whole;
+    const { verdict, why = '', anomalies = [], evidence } = judged.checked;
+    const proof = this.#proofOf(whole);
+    const provedMs = proof.at(-1)?.t ?? this.#plan.trial.timeMs;
+    const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
+      (a, b) => a.t - b.t,
+    );
+    return {
+      ...{ verdict, why, judged, provedMs, evidence },
+      isUnresponsive: judged.isUnresponsive,
+      symptom: judged.misconduct?.hint ?? anomalies[0]?.name ?? verdict,
+      story: storyOf(steps),
+      trace: [...this.#trace, verdict].join('\n'),
+      cues: this.#ambusher.cues,
+    };
+  }
+
+  get quietMs(): number {
+    return this.#ambusher.quietMs;
+  }
+
+  monotonicMs(): number {
+    return this.#agenda.nowMs;
+  }
+
+  after(ms: number, callback: () => void): () => void {
+    return this.#agenda.after(Math.ceil(ms), callback);
+  }
+
+  onMessage(node: string, message: Message): void {
+    this.#trace.push(`${this.monotonicMs()} ms ${message.line}`);
+    const type = String(message.body.type);
+    this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
+    this.#around.onMessage();
+    this.#ambusher.onMessage(node, message);
+  }
+
+  start(node: string, { onLine, onEnd }: Listener): NodeProcess {
+    const state = this.#nodes.get(node) ?? {
+      directory: new Directory(`/dsys/${node}`),
+      starts: 0,
+      log: '',
+    };
+    const { command, env } = commandOf(node, this.#plan.trial, state.directory.path);
+    const printout = new Printout(onLine);
+    this.#nodes.set(node, state);
+    const script = new ScriptProcess({
+      agenda: this.#agenda,
+      random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
+      wallMs: () => trueMs(this.monotonicMs(), 1),
+      argv: command,
+      env,
+      directory: state.directory,
+      globals: this.#around.globals,
+      onTurn: () => this.#around.onTurn(node),
+      onStdout: (text) => this.#mayPrint(text) && printout.add(text),
+      onStderr: (text) => {
+        state.log =
+          (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
+      },
+      onExit: (code) => onEnd(`exit code ${code}`),
+      onRefusal: (error) =>
+        this.#refused.abort(error.with({ message: `${node}: ${error.message}` })),
+    });
+    return {
+      printout,
+      backlog: 0,
+      send: (line) => script.write(`${line}\n`),
+      signal: (name) => (name === 'SIGSTOP' ? script.guest.pause() : script.guest.resume()),
+      kill: async () => script.guest.kill(),
+    };
+  }
+
+  #mayPrint(text: string): boolean {
+    this.#printed += text.length;
+    if (this.#refused.signal.aborted) return false;
+    if (this.#printed <= printedMax && this.#trace.length < messagesMax) return true;
+    const sent = `${messagesMax} messages or ${printedMax >> 20} MiB within ${this.monotonicMs()} ms`;
+    const [[type, count] = ['', 0]] = [...this.#types].sort(([, a], [, b]) => b - a);
+    const most = `${count} of them have the type ${show(type)}`;
+    const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${sent}; ${most}`;
+    const cause = /^error$|_ok$/.test(type)
+      ? 'do not respond to a response'
+      : 'do not pass on what a node has seen before, or lower --time or --rate';
+    const hint = `${cause}; to see the messages, run it without --simulate and with --time 1s --ui`;
+    this.#refused.abort(new DsysError({ code: 'program-failed', message, hint }));
+    return false;
+  }
+
+  /** The operations that contradict each other, or the misconduct. */
+  #proofOf({ checked, misconduct, history }: Judged): readonly Step[] {
+    if (misconduct !== null)
+      return [{ t: misconduct.atMs, who: misconduct.node, role: 'failure', text: misconduct.what }];
+    const lines = checked.witness === undefined ? [] : history.split('\n');
+    const steps = (checked.witness ?? []).map((operation): Step => {
+      const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
+      const key = operation.key === null ? '' : `key ${operation.key}: `;
+      const doubt = operation.outcome === 'unknown' ? ', outcome unknown' : '';
+      const who = nodeOfClient(Number(operation.client), this.#plan.trial);
+      return {
+        t: Math.floor(time / 1000),
+        who,
+        role: 'failure',
+        text: `${key}${showOperation(operation)}${doubt}`,
+        // The explanation below the story refers to the lines of the history.
+        place: `line ${operation.line}`,
+      };
+    });
+    return steps.sort((a, b) => a.t - b.t);
+  }
+}

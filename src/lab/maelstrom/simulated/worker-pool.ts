@@ -1,0 +1,146 @@
+// Plays simulated tests of a program on all cores. Threads can have the flags of Node.js that the sandbox
+// needs, end with this process, and can be stopped in an endless loop.
+
+import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { assertNotInterrupted } from '../../cluster/wait-until.ts';
+import type { Run } from '../../runs/runs.ts';
+import type { AmbushPlan } from './generate-faults.ts';
+import type { PlayedTrial } from './test-run.ts';
+
+export interface Job {
+  readonly plan: AmbushPlan;
+  /** Where it is recorded; null: nowhere. */
+  readonly run: Run | null;
+  /** For a debugger; null: none. */
+  readonly port: number | null;
+}
+
+export type Answer = { readonly played: PlayedTrial } | { readonly error: DsysErrorOptions };
+
+/** Shared with a thread, which cannot send anything while it is in a loop. */
+export interface Pulse {
+  readonly turns: Int32Array;
+  /** The number of the node that ran last, or `noNode` while dsys itself is at work. */
+  readonly node: Int32Array;
+  /** How many the nodes have sent in this run. */
+  readonly messages: Int32Array;
+}
+
+export const noNode = -1;
+
+/** Called now and then while one run takes long. */
+export type OnSlowRun = (seed: string, messages: number) => void;
+
+const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve', '--no-warnings'];
+const lanesMax = 8;
+/** Node.js frees some modules only with their thread. */
+const jobsPerThread = 120;
+const pulseMs = 250;
+const slowRunMs = 5000;
+
+export class TrialThreads {
+  readonly lanes = Math.min(lanesMax, availableParallelism());
+  readonly #closed = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #all: readonly Lane[];
+  readonly #idle: Lane[];
+  readonly #waiting: ((lane: Lane) => void)[] = [];
+
+  constructor(signal: AbortSignal, onSlowRun: OnSlowRun = () => undefined) {
+    this.#all = Array.from({ length: this.lanes }, () => new Lane(onSlowRun));
+    this.#idle = [...this.#all];
+    this.#signal = AbortSignal.any([signal, this.#closed.signal]);
+  }
+
+  async play(job: Job): Promise<PlayedTrial> {
+    const lane =
+      this.#idle.pop() ?? (await new Promise<Lane>((resolve) => this.#waiting.push(resolve)));
+    try {
+      return await lane.play(job, this.#signal);
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#idle.push(lane);
+      else next(lane);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await Promise.all(this.#all.map((lane) => lane.close()));
+  }
+}
+
+const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
+
+class Lane {
+  readonly #pulse: Pulse = {
+    turns: sharedNumber(),
+    node: sharedNumber(),
+    messages: sharedNumber(),
+  };
+  readonly #onSlowRun: OnSlowRun;
+  #thread: Worker | null = null;
+  #jobs = 0;
+
+  constructor(onSlowRun: OnSlowRun) {
+    this.#onSlowRun = onSlowRun;
+  }
+
+  async play(job: Job, signal: AbortSignal): Promise<PlayedTrial> {
+    if (++this.#jobs % jobsPerThread === 0) await this.close();
+    assertNotInterrupted({ signal });
+    const path = join(packageRoot(), 'dist/src/lab/maelstrom/simulated/worker.js');
+    this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#pulse });
+    const stuck = new AbortController();
+    const watch = job.port === null ? this.#watch(job.plan, stuck) : undefined;
+    try {
+      this.#thread.postMessage(job);
+      const [answer] = (await once(this.#thread, 'message', {
+        signal: AbortSignal.any([signal, stuck.signal]),
+      })) as [Answer];
+      if ('played' in answer) return answer.played;
+      throw new DsysError(answer.error);
+    } catch (error) {
+      await this.close();
+      assertNotInterrupted({ signal });
+      throw stuck.signal.reason ?? error;
+    } finally {
+      clearInterval(watch);
+    }
+  }
+
+  async close(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = null;
+    await thread?.terminate();
+  }
+
+  /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
+  #watch({ seed, trial }: AmbushPlan, stuck: AbortController): NodeJS.Timeout {
+    let [seen, stillMs, runMs] = [0, 0, 0];
+    Atomics.store(this.#pulse.node, 0, noNode);
+    Atomics.store(this.#pulse.messages, 0, 0);
+    return setInterval(() => {
+      runMs += pulseMs;
+      if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#pulse.messages, 0));
+      const [turns, node] = [Atomics.load(this.#pulse.turns, 0), Atomics.load(this.#pulse.node, 0)];
+      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + pulseMs : 0];
+      if (stillMs < trial.startMs) return;
+      const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
+      const hint = 'look for an endless loop; --start-timeout waits longer';
+      stuck.abort(
+        new DsysError({
+          code: 'program-failed',
+          message,
+          hint,
+          details: { seed, node: `n${node}` },
+        }),
+      );
+    }, pulseMs);
+  }
+}

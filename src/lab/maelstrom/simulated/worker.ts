@@ -1,0 +1,37 @@
+// A thread that plays simulated tests of a program, one after the other (worker-pool.ts).
+
+import { parentPort, workerData } from 'node:worker_threads';
+import { DsysError } from '../../../foundation/errors.ts';
+import { Globals } from '../../../simulation/runtime/globals.ts';
+import { inSandbox } from '../../../simulation/runtime/runtime.ts';
+import { awaitDebugger } from '../../../simulation/search/replay-file.ts';
+import { SimulatedTrial } from './test-run.ts';
+import { type Answer, type Job, noNode, type Pulse } from './worker-pool.ts';
+
+const { turns, node: lastNode, messages }: Pulse = workerData;
+const globals = new Globals();
+
+function onTurn(node: string | null): void {
+  Atomics.add(turns, 0, 1);
+  Atomics.store(lastNode, 0, node === null ? noNode : Number(node.slice(1)));
+}
+
+function onMessage(): void {
+  Atomics.add(messages, 0, 1);
+}
+
+async function answerTo({ plan, run, port }: Job): Promise<Answer> {
+  if (port !== null) awaitDebugger(port);
+  try {
+    return {
+      played: await inSandbox(() =>
+        new SimulatedTrial(plan, { globals, run, onTurn, onMessage }).play(),
+      ),
+    };
+  } catch (error) {
+    if (error instanceof DsysError) return { error: { ...error, message: error.message } };
+    throw error;
+  }
+}
+
+parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await answerTo(job)));

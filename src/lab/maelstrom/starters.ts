@@ -1,0 +1,67 @@
+// `dsys test --new LANGUAGE`: copies a first program from templates/programs into the current directory.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeGivenFile } from '../../foundation/atomic-files.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { packageRoot } from '../../foundation/package.ts';
+
+interface Starter {
+  readonly files: readonly string[];
+  /** A line for a shell; null: there is nothing to build. */
+  readonly build: string | null;
+  readonly command: readonly string[];
+  /** Set for a complete solution of this workload. The others only answer `echo`. */
+  readonly sampleOf?: string;
+}
+
+/** Node.js 22.18 and later run TypeScript themselves. */
+const runsTypeScript = 'typescript' in process.features && Boolean(process.features.typescript);
+
+const starters = {
+  js: { files: ['node.mjs'], build: null, command: ['node', 'node.mjs'] },
+  ts: runsTypeScript
+    ? { files: ['node.mts'], build: null, command: ['node', 'node.mts'] }
+    : {
+        files: ['node.mts'],
+        build: 'npx --yes esbuild node.mts --outfile=build/node.mjs',
+        command: ['node', 'build/node.mjs'],
+      },
+  python: { files: ['node.py'], build: null, command: ['python3', 'node.py'] },
+  go: { files: ['node.go'], build: 'go build node.go', command: ['./node'] },
+  rust: {
+    files: ['node.rs', 'json.rs'],
+    build: 'rustc --edition 2021 node.rs',
+    command: ['./node'],
+  },
+  java: {
+    files: ['Node.java', 'Json.java'],
+    build: 'javac Node.java Json.java',
+    command: ['java', 'Node'],
+  },
+  raft: {
+    files: ['raft.mjs', 'state-machine.mjs'],
+    build: null,
+    command: ['node', 'raft.mjs'],
+    sampleOf: 'lin-kv',
+  },
+} as const satisfies Record<string, Starter>;
+
+type Language = keyof typeof starters;
+export const languages = Object.keys(starters) as readonly Language[];
+
+/** Overwrites nothing. */
+export function writeStarter(language: Language): Starter {
+  const starter: Starter = starters[language];
+  const folder = starter.sampleOf === undefined ? 'templates/programs' : 'templates/samples';
+  const taken = starter.files.find(existsSync);
+  if (taken !== undefined)
+    throw new DsysError({
+      code: 'already-exists',
+      message: `${taken} exists already, and was not changed`,
+      hint: 'use an empty directory',
+    });
+  for (const file of starter.files)
+    writeGivenFile(file, readFileSync(join(packageRoot(), folder, file), 'utf8'));
+  return starter;
+}

@@ -1,0 +1,402 @@
+// `dsys test`: starts a user's program as several nodes, plays a workload and random faults, and checks the
+// history. What remains is a recorded run with the history, the timeline, and the log of every node.
+//
+//   Exercise ─► ProgramClient ─► ProgramStage ─► the program
+//                    ▼                ▼
+//                 history          timeline ─► dsys ui, dsys explain
+//                    └─► checker ─► verdict
+
+import { appendFileSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { seededRandom } from '../../core/model/random.ts';
+import { formatEvents, rounded } from '../../database/timeline/event.ts';
+import { percentile } from '../../database/timeline/operations.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
+import { checkText } from '../../verification/checkers/check.ts';
+import { formatHistory } from '../../verification/checkers/history/write-history.ts';
+import {
+  type HistoryResult,
+  type RunFindings,
+  withFindings,
+} from '../../verification/checkers/result.ts';
+import type { FaultCounts } from '../../verification/faults/generate-faults.ts';
+import { filled } from '../../verification/scenarios/bindings.ts';
+import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
+import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';
+import { newGuard } from '../cluster/lifecycle/temporary-cluster.ts';
+import type { Guard } from '../cluster/processes/child-process.ts';
+import { lastLines } from '../cluster/processes/logs.ts';
+import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
+import {
+  invalidHistory,
+  recordedTimeline,
+  timelineFile,
+  violationOf,
+} from '../runs/run-timeline.ts';
+import { createRun, programTests, type Run, saveHistory, saveSummary } from '../runs/runs.ts';
+import type { Latency } from './network.ts';
+import { ProgramClient, type Tally } from './program-client.ts';
+import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
+import { nodeNames, type ProgramHost, ProgramStage } from './program-system.ts';
+import type { Misconduct } from './protocol.ts';
+import { Journal } from './timeline-writer.ts';
+import { type Exercise, type ExerciseName, exercises, type Setting } from './workloads.ts';
+
+export interface TrialPlan extends LoadPlan {
+  readonly workload: ExerciseName;
+  readonly command: readonly string[];
+  readonly nodes: number;
+  /** The number in the name of the first node. Default: 1. */
+  readonly firstNode?: number;
+  /** The share of requests that must succeed. */
+  readonly availability?: number;
+  readonly shape?: NonNullable<Setting['shape']>;
+  /** Services and responses are treated as in Maelstrom, where it differs. */
+  readonly isMaelstrom?: boolean;
+  readonly latency: Latency;
+  readonly topology: Setting['topology'];
+  readonly isolation: string;
+  /** Limits for a request, for the start of a node, and for the nodes to agree at the end. */
+  readonly timeoutMs: number;
+  readonly startMs: number;
+  readonly settleMs: number;
+}
+
+export interface Judged {
+  readonly history: string;
+  readonly model: string;
+  readonly checked: HistoryResult;
+  /** Set if the program has broken the protocol. */
+  readonly misconduct: ProgramStage['misconduct'];
+  /** What the history does not show. */
+  readonly findings: RunFindings;
+  /** True if nodes did not serve requests after the faults had ended. */
+  readonly isUnresponsive: boolean;
+  /** While the workload ran. `failed`: with an error, or without an answer. */
+  readonly operations: number;
+  readonly failed: number;
+  readonly messages: number;
+  readonly latencyMs: { readonly median: number | null; readonly max: number | null };
+  /** True if a latency is the time until all reads have an element. */
+  readonly isSpread: boolean;
+  readonly faults: Readonly<Record<string, number>>;
+}
+
+export interface TrialResult extends Omit<Judged, 'history'> {
+  readonly run: Run;
+}
+
+interface Venue {
+  readonly host: ProgramHost;
+  readonly journal: Journal | null;
+  readonly signal: AbortSignal;
+  /** Injects the faults of the plan while the workload runs. Default: at random. */
+  readonly nemesis?: () => Promise<FaultCounts>;
+  /** Before the checker runs, which can take long. */
+  readonly onCheck?: () => void;
+}
+
+const checkMsMax = 60_000;
+const checkBytesMax = 400_000_000;
+/** Before the first of the final reads, and between their rounds. */
+const calmMs = 1000;
+/** Between the requests to a node that has not recovered yet. */
+const retryMs = 100;
+
+interface TrialOptions {
+  readonly signal: AbortSignal;
+  readonly progress: WaitProgress;
+  /** Called before the nodes start. */
+  readonly onBegin: (run: Run) => Promise<void>;
+}
+
+/** If it rejects or is killed, the directory of the run is deleted. */
+export async function runTrial(
+  plan: TrialPlan,
+  { signal, progress, onBegin }: TrialOptions,
+): Promise<TrialResult> {
+  // The guard is there first: starting it takes long enough to be killed meanwhile.
+  const guard = newGuard();
+  try {
+    const run = createRun(programTests(), plan.workload);
+    guard.watchDirectory(run.directory);
+    await onBegin(run);
+    const journal = new Journal(timelineFile(run), {
+      source: 'live',
+      cluster: run.name,
+      epochMs: wallMs(),
+    });
+    const host = liveHost(plan, run, guard);
+    const judged = await new Trial(plan, { host, journal, signal }).play(progress);
+    recordTrial(plan, run, judged);
+    guard.dismiss();
+    return trialResult(judged, run);
+  } finally {
+    await guard.end();
+  }
+}
+
+export function trialResult(judged: Omit<Judged, 'history'>, run: Run): TrialResult {
+  return { ...judged, run, checked: withFindings(judged.checked, { run: run.name }) };
+}
+
+/** The node to which the client with this number in the history has talked. */
+export function nodeOfClient(client: number, { clients, nodes, firstNode = 1 }: TrialPlan): string {
+  return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + firstNode}`;
+}
+
+export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged): void {
+  const { history, checked, findings, model } = judged;
+  saveHistory(run, history);
+  if (checked.verdict === 'invalid') {
+    const violation = violationOf(checked, recordedTimeline({ ...run, text: history }));
+    appendFileSync(timelineFile(run), formatEvents([violation]));
+  }
+  saveSummary(run, { model, isolation, ...findings });
+}
+
+export class Trial {
+  readonly stage: ProgramStage;
+  readonly #plan: TrialPlan;
+  readonly #venue: Venue;
+  readonly #exercise: Exercise;
+  readonly #recorder = new Recorder(() => this.#nextMicros());
+  readonly #tally: Tally = new Map();
+  #micros = 0;
+
+  constructor(plan: TrialPlan, venue: Venue) {
+    const nodes = nodeNames(plan);
+    this.#plan = plan;
+    this.#venue = venue;
+    this.#exercise = exercises[plan.workload]({ ...plan, nodes, nowMs: () => this.stage.nowMs() });
+    const greetings = this.#exercise.greetings ?? [];
+    const random = seededRandom(plan.seed);
+    this.stage = new ProgramStage({ ...plan, ...venue, nodes, greetings, random });
+  }
+
+  async play(progress: WaitProgress): Promise<Judged> {
+    const facts = await this.#perform(progress).finally(async () => {
+      await this.stage.close();
+      this.#venue.journal?.close();
+    });
+    assertNotInterrupted(this.#venue);
+    progress.begin('checking the history');
+    const { misconduct } = this.stage;
+    const { model, format } = this.#exercise;
+    const history = formatHistory(format, this.#recorder.operations, []);
+    const { findings: found, ...figures } = facts;
+    const result = this.#check(history);
+    const shortfall = result.verdict === 'invalid' ? null : (found.difference ?? null);
+    const difference = misconduct === null ? shortfall : `${misconduct.node} ${misconduct.what}`;
+    const findings = { ...found, difference };
+    // After a protocol violation the history is cut short, so what the checker says about it is noise.
+    const { verdict, operations, evidence } = result;
+    const kept = misconduct === null ? result : { verdict, model, operations, evidence };
+    const checked = withFindings(kept, findings);
+    return { ...figures, history, model, checked, misconduct, findings };
+  }
+
+  /** In simulated time, many things happen in the same instant. The history keeps their order. */
+  #nextMicros(): number {
+    this.#micros = Math.max(this.#micros + 1, Math.round(this.stage.nowMs() * 1000));
+    return this.#micros;
+  }
+
+  async #perform(progress: WaitProgress) {
+    const [plan, stage, workload] = [this.#plan, this.stage, this.#exercise];
+    progress.begin('starting the nodes');
+    await stage.act('start', 'all');
+    progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
+    const all = this.#connect();
+    const clients = all.slice(0, plan.clients);
+    const { nemesis } = this.#venue;
+    const load = nemesis === undefined ? plan : { ...plan, faults: [] };
+    const [played, faults = played.faults] = await Promise.all([
+      playWorkload({ stage, workload, clients, plan: load, signal: stage.signal }),
+      nemesis?.(),
+    ]);
+    const counts = [...this.#tally.values()];
+    const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
+    const failed = counts.reduce((left, { answered }) => left - answered, operations);
+    const trouble = counts.find((each) => each.trouble !== '')?.trouble ?? '';
+    const { messages } = stage;
+    const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
+    const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].trouble}`;
+    progress.begin('waiting until the nodes agree');
+    const durations = durationsOf(this.#recorder.operations);
+    const ofNodes = all.slice(0, plan.nodes);
+    const silence = await (workload.finish === undefined
+      ? this.#probe(ofNodes, played.steps)
+      : this.#settle(ofNodes));
+    const times = [...(workload.latencies?.() ?? durations)];
+    const sorted = times.map((ms) => Math.round(ms * 10) / 10).sort((a, b) => a - b);
+    const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
+    const isSpread = workload.latencies !== undefined;
+    const findings = {
+      difference: shortfallOf({ operations, failed, trouble }, plan.availability),
+      doubt:
+        never ??
+        silence ??
+        (operations === 0 ? 'the workload ended before its first request' : null),
+      warnings: this.#extraFieldWarnings(),
+      faults: { requested: plan.faults, effective: faults.effective },
+    };
+    const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
+    return { ...figures, findings, isUnresponsive: silence !== null };
+  }
+
+  #extraFieldWarnings(): readonly string[] {
+    return [...this.#tally].flatMap(([type, { extraField }]) =>
+      extraField === undefined || !this.#plan.isMaelstrom
+        ? []
+        : [`${type}_ok has the field ${JSON.stringify(extraField)}, which Maelstrom would refuse`],
+    );
+  }
+
+  /** At least one for each node, for the final reads. */
+  #connect(): readonly ProgramClient[] {
+    const plan = this.#plan;
+    const clients = Math.max(plan.clients, plan.nodes);
+    return Array.from(
+      { length: clients },
+      (_, at) =>
+        new ProgramClient({
+          number: at + 1,
+          clients,
+          node: nodeOfClient(at + 1, plan),
+          random: seededRandom(`${plan.seed}/client/${at}`),
+          timeoutMs: plan.timeoutMs,
+          stage: this.stage,
+          recorder: this.#recorder,
+          tally: this.#tally,
+        }),
+    );
+  }
+
+  /**
+   * For workloads without final reads: goes on until every node has responded and one request has
+   * succeeded. An error counts as a response, because a follower may refuse all requests. Returns what is
+   * missing when the time is over; null: nothing.
+   */
+  async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
+    const [stage, { settleMs }] = [this.stage, this.#plan];
+    const endMs = stage.nowMs() + settleMs;
+    const silent = new Set(clients);
+    let [step, hasSucceeded] = [firstStep, false];
+    const isRecovered = (client: ProgramClient) => hasSucceeded && !silent.has(client);
+    const probe = async (client: ProgramClient): Promise<void> => {
+      while (!isRecovered(client) && !stage.signal.aborted && stage.nowMs() < endMs) {
+        const { requests, responses, successes } = client.counts;
+        await this.#exercise.step(client, step++);
+        if (client.counts.responses > responses) silent.delete(client);
+        hasSucceeded ||= client.counts.successes > successes;
+        if (client.counts.requests > requests && !isRecovered(client)) await stage.sleep(retryMs);
+      }
+    };
+    await Promise.all(clients.map(probe));
+    const when = `in the ${settleMs / 1000} s after the workload and its faults had ended`;
+    if (silent.size === 0) return hasSucceeded ? null : `no request succeeded ${when}`;
+    return `${[...silent].map(({ node }) => node).join(', ')} did not respond ${when}`;
+  }
+
+  /**
+   * Repeats the final reads until they are right or the time is over. Only their last round stays in the
+   * history. Returns which nodes have not answered it; null: all have.
+   */
+  async #settle(clients: readonly ProgramClient[]): Promise<string | null> {
+    const { finish, format } = this.#exercise;
+    const { operations } = this.#recorder;
+    const [stage, before] = [this.stage, operations.length];
+    const endMs = stage.nowMs() + this.#plan.settleMs;
+    while (finish !== undefined && !stage.signal.aborted) {
+      await stage.sleep(Math.min(calmMs, this.#plan.settleMs));
+      operations.length = before;
+      const reads = await Promise.all(clients.map(finish));
+      const silent = clients.filter((_, at) => reads[at] === null).map(({ node }) => node);
+      const isLate = stage.nowMs() >= endMs;
+      if (silent.length > 0 && isLate) return `the final read has failed on ${silent.join(', ')}`;
+      if (silent.length > 0) continue;
+      if (isLate || this.#check(formatHistory(format, operations, [])).verdict === 'valid') break;
+    }
+    return null;
+  }
+
+  #check(history: string): HistoryResult {
+    this.#venue.onCheck?.();
+    const endMs = monotonicMs() + checkMsMax;
+    const budget = { memoryBytesMax: checkBytesMax, isOver: () => monotonicMs() > endMs };
+    const { isolation } = this.#plan;
+    const result = checkText(history, { model: this.#exercise.model, isolation, budget });
+    if ('kind' in result) throw invalidHistory(this.#plan.workload, result);
+    return result;
+  }
+}
+
+/** null if enough requests have succeeded. `trouble`: why one of the others has not. */
+function shortfallOf(
+  { operations, failed, trouble }: { operations: number; failed: number; trouble: string },
+  availability = 0,
+): string | null {
+  if (operations === 0 || (operations - failed) / operations >= availability) return null;
+  const wanted = availability === 1 ? 'total' : availability;
+  const counts = `${failed} of ${operations} requests did not succeed`;
+  return `the availability is below ${wanted}: ${counts}; for example, ${trouble}`;
+}
+
+function durationsOf(operations: readonly Recorded[]): readonly number[] {
+  return operations
+    .filter(({ outcome, isFinal }) => outcome === 'ok' && !isFinal)
+    .map(({ call, return: end }) => ((end ?? call) - call) / 1000);
+}
+
+export const logOf = ({ directory }: Run, node: string): string => join(directory, `${node}.log`);
+
+function liveHost(plan: TrialPlan, run: Run, guard: Guard): ProgramHost {
+  const began = monotonicMs();
+  return {
+    monotonicMs: () => rounded(monotonicMs() - began),
+    after(ms, callback) {
+      const timer = setTimeout(callback, ms);
+      return () => clearTimeout(timer);
+    },
+    start(node, listener) {
+      const dir = join(run.directory, node);
+      mkdirSync(dir, { recursive: true });
+      return new ProgramProcess(
+        { ...commandOf(node, plan, dir), log: logOf(run, node), guard },
+        listener,
+      );
+    },
+  };
+}
+
+/** A node keeps its directory when it is killed and started again. */
+export function commandOf(
+  node: string,
+  { command }: TrialPlan,
+  dir: string,
+): Pick<ProgramLaunch, 'command' | 'env'> {
+  const index = node.slice(1);
+  return {
+    command: command.map((word) => filled(word, { node, index, dir })),
+    env: { ...process.env, DSYS_NODE: node, DSYS_INDEX: index, DSYS_DIR: dir },
+  };
+}
+
+const logLines = 15;
+const shownLengthMax = 300;
+
+export function failureOf({ node, what, line, guess, ...known }: Misconduct, run: Run): DsysError {
+  const log = logOf(run, node);
+  const ending = lastLines(log, logLines);
+  const quoted = (text: string) => `  ${text.slice(0, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;
+  const lines = [
+    `${node} ${what}`,
+    ...(line === undefined ? [] : [quoted(line)]),
+    ...(ending.length === 0 ? [] : [`the end of ${log}:`, ...ending.map(quoted)]),
+  ];
+  const details = { node, line: line?.slice(0, shownLengthMax) ?? null, log, lastLines: ending };
+  const hint = guess === undefined ? known.hint : `${known.hint}; ${guess}`;
+  return new DsysError({ code: 'program-failed', message: lines.join('\n'), hint, details });
+}

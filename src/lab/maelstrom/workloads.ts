@@ -1,0 +1,322 @@
+// The workloads of `dsys test`: what their clients ask a program, and which model checks the history.
+
+import { pick, type Random } from '../../core/model/random.ts';
+import {
+  canonical,
+  isList,
+  isMap,
+  type Json,
+  type JsonMap,
+} from '../../verification/checkers/history/json.ts';
+import { isPolled, type Polled } from '../../verification/checkers/message-logs.ts';
+import type { Workload } from '../../verification/workloads/workloads.ts';
+import type { Field, ProgramClient } from './program-client.ts';
+
+export interface Exercise extends Omit<Workload<ProgramClient>, 'setUp'> {
+  /** What every node is told after `init`. */
+  readonly greetings?: readonly JsonMap[];
+  /** In milliseconds, if the exercise does not mean the time of a request by it. */
+  readonly latencies?: () => readonly number[];
+}
+
+export const topologies = ['grid', 'line', 'tree', 'tree2', 'tree3', 'tree4', 'total'] as const;
+
+export interface Setting {
+  readonly nodes: readonly string[];
+  readonly topology: (typeof topologies)[number];
+  readonly nowMs: () => number;
+  /** Of workloads with keys. Each has its own defaults. */
+  readonly shape?: Readonly<Record<'keys' | 'stepsMax' | 'writesPerKey', number | undefined>>;
+}
+
+export const exercises = {
+  echo,
+  'unique-ids': uniqueIds,
+  broadcast,
+  'g-set': (setting) => growingSet(setting, { type: 'add', field: 'element', read: 'value' }),
+  'g-counter': () => counter(0),
+  'pn-counter': () => counter(-5),
+  kafka,
+  'lin-kv': linKv,
+  'txn-rw-register': (setting) => transactions('w', setting),
+  'txn-list-append': (setting) => transactions('append', setting),
+} as const satisfies Record<string, (setting: Setting) => Exercise>;
+
+export type ExerciseName = keyof typeof exercises;
+
+const anything = (name: string): Field => ({ name, shape: 'any value', fits: () => true });
+const whole = (name: string): Field => ({ name, shape: 'a whole number', fits: Number.isInteger });
+
+function echo(): Exercise {
+  const step: Exercise['step'] = (client, number) => {
+    const input = `hello ${number}`;
+    return client.execute({ f: 'echo', input }, () =>
+      client.ask({ type: 'echo', echo: input }, anything('echo')),
+    );
+  };
+  return { format: 'events', model: 'echo', step };
+}
+
+const burst = 10;
+
+function uniqueIds(): Exercise {
+  const generate = (client: ProgramClient) =>
+    client.execute({ f: 'generate', input: null }, () =>
+      client.ask({ type: 'generate' }, anything('id')),
+    );
+  // Half of the requests come in bursts, so that some share a millisecond.
+  const step: Exercise['step'] = async (client, number) => {
+    const turn = number % (2 * burst);
+    const requests = turn < burst ? 1 : turn === burst ? burst : 0;
+    for (let sent = 0; sent < requests; sent++) if ((await generate(client)) === null) return;
+  };
+  return { format: 'events', model: 'unique-ids', step };
+}
+
+function broadcast(setting: Setting): Exercise {
+  const set = growingSet(setting, { type: 'broadcast', field: 'message', read: 'messages' });
+  return { ...set, greetings: [{ type: 'topology', topology: neighborsOf(setting) }] };
+}
+
+export function neighborsOf({
+  nodes,
+  topology,
+}: Omit<Setting, 'nowMs'>): Record<string, readonly string[]> {
+  const side = Math.ceil(Math.sqrt(nodes.length));
+  const tree = (children: number) => (a: number, b: number) => Math.floor((b - 1) / children) === a;
+  /** For positions a < b. */
+  const isLinked = {
+    grid: (a: number, b: number) => b - a === side || (b - a === 1 && b % side !== 0),
+    line: tree(1),
+    tree: tree(2),
+    tree2: tree(2),
+    tree3: tree(3),
+    tree4: tree(4),
+    total: () => true,
+  }[topology];
+  const around = (a: number) =>
+    nodes.filter((_, b) => a !== b && isLinked(Math.min(a, b), Math.max(a, b)));
+  return Object.fromEntries(nodes.map((node, at) => [node, around(at)]));
+}
+
+/** The latency of an element is the time from its acknowledgment to the last read that missed it. */
+function growingSet(
+  { nowMs }: Setting,
+  words: { readonly type: string; readonly field: string; readonly read: string },
+): Exercise {
+  const list: Field = { name: words.read, shape: 'a list', fits: isList, empty: [] };
+  const added: { readonly element: number; readonly at: number; missedMs: number }[] = [];
+  const read = async (client: ProgramClient): Promise<readonly Json[]> => {
+    const began = nowMs();
+    const found = new Set((await client.ask({ type: 'read' }, list)) as readonly Json[]);
+    for (const each of added)
+      if (!found.has(each.element)) each.missedMs = Math.max(each.missedMs, began - each.at);
+    return [...found];
+  };
+  const add = async (client: ProgramClient, element: number): Promise<Json> => {
+    await client.ask({ type: words.type, [words.field]: element });
+    added.push({ element, at: nowMs(), missedMs: 0 });
+    return element;
+  };
+  // With the elements of every read, the history would grow with the square of its length.
+  const count = async (client: ProgramClient) => ({ elements: (await read(client)).length });
+  return {
+    format: 'events',
+    model: 'converging-set',
+    step: (client, number) =>
+      client.random.chance(0.5)
+        ? client.execute({ f: words.type, input: number }, () => add(client, number))
+        : client.execute({ f: 'read', input: null }, () => count(client)),
+    finish: (client) =>
+      client.execute({ f: 'read', input: null, isFinal: true }, () => read(client)),
+    latencies: () => added.map(({ missedMs }) => missedMs),
+  };
+}
+
+function counter(deltaMin: number): Exercise {
+  const read = (client: ProgramClient, isFinal: boolean) =>
+    client.execute({ f: 'read', input: null, isFinal }, () =>
+      client.ask({ type: 'read' }, whole('value')),
+    );
+  const step: Exercise['step'] = (client) => {
+    if (client.random.chance(0.4)) return read(client, false);
+    const delta = client.random.between(deltaMin, 5);
+    return client.execute({ f: 'add', input: delta }, async () => {
+      await client.ask({ type: 'add', delta });
+      return delta;
+    });
+  };
+  return {
+    format: 'events',
+    model: 'converging-counter',
+    step,
+    finish: (client) => read(client, true),
+  };
+}
+
+const keysDefault = 3;
+
+/**
+ * Checking a key takes longer with every operation, so new keys replace the old ones. `stepsPerWrite`:
+ * how many steps of the workload have one write, on average.
+ */
+function keyChooser(
+  { shape }: Setting,
+  { stepsPerKey, stepsPerWrite }: Readonly<Record<'stepsPerKey' | 'stepsPerWrite', number>>,
+): (number: number, random: Random) => number {
+  const steps =
+    shape?.writesPerKey === undefined ? stepsPerKey : shape.writesPerKey * stepsPerWrite;
+  return (number, random) => Math.floor(number / steps) + random.below(shape?.keys ?? keysDefault);
+}
+
+function linKv(setting: Setting): Exercise {
+  const keyAt = keyChooser(setting, { stepsPerKey: 100, stepsPerWrite: 2 });
+  /** What a cas expects, so that many of them succeed. */
+  const written = new Map<number, number>();
+  const step: Exercise['step'] = async (client, value) => {
+    const key = keyAt(value, client.random);
+    const from = written.get(key) ?? 0;
+    const execute = (f: string, input: Json, fields: JsonMap, field?: Field) =>
+      client.execute({ f, key: String(key), input }, () =>
+        client.ask({ type: f, key, ...fields }, field),
+      );
+    const f = pick(client.random, ['read', 'read', 'write', 'cas']);
+    if (f === 'read') return execute(f, null, {}, anything('value'));
+    const done = await (f === 'write'
+      ? execute(f, value, { value })
+      : execute(f, [from, value], { from, to: value }));
+    return done && written.set(key, value);
+  };
+  return { format: 'intervals', model: 'register', step };
+}
+
+function transactions(write: 'w' | 'append', setting: Setting): Exercise {
+  const stepsMax = setting.shape?.stepsMax ?? 4;
+  const keyAt = keyChooser(setting, { stepsPerKey: 16, stepsPerWrite: 4 / (stepsMax + 1) });
+  const isValue = (value: Json) => write === 'w' || value === null || isList(value);
+  const asAsked = (step: Json): Json =>
+    isList(step) && step[0] === 'r' && isValue(step[2] ?? null)
+      ? ['r', step[1] ?? null, null]
+      : step;
+  const step: Exercise['step'] = (client, number) => {
+    const { random } = client;
+    const txn = Array.from({ length: random.between(1, stepsMax) }, (_, at) => {
+      const key = keyAt(number, random);
+      return random.chance(0.5) ? ['r', key, null] : [write, key, number * stepsMax + at + 1];
+    });
+    const fits = (value: Json) => isList(value) && canonical(value.map(asAsked)) === canonical(txn);
+    const field = { name: 'txn', shape: `${canonical(txn)}, with the reads filled in`, fits };
+    return client.execute({ f: 'txn', input: txn }, () => client.ask({ type: 'txn', txn }, field));
+  };
+  return { format: 'events', model: write === 'w' ? 'rw-register' : 'list-append', step };
+}
+
+type Offsets = Record<string, number>;
+
+const polled: Field = {
+  name: 'msgs',
+  shape: '{KEY: [[OFFSET, MESSAGE], …], …}',
+  fits: isPolled,
+  empty: {},
+};
+const committed: Field = {
+  name: 'offsets',
+  shape: '{KEY: OFFSET, …}',
+  fits: (value) => isMap(value) && Object.values(value).every(Number.isInteger),
+  empty: {},
+};
+
+/** Every client sends messages, and is a consumer that polls, commits, and sometimes starts over. */
+function kafka(setting: Setting): Exercise {
+  const keyAt = keyChooser(setting, { stepsPerKey: 200, stepsPerWrite: 2 });
+  const keys = setting.shape?.keys ?? keysDefault;
+  /** The highest acknowledged offset of each key that was used; -1: none. */
+  const highest = new Map<string, number>();
+  /** For each client, where it polls next. */
+  const positions = new Map<ProgramClient, Offsets>();
+  let sent = 0;
+  const step: Exercise['step'] = async (client, msg) => {
+    const key = String(keyAt(msg, client.random));
+    const offsets = positions.get(client) ?? {};
+    if (client.random.chance(0.5)) {
+      highest.set(key, highest.get(key) ?? -1);
+      sent += 1;
+      const done = await client.execute({ f: 'send', input: { key, msg } }, () =>
+        client.ask({ type: 'send', key, msg }, whole('offset')),
+      );
+      highest.set(key, Math.max(highest.get(key) ?? -1, Number(done?.output ?? -1)));
+    } else if (key in offsets)
+      positions.set(client, { ...offsets, ...(await consume(client, offsets)) });
+    else positions.set(client, await resume(client, [...Object.keys(offsets), key].slice(-keys)));
+  };
+  const finish = (client: ProgramClient) => {
+    const input = Object.fromEntries([...highest.keys()].map((key) => [key, 0]));
+    return client.execute({ f: 'poll', input, isFinal: true }, () =>
+      pollToEnd(client, highest, sent),
+    );
+  };
+  return { format: 'events', model: 'kafka', step, finish };
+}
+
+async function resume(client: ProgramClient, keys: readonly string[]): Promise<Offsets> {
+  const type = 'list_committed_offsets';
+  const found = await client.execute({ f: type, input: keys }, () =>
+    client.ask({ type, keys }, committed),
+  );
+  const offsets = (found?.output ?? {}) as Offsets;
+  return Object.fromEntries(keys.map((key) => [key, Math.max(0, offsets[key] ?? 0)]));
+}
+
+/** Returns where to poll next, for the keys that had messages. */
+async function consume(client: ProgramClient, from: Offsets): Promise<Offsets> {
+  const found = await client.execute({ f: 'poll', input: from }, () => poll(client, from));
+  const offsets = lastOffsets(found?.output ?? {}, 0);
+  const type = 'commit_offsets';
+  if (Object.keys(offsets).length > 0 && client.random.chance(0.3))
+    await client.execute({ f: type, input: offsets }, () => client.ask({ type, offsets }));
+  return lastOffsets(found?.output ?? {}, 1);
+}
+
+const emptyPollsMax = 20;
+
+/**
+ * A node may return a few messages at a time, and sometimes none although there are more. So a key whose
+ * `highest` offset has not come yet is polled again. A node that returns more messages than were sent is
+ * not asked again.
+ */
+async function pollToEnd(
+  client: ProgramClient,
+  highest: ReadonlyMap<string, number>,
+  sent: number,
+): Promise<Polled> {
+  const all = new Map<string, NonNullable<Polled[string]>>();
+  const open = new Map([...highest.keys()].map((key) => [key, { from: 0, emptyPolls: 0 }]));
+  for (let left = sent; open.size > 0 && left >= 0; ) {
+    const found = await poll(
+      client,
+      Object.fromEntries([...open].map(([key, { from }]) => [key, from])),
+    );
+    for (const [key, { from, emptyPolls }] of open) {
+      const pairs = found[key] ?? [];
+      const [last] = pairs.at(-1) ?? [];
+      if (last !== undefined) all.set(key, [...(all.get(key) ?? []), ...pairs]);
+      left -= pairs.length;
+      const isBehind = from <= (highest.get(key) ?? -1) && emptyPolls < emptyPollsMax;
+      if (last !== undefined) open.set(key, { from: last + 1, emptyPolls: 0 });
+      else if (isBehind) open.set(key, { from, emptyPolls: emptyPolls + 1 });
+      else open.delete(key);
+    }
+  }
+  return Object.fromEntries(all);
+}
+
+async function poll(client: ProgramClient, offsets: Offsets): Promise<Polled> {
+  return (await client.ask({ type: 'poll', offsets }, polled)) as Polled;
+}
+
+function lastOffsets(found: Polled, plus: number): Offsets {
+  const last = Object.entries(found).flatMap(([key, pairs]) =>
+    (pairs ?? []).slice(-1).map(([offset]) => [key, offset + plus]),
+  );
+  return Object.fromEntries(last);
+}

@@ -1,0 +1,205 @@
+// A live cluster as a stage for scenarios and workloads. Afterwards their faults are over, and all nodes run
+// again.
+
+import type { ConsensusName } from '../../core/model/configuration.ts';
+import type { Db } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
+import type { LiveEffect } from '../../database/faults/fault.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import type { BareStage, Stage, StageAction } from '../../verification/system-under-test.ts';
+import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
+import { connectTo, withConnection } from '../cluster/connection.ts';
+import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
+import { endFaults, startFaults } from '../cluster/faults/faults.ts';
+import { joinNode } from '../cluster/membership/join.ts';
+import { actOnNodes } from '../cluster/processes/node-actions.ts';
+import { assertNotInterrupted, noProgress, pause } from '../cluster/wait-until.ts';
+import { readyServers } from '../servers/server-program.ts';
+
+const actionTimeoutMs = 60_000;
+
+interface StageOptions {
+  /** Ends the operations of its clients, and with them the work. */
+  readonly signal?: AbortSignal | undefined;
+  /** Faults stay active afterwards, and nodes stay down. */
+  readonly leavesFaults?: boolean;
+}
+
+export function withStage<Result>(
+  cluster: Cluster,
+  work: (stage: Stage) => Promise<Result>,
+  { signal, leavesFaults = false }: StageOptions = {},
+): Promise<Result> {
+  return withConnection(cluster, async (db) => {
+    const stage = new LiveStage(cluster, db, signal);
+    const disconnect = (): void => void stage.disconnect();
+    signal?.addEventListener('abort', disconnect);
+    try {
+      return await work(stage);
+    } catch (cause) {
+      assertNotInterrupted({ signal });
+      throw cause;
+    } finally {
+      signal?.removeEventListener('abort', disconnect);
+      await stage.disconnect();
+      if (!leavesFaults) await stage.repair();
+    }
+  });
+}
+
+/** Like `withStage`, but also for servers of the user. */
+export async function withBareStage<Result>(
+  cluster: Cluster,
+  work: (stage: BareStage) => Promise<Result>,
+  options: Pick<StageOptions, 'signal'>,
+): Promise<Result> {
+  if (can(kindOf(cluster), 'store')) return withStage(cluster, work, options);
+  const stage = new ServerStage(cluster);
+  try {
+    return await work(stage);
+  } finally {
+    await stage.repair();
+  }
+}
+
+/** What ends an action on a node. */
+const undoing: Readonly<Partial<Record<StageAction, StageAction>>> = {
+  kill: 'start',
+  'cut-power': 'start',
+  stop: 'start',
+  pause: 'resume',
+};
+
+/** Breaks processes and their network, whatever they are. */
+class ProcessStage implements BareStage {
+  readonly consensus: ConsensusName;
+  cluster: Cluster;
+  /** The faults that are not over, by id. */
+  readonly #faults = new Map<string, LiveEffect>();
+  /** Faults that had met no traffic when they were last looked at. */
+  readonly #missed = new WeakSet<LiveEffect>();
+  readonly #warnings = new Set<string>();
+  readonly #undo = new Map<string, StageAction>();
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster;
+    this.consensus = consensusOf(cluster);
+  }
+
+  get nodes(): readonly string[] {
+    return this.cluster.nodes;
+  }
+
+  nowMs(): number {
+    return monotonicMs();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(ms);
+  }
+
+  async act(action: StageAction, node: string): Promise<void> {
+    const losesUnsynced = action === 'cut-power';
+    await actOnNodes(this.cluster, {
+      action: losesUnsynced ? 'kill' : action,
+      words: [node],
+      signal: 'SIGKILL',
+      losesUnsynced,
+      timeoutMs: actionTimeoutMs,
+      warn: () => undefined,
+    });
+    for (const each of node === 'all' ? this.nodes : [node]) {
+      const undo = undoing[action];
+      if (undo === undefined) this.#undo.delete(each);
+      else this.#undo.set(each, undo);
+    }
+  }
+
+  async disturb(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
+    // A random fault may be drawn for the first few requests, which a proxy cannot count.
+    const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
+    const played = isForAll ? { ...effect, first: null } : effect;
+    const { started } = await startFaults(this.cluster, [played], forMs);
+    for (const { id } of started) this.#faults.set(id, effect);
+    return async () => {
+      for (const { id } of started) await this.#end(id);
+    };
+  }
+
+  hasHit(effect: LiveEffect): boolean {
+    return !this.#missed.has(effect);
+  }
+
+  warnings(): readonly string[] {
+    this.#review();
+    return [...this.#warnings];
+  }
+
+  /** Most warnings end with their fault, so this is also called before each end. */
+  #review(): void {
+    for (const effect of this.#faults.values()) this.#missed.delete(effect);
+    for (const { kind, faults, message } of faultWarnings(this.cluster)) {
+      this.#warnings.add(message);
+      if (kind !== 'no-links' && kind !== 'no-traffic') continue;
+      for (const effect of faults.flatMap((id) => this.#faults.get(id) ?? []))
+        this.#missed.add(effect);
+    }
+  }
+
+  async heal(): Promise<void> {
+    this.#review();
+    await endFaults(this.cluster, null);
+    this.#faults.clear();
+  }
+
+  async repair(): Promise<void> {
+    for (const id of this.#faults.keys()) await this.#end(id);
+    for (const [node, action] of [...this.#undo]) await this.act(action, node);
+  }
+
+  async #end(id: string): Promise<void> {
+    this.#review();
+    this.#faults.delete(id);
+    try {
+      await endFaults(this.cluster, id);
+    } catch (cause) {
+      // It has expired, was replaced by another one, or somebody else has ended it.
+      if (!(cause instanceof DsysError && cause.code === 'fault-not-found')) throw cause;
+    }
+  }
+}
+
+class ServerStage extends ProcessStage {
+  ready(): Promise<readonly string[]> {
+    return readyServers(this.cluster);
+  }
+}
+
+class LiveStage extends ProcessStage implements Stage {
+  readonly db: Db;
+  readonly #signal: AbortSignal | undefined;
+  readonly #connections: Db[] = [];
+
+  constructor(cluster: Cluster, db: Db, signal: AbortSignal | undefined) {
+    super(cluster);
+    this.db = db;
+    this.#signal = signal;
+  }
+
+  async connect(): Promise<Db> {
+    const db = await connectTo(this.cluster);
+    this.#connections.push(db);
+    return db;
+  }
+
+  async join(name: string): Promise<void> {
+    const limit = { timeoutMs: actionTimeoutMs, signal: this.#signal };
+    await joinNode(this.cluster, { name, zone: '', wait: 'ready', limit }, noProgress);
+    this.cluster = readCluster(this.cluster.paths);
+  }
+
+  async disconnect(): Promise<void> {
+    await Promise.all([this.db, ...this.#connections].map((db) => db.close()));
+  }
+}

@@ -1,0 +1,95 @@
+// Recorded runs. Each has a directory in that of its cluster: runs/NUMBER-WORKLOAD.
+
+import { mkdirSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { isMissing, readJsonObjectIfAny, writeFileWhole } from '../../foundation/atomic-files.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { type ClusterPaths, homeDirectory } from '../../foundation/home/home.ts';
+import type { RunFindings } from '../../verification/checkers/result.ts';
+
+export interface Run {
+  /** For example `3-register`. */
+  readonly name: string;
+  readonly directory: string;
+  readonly history: string;
+}
+
+interface RunKeeper {
+  readonly paths: Pick<ClusterPaths, 'runs'>;
+}
+
+/** Keeps the runs of `dsys test`, which belong to no cluster. No cluster can have this name. */
+export function programTests(): RunKeeper {
+  return { paths: { runs: join(homeDirectory(), 'test.runs') } };
+}
+
+/** The oldest first. */
+function runsOf({ paths }: RunKeeper): readonly Run[] {
+  const numberOf = (name: string) => Number(name.split('-')[0]);
+  return namesIn(paths.runs)
+    .filter((name) => /^\d+-/.test(name))
+    .sort((a, b) => numberOf(a) - numberOf(b))
+    .map((name) => runAt(paths.runs, name));
+}
+
+export function createRun(keeper: RunKeeper, what: string): Run {
+  const { runs } = keeper.paths;
+  mkdirSync(runs, { recursive: true, mode: 0o700 });
+  for (;;) {
+    const last = Number.parseInt(runsOf(keeper).at(-1)?.name ?? '0', 10);
+    const run = runAt(runs, `${last + 1}-${what}`);
+    // undefined: another command has just made it.
+    if (mkdirSync(run.directory, { recursive: true, mode: 0o700 }) !== undefined) return run;
+  }
+}
+
+/** The run with this name or number, or the newest one. */
+export function findRun(keeper: RunKeeper, name: string | null): Run | null {
+  const runs = runsOf(keeper);
+  if (name === null) return runs.at(-1) ?? null;
+  return runs.find((run) => run.name === name || run.name.startsWith(`${name}-`)) ?? null;
+}
+
+/** What `dsys check` needs to know besides the history. */
+export interface RunSummary extends RunFindings {
+  readonly model: string;
+  readonly isolation?: string;
+}
+
+export function saveSummary({ directory }: Run, summary: RunSummary): void {
+  writeFileWhole(join(directory, 'summary.json'), `${JSON.stringify(summary)}\n`);
+}
+
+/** null if the workload was killed. */
+export function readSummary({ directory }: Run): RunSummary | null {
+  const found = readJsonObjectIfAny(join(directory, 'summary.json'));
+  return typeof found?.model === 'string' ? { ...found, model: found.model } : null;
+}
+
+/** A full disk must not end a workload without its faults being healed. */
+export function saveHistory(run: Run, text: string): void {
+  try {
+    writeFileWhole(run.history, text);
+  } catch (cause) {
+    throw new DsysError({
+      code: 'disk-full',
+      message: `cannot write the history to ${run.history}: ${String(cause)}`,
+      hint: 'free some space, then run the workload again; the cluster is not affected',
+      cause,
+    });
+  }
+}
+
+function runAt(runs: string, name: string): Run {
+  const directory = join(runs, name);
+  return { name, directory, history: join(directory, 'history.jsonl') };
+}
+
+function namesIn(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch (cause) {
+    if (isMissing(cause)) return [];
+    throw cause;
+  }
+}

@@ -1,0 +1,275 @@
+// Runs a workload on a live cluster: clients, faults, and a calm at the end in which all replicas must
+// become equal. The history is stored with the cluster, for `dsys check`.
+
+import type { ReplicaHash } from '../../core/model/status.ts';
+import type { Db, NodeAnswer } from '../../database/client/api.ts';
+import { abilityFor, can, expectAbility, unsupported } from '../../database/client/capabilities.ts';
+import type { EtcdHash } from '../../database/etcd/statuses.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
+import { type Evidence, uncheckedEvidence } from '../../verification/checkers/evidence.ts';
+import { formatHistory } from '../../verification/checkers/history/write-history.ts';
+import { disturbances } from '../../verification/faults/generate-faults.ts';
+import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
+import {
+  connectClients,
+  playWorkload,
+  singleKeyWorkloads,
+  type WorkloadName,
+  type WorkloadPlan,
+  workloadNamed,
+} from '../../verification/workloads/workloads.ts';
+import { type Cluster, kindOf } from '../cluster/cluster.ts';
+import { readEvents, worldEvents } from '../cluster/events.ts';
+import { expectFault } from '../cluster/faults/faults.ts';
+import { liveProcess } from '../cluster/processes/node-process.ts';
+import { readExitRecord, readLastAction } from '../cluster/processes/processes.ts';
+import { pause, type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
+import { withStage } from './live-system.ts';
+import { recordTimeline } from './run-timeline.ts';
+import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
+
+const watchMs = 100;
+
+export interface NamedPlan extends WorkloadPlan {
+  readonly workload: WorkloadName;
+}
+
+export interface WorkloadResult {
+  readonly run: Run;
+  readonly model: string;
+  /** By outcome. */
+  readonly operations: Readonly<Record<Recorded['outcome'], number>>;
+  /** How often each kind of fault has happened. */
+  readonly faults: Readonly<Record<string, number>>;
+  readonly settled: Settled;
+  /** Why the run cannot be valid, whatever its history shows; null: it can. */
+  readonly doubt: string | null;
+  /** Nothing in it is checked yet. */
+  readonly evidence: Evidence;
+}
+
+/** The clients stop early if `signal` aborts. The faults end in any case. */
+export async function runWorkload(
+  cluster: Cluster,
+  plan: NamedPlan,
+  { signal, progress }: { readonly signal: AbortSignal; readonly progress: WaitProgress },
+): Promise<WorkloadResult> {
+  assertPlayable(cluster, plan);
+  const run = createRun(cluster, plan.workload);
+  const workload = workloadNamed(plan.workload, `${run.name}/`);
+  const startedAt = wallMs();
+  const began = monotonicMs();
+  const recorder = new Recorder(() => Math.round((monotonicMs() - began) * 1000));
+  const over = new AbortController();
+  const recording = recordTimeline(cluster, run, over.signal);
+  try {
+    return await withStage(cluster, async (stage) => {
+      const clients = await connectClients(stage, plan, recorder);
+      await workload.setUp?.(stage.db);
+      progress.begin(`${plan.workload}: ${plan.clients} clients`);
+      const { faults } = await whileNodesRun(cluster, signal, (any) =>
+        playWorkload({ stage, workload, clients, plan, signal: any }),
+      );
+      progress.begin('waiting until all replicas are equal');
+      const settled = await settle(cluster, stage.db, startedAt);
+      if (clients[0] !== undefined) await workload.finish?.(clients[0]);
+      const { model } = workload;
+      const doubt = idleness(recorder.operations) ?? settled.silence;
+      const context = {
+        faults: { requested: plan.faults, effective: faults.effective },
+        warnings: [...(stage.warnings?.() ?? []), ...downWarnings(cluster)],
+      };
+      saveSummary(run, { model, difference: settled.difference, doubt, ...context });
+      const operations = tally(recorder.operations);
+      const counts = {
+        operations: recorder.operations.length,
+        answered: operations.ok + operations.fail,
+      };
+      const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
+      return { run, model, operations, faults: faults.injected, settled, doubt, evidence };
+    });
+  } finally {
+    over.abort();
+    await recording;
+    const events = worldEvents(readEvents(cluster.paths), startedAt);
+    saveHistory(run, formatHistory(workload.format, recorder.operations, events));
+  }
+}
+
+function assertPlayable(cluster: Cluster, { workload, consistency, faults }: NamedPlan): void {
+  const kind = kindOf(cluster);
+  expectAbility(kind, 'store');
+  if (!singleKeyWorkloads.includes(workload) && !can(kind, 'transactions'))
+    throw unsupported(
+      kind,
+      `the workload ${workload}, which needs transactions or locks`,
+      `use one of these: ${singleKeyWorkloads.join(', ')}`,
+    );
+  if (consistency === 'one') expectAbility(kind, 'reads at one');
+  if (consistency === 'all') expectAbility(kind, 'all');
+  const possible = disturbances.filter((fault) => can(kind, abilityFor(fault)));
+  const inner = faults.find((fault) => !possible.includes(fault));
+  if (inner !== undefined && possible.length > 0) {
+    const instead = `use only these: --faults ${possible.join(',')}`;
+    throw unsupported(kind, `the fault ${inner}, which happens inside of a node`, instead);
+  }
+  for (const fault of faults) expectFault(cluster, fault);
+}
+
+/** Ends the work, and throws, if someone else stops all nodes in the meantime. */
+async function whileNodesRun<Result>(
+  cluster: Cluster,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const wasStopped = (node: string): boolean =>
+    liveProcess(cluster.paths, node) === null &&
+    readLastAction(nodePaths(cluster.paths, node))?.action === 'stop';
+  const stopped = new AbortController();
+  let isOver = false;
+  const watch = async (): Promise<void> => {
+    for (; !isOver && !stopped.signal.aborted; await pause(watchMs))
+      if (cluster.nodes.every(wasStopped)) stopped.abort();
+  };
+  const watching = watch();
+  try {
+    const result = await work(AbortSignal.any([signal, stopped.signal]));
+    if (!stopped.signal.aborted) return result;
+  } finally {
+    isOver = true;
+    await watching;
+  }
+  throw new DsysError({
+    code: 'not-running',
+    message: 'all nodes were stopped during the workload',
+    hint: advice`start them with ${dsys`up`}; the history until then can be judged with ${dsys`check`}`,
+  });
+}
+
+/** Reads of a store that accepts no writes cannot be wrong. */
+function idleness(operations: readonly Recorded[]): string | null {
+  const done = operations.filter(({ outcome }) => outcome === 'ok');
+  if (done.length === 0) return 'no operation succeeded, so there is nothing to check';
+  const hasWritten = done.some(({ f }) => f !== 'read');
+  return hasWritten ? null : 'no write succeeded, so there is nothing to check';
+}
+
+/** The workload starts only the nodes that it has stopped itself. */
+function downWarnings(cluster: Cluster): readonly string[] {
+  const down = cluster.nodes.filter((node) => hasEnded(cluster, node));
+  return down.length === 0 ? [] : [`not running at the end, so not compared: ${down.join(', ')}`];
+}
+
+function tally(operations: readonly Recorded[]): WorkloadResult['operations'] {
+  const count = (wanted: string) => operations.filter(({ outcome }) => outcome === wanted).length;
+  return { ok: count('ok'), fail: count('fail'), unknown: count('unknown') };
+}
+
+// Compares the replicas of all partitions after a workload: at the same applied index they must have the
+// same state.
+
+interface Settled {
+  readonly verdict: 'equal' | 'different' | 'unsettled';
+  /** After the end of the workload. */
+  readonly afterMs: number;
+  /** What is wrong; null: nothing. */
+  readonly difference: string | null;
+  /** Why the verdict is `unsettled`; otherwise null. */
+  readonly silence: string | null;
+}
+
+type ReplicaState = ReplicaHash & Partial<EtcdHash> & { readonly node: string };
+
+const pollMs = 100;
+/** Without faults and load, replicas are equal within a few seconds. */
+const settleMsMax = 30_000;
+/** A replica that is behind and applies nothing for so long will never catch up. */
+const stuckMs = 10_000;
+
+/**
+ * Waits until all replicas of every group have applied the same entries. A node that has crashed since
+ * `since` (milliseconds since the epoch) is an error, too.
+ */
+export async function settle(
+  cluster: Cluster,
+  db: Db | undefined,
+  since: number,
+): Promise<Settled> {
+  const startedAt = monotonicMs();
+  let difference: string | null = null;
+  let late: string | null = null;
+  let silent: readonly string[] = [];
+  let progress = { indexes: '', at: startedAt };
+  const ask = async (): Promise<true | null> => {
+    const answers = (await db?.hashes({ timeoutMs: 2000 })) ?? [];
+    const states = answers.flatMap(statesOf);
+    difference = findCrash(cluster, since) ?? findDifference(states);
+    const unanswered = answers.filter(({ ok }) => !ok).map(({ node }) => node);
+    const running = unanswered.filter((node) => liveProcess(cluster.paths, node) !== null);
+    silent = unanswered.length === answers.length ? cluster.nodes : running;
+    const isComplete = silent.length === 0;
+    late = isComplete ? findLate(states) : null;
+    const indexes = states.map(({ appliedIndex }) => appliedIndex).join();
+    if (indexes !== progress.indexes) progress = { indexes, at: monotonicMs() };
+    const isStuck = late !== null && monotonicMs() - progress.at > stuckMs;
+    const isDown = cluster.nodes.every((node) => hasEnded(cluster, node)) && !isComplete;
+    return difference !== null || isStuck || isDown || (isComplete && late === null) || null;
+  };
+  await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMsMax });
+  const afterMs = Math.round(monotonicMs() - startedAt);
+  difference ??= late;
+  if (difference !== null) return { verdict: 'different', afterMs, difference, silence: null };
+  if (silent.length === 0) return { verdict: 'equal', afterMs, difference, silence: null };
+  const silence = `${silent.join(', ')} did not respond after the workload and its faults had ended`;
+  return { verdict: 'unsettled', afterMs, difference, silence };
+}
+
+/** Of an attached cluster, dsys knows no processes. */
+function hasEnded({ paths }: Cluster, node: string): boolean {
+  return liveProcess(paths, node) === null && readLastAction(nodePaths(paths, node)) !== null;
+}
+
+/** A node that has ended because of a bug. */
+function findCrash({ paths, nodes }: Cluster, since: number): string | null {
+  for (const node of nodes) {
+    const exit = readExitRecord(nodePaths(paths, node));
+    if (exit?.code === 'internal' && exit.at >= since)
+      return `${node} has crashed: ${exit.message.split('\n')[0]}`;
+  }
+  return null;
+}
+
+function statesOf(answer: NodeAnswer<readonly ReplicaHash[]>): readonly ReplicaState[] {
+  if (!answer.ok) return [];
+  return answer.answer.map((replica) => ({ node: answer.node, ...replica }));
+}
+
+/** Two replicas of a group that have different states at the same applied index. */
+function findDifference(states: readonly ReplicaState[]): string | null {
+  const known = new Map<string, ReplicaState>();
+  for (const state of states) {
+    const place = `partition ${state.group} at index ${state.appliedIndex}`;
+    const basis = `${place} ${state.compactedTo ?? ''}`;
+    const other = known.get(basis);
+    if (other !== undefined && other.hash !== state.hash)
+      return `${place}: ${other.node} has state ${other.hash}, ${state.node} has ${state.hash}`;
+    known.set(basis, state);
+  }
+  return null;
+}
+
+/** Two replicas of a group that have not applied the same entries. */
+function findLate(states: readonly ReplicaState[]): string | null {
+  const known = new Map<number, ReplicaState>();
+  for (const state of states) {
+    const { group, appliedIndex } = state;
+    const other = known.get(group) ?? state;
+    known.set(group, other);
+    if (other.appliedIndex === appliedIndex) continue;
+    const places = [other, state].map((each) => `${each.appliedIndex} on ${each.node}`);
+    return `partition ${group} stays at index ${places.join(', and at ')}`;
+  }
+  return null;
+}

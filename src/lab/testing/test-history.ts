@@ -1,0 +1,171 @@
+// What the clients of a test's cluster have done since its start or its last reset, and the verdict on it.
+// The cluster records all its clients, also other processes, so a value that none of them wrote is a
+// violation.
+
+import { nowMicros, type RecordedCall } from '../../database/client/recording-client.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { checkText } from '../../verification/checkers/check.ts';
+import { evidenceLines, type Omission } from '../../verification/checkers/evidence.ts';
+import type { Operation } from '../../verification/checkers/history/history.ts';
+import { resultLines } from '../../verification/checkers/report.ts';
+import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import { stepsOf } from '../../verification/checkers/store/accesses.ts';
+import {
+  callsSince,
+  latestCalls,
+  mayHaveWritten,
+} from '../../verification/recordings/recorded-calls.ts';
+import { type Cluster, consensusOf } from '../cluster/cluster.ts';
+import { readEvents } from '../cluster/events.ts';
+import { isRunning } from '../cluster/processes/node-process.ts';
+import {
+  historyOfRecording,
+  type Recording,
+  readRecording,
+  recordingStart,
+  startRecording,
+} from '../runs/recording.ts';
+import { invalidHistory } from '../runs/run-timeline.ts';
+import type { CheckedCalls, CheckOptions } from './api.ts';
+import type { Reproduction } from './reproduction.ts';
+
+const simulateMsDefault = 3000;
+const checkMsMax = 30_000;
+const memoryBytesMax = 400_000_000;
+
+export class TestHistory {
+  /** The last reset. Its calls are the writes that may still take effect afterwards. */
+  #since: Recording;
+  /** From `valuesOf`: what was written before the last reset. */
+  readonly #olderValues = new Set<string>();
+
+  constructor(cluster: Cluster) {
+    startRecording(cluster, true);
+    this.#since = readRecording(cluster);
+  }
+
+  async reset(cluster: Cluster, deleteAllKeys: () => Promise<unknown>): Promise<void> {
+    const deletionMicros = nowMicros();
+    await deleteAllKeys();
+    const { start: last, calls, bytes } = this.#read(cluster);
+    const start = recordingStart(cluster, true);
+    const isHealthy = last.faults.length + start.faults.length === 0 && allNodesRun(cluster);
+    const mayOutlast = (write: RecordedCall): boolean => {
+      if (!isOpen(write)) return (write.return ?? 0) >= deletionMicros && leavesValue(write);
+      // A write that has not arrived during a whole test without faults will not arrive later.
+      return write.call >= last.micros || !isHealthy;
+    };
+    const writes = calls.filter(mayHaveWritten);
+    for (const value of valuesOf(writes, 'write')) this.#olderValues.add(value);
+    this.#since = { start, calls: writes.filter(mayOutlast), bytes };
+  }
+
+  async check(cluster: Cluster, options: CheckOptions): Promise<CheckedCalls> {
+    // Programs can use etcd with its own clients, which dsys does not see.
+    const { allowUnwritten = cluster.file.etcd !== undefined } = options;
+    const { omitted, ...recording } = this.#withoutOlderReads(this.#read(cluster));
+    const { history, operations, excluded, context } = historyOfRecording(cluster, recording, {
+      isComplete: !allowUnwritten,
+    });
+    const endsAt = monotonicMs() + checkMsMax;
+    const budget = { memoryBytesMax, isOver: () => monotonicMs() > endsAt };
+    const checked = checkText(history, { budget, model: 'register' });
+    if ('kind' in checked) throw invalidHistory('the recorded history', checked);
+    const result = withFindings(withFindings(checked, context), {
+      omitted: [omitted],
+      answered: omitted.operations,
+    });
+    if (result.verdict === 'valid') return { operations, excluded, evidence: result.evidence };
+    if (result.verdict === 'unknown') throw inconclusive(result);
+    const { simulateMs = simulateMsDefault } = options;
+    throw violation(result, await reproduce(cluster, recording, result.witness ?? [], simulateMs));
+  }
+
+  #read(cluster: Cluster): Recording {
+    const { start, calls: open, bytes: from } = this.#since;
+    const { calls, bytes } = readRecording(cluster, from);
+    return { start, calls: callsSince(latestCalls([...open, ...calls]), start.micros), bytes };
+  }
+
+  /** A replica that lags behind may still have the values from before the reset. */
+  #withoutOlderReads(recording: Recording): Recording & { readonly omitted: Omission } {
+    const current = new Set(valuesOf(recording.calls, 'write'));
+    const isOlder = (value: string) => this.#olderValues.has(value) && !current.has(value);
+    const calls = recording.calls.filter(
+      (each) => each.consistency !== 'one' || !valuesOf([each], 'read').some(isOlder),
+    );
+    const reason = 'reads at level one of values from before the reset';
+    const operations = recording.calls.length - calls.length;
+    return { ...recording, calls, omitted: { reason, operations } };
+  }
+}
+
+/** Each key with its value, as one text. */
+function valuesOf(calls: readonly RecordedCall[], field: 'read' | 'write'): readonly string[] {
+  return calls
+    .flatMap(({ accesses }) => accesses.filter((each) => typeof each[field] === 'string'))
+    .map((each) => JSON.stringify([each.key, each[field]]));
+}
+
+function isOpen({ outcome, consistency }: RecordedCall): boolean {
+  return outcome === 'unknown' || consistency === 'one';
+}
+
+function leavesValue({ accesses }: RecordedCall): boolean {
+  return accesses.some(({ write }) => typeof write === 'string');
+}
+
+function allNodesRun({ paths, nodes }: Cluster): boolean {
+  return nodes.every((node) => isRunning(paths, node));
+}
+
+function detailsOf({ why, unchecked, warnings, ...details }: HistoryResult) {
+  return details;
+}
+
+function inconclusive(result: HistoryResult): DsysError {
+  const opening =
+    result.evidence.checked === 0 ? 'nothing was checked' : 'the check has no verdict';
+  return new DsysError({
+    code: 'not-as-expected',
+    message: [`${opening}: ${result.why}`, ...evidenceLines(result.evidence)].join('\n'),
+    hint: 'call check() after the test has read and written keys, and before reset()',
+    details: detailsOf(result),
+  });
+}
+
+function violation(result: HistoryResult, { text, ...found }: Partial<Reproduction>): DsysError {
+  const lines = [...resultLines(result), ...(text === undefined ? [] : [text])];
+  const isUnwritten = result.anomalies?.[0]?.name === 'unwritten-read';
+  return new DsysError({
+    code: 'not-as-expected',
+    message: `what the clients saw is not linearizable: ${lines.join('\n')}`,
+    hint: isUnwritten
+      ? 'if a client that connects by `addresses` has written it, use check({ allowUnwritten: true })'
+      : 'details has the operations',
+    details: { ...detailsOf(result), ...found },
+  });
+}
+
+/** Whatever goes wrong here must not hide the verdict. */
+async function reproduce(
+  cluster: Cluster,
+  { start, calls: all }: Recording,
+  witness: readonly Operation[],
+  timeMs: number,
+): Promise<Partial<Reproduction>> {
+  if (witness.length === 0) return {};
+  const end = witness.reduce((last, { times }) => Math.max(last, times[1] ?? times[0]), 0);
+  const keys = new Set(witness.flatMap((each) => each.key ?? stepsOf(each).map(([, key]) => key)));
+  const calls = all
+    .filter(({ call }) => call <= start.micros + end)
+    .map((call) => ({ ...call, accesses: call.accesses.filter(({ key }) => keys.has(key)) }));
+  const { nodes, paths } = cluster;
+  const events = readEvents(paths);
+  const happened = { nodes, consensus: consensusOf(cluster), start, events, calls };
+  const { reproduce: search } = await import('./reproduction.ts');
+  return search(cluster, happened, timeMs).catch((cause) => ({
+    text: `it cannot be simulated: ${cause}`,
+  }));
+}

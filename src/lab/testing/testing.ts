@@ -1,0 +1,110 @@
+// `import { startCluster } from 'dsys/testing'`: a real cluster inside a test. It has its own directory and
+// ports, and ends with the process that started it.
+
+import { mkdtemp, realpath } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type ConsensusName, consensusNames } from '../../core/model/configuration.ts';
+import type { ConflictRules } from '../../core/model/control-row.ts';
+import {
+  aBoolean,
+  aNumber,
+  anArray,
+  anObject,
+  anything,
+  aString,
+  milliseconds,
+  oneOf,
+  optionsOf,
+} from '../../database/client/validation/arguments.ts';
+import { forCaller } from '../../database/client/validation/caller-errors.ts';
+import { type EngineName, engineNames } from '../../foundation/home/settings.ts';
+import { guardCluster, startFresh } from '../cluster/lifecycle/temporary-cluster.ts';
+import { describeServers } from '../servers/server-program.ts';
+import type { TestCluster } from './api.ts';
+import { LiveTestCluster } from './test-cluster.ts';
+
+export type { FaultWarning } from '../../database/faults/warning.ts';
+export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
+export type {
+  CheckedCalls,
+  CheckOptions,
+  ClientFault,
+  ClientFaultOptions,
+  LoseAnswerOptions,
+  LostAnswers,
+  TestCluster,
+} from './api.ts';
+
+export interface StartOptions {
+  /** Default 3; for `pbft` 4. */
+  readonly nodes?: number;
+  /** `etcd`: the nodes are etcd servers (docs/guide/etcd.md). Default: dsys. */
+  readonly engine?: EngineName;
+  /** The nodes are this server of yours, with placeholders such as `{port}` (docs/guide/servers.md). */
+  readonly command?: readonly string[];
+  /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
+  readonly ready?: string;
+  /** `pbft`: one of four nodes may lie, two of seven. Default: raft. */
+  readonly consensus?: ConsensusName;
+  /** Copies of each key. Default: as many as there are nodes, at most 3. */
+  readonly replication?: number;
+  /** What happens to concurrent writes at `one`, by key prefix. Default: the latest wins. */
+  readonly conflicts?: ConflictRules;
+  /** Also serve Redis clients, at `redisUrl`. */
+  readonly redis?: boolean;
+  /** A deliberate bug in all nodes, as in `dsys up --bug`. */
+  readonly bug?: string;
+  /** How long the start may take. Default 60,000. */
+  readonly timeoutMs?: number;
+}
+
+/** Settings of dsys.yaml that take effect although `StartOptions` does not list them. */
+const otherSettings = {
+  partitions: aNumber,
+  leaders: aString,
+  zones: anArray,
+  deadNodeTimeout: milliseconds,
+};
+
+const checkOptions = optionsOf<StartOptions>({
+  nodes: aNumber,
+  engine: oneOf(engineNames),
+  command: anything,
+  ready: aString,
+  consensus: oneOf(consensusNames),
+  replication: aNumber,
+  conflicts: anObject,
+  redis: aBoolean,
+  bug: aString,
+  timeoutMs: milliseconds,
+  ...otherSettings,
+});
+
+const name = 'test';
+const timeoutMsDefault = 60_000;
+
+/** Resolves when every partition has a leader, or every server of `command` is ready. */
+export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
+  checkOptions(options, 'options', 'startCluster');
+  const { timeoutMs = timeoutMsDefault, bug, redis, command, ready, ...wanted } = options;
+  const servers =
+    (command ?? ready) === undefined ? undefined : describeServers(command ?? [], ready);
+  const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
+  const guard = guardCluster({ root: home });
+  try {
+    await forCaller(
+      startFresh(name, wanted, {
+        home,
+        bug,
+        servers,
+        servesRedis: redis,
+        limit: { timeoutMs },
+      }),
+    );
+    return new LiveTestCluster({ home, name, guard });
+  } catch (cause) {
+    await guard.end();
+    throw cause;
+  }
+}

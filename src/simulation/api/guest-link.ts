@@ -1,0 +1,105 @@
+// Puts the client library inside a simulated process: its timers and its answers wait while the process is
+// paused, and end when it crashes. The frames between it and the cluster can be lost or delayed.
+//
+// Before the request of a call, the client may ask for the feature level, begin a lease, or be redirected.
+// These frames always arrive. Otherwise a call would fail before it could take effect, and the lost response
+// would never happen.
+
+import { isOf, type Result } from '../../core/model/operation.ts';
+import type {
+  ClientPlatform,
+  ClientSocket,
+  SocketOptions,
+} from '../../database/client/platform/platform.ts';
+import { decodeReplies, decodeRequests } from '../../foundation/wire/frame.ts';
+import { simulatedCluster } from '../cluster/machines/initial-cluster.ts';
+import { trueMs } from '../cluster/machines/machine.ts';
+import { type Guest, outside } from '../runtime/guest.ts';
+import type { Agenda } from '../runtime/scheduler.ts';
+import type { Mishap } from './generate-faults.ts';
+
+export class GuestLink {
+  /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */
+  readonly troubles = new Map<Mishap, () => void>();
+  readonly #guest: Guest;
+  readonly #agenda: Agenda;
+  readonly #sockets: ClientSocket[] = [];
+
+  constructor(guest: Guest, agenda: Agenda) {
+    this.#guest = guest;
+    this.#agenda = agenda;
+  }
+
+  readonly adapt = (platform: ClientPlatform): ClientPlatform => ({
+    ...platform,
+    nowMs: () => this.#agenda.nowMs,
+    wallMs: () => trueMs(this.#agenda.nowMs, 1),
+    startTimer: (ms, callback) => this.#guest.after(Math.max(1, Math.ceil(ms)), callback),
+    nextTurn: (callback) => void this.#guest.after(0, callback),
+    openSocket: (options) => outside(() => this.#open(platform, options)),
+  });
+
+  close(): void {
+    for (const socket of this.#sockets) void socket.close();
+  }
+
+  #open(platform: ClientPlatform, { events, ...options }: SocketOptions): ClientSocket {
+    let isOpen = true;
+    const later = (event: () => void): void => void this.#guest.after(0, () => isOpen && event());
+    const socket = platform.openSocket({
+      ...options,
+      events: {
+        onUp: () => later(() => events.onUp()),
+        onDown: (fault) => later(() => events.onDown(fault)),
+        onFrame: (frame) => this.#trouble('after', frame) ?? later(() => events.onFrame(frame)),
+      },
+    });
+    this.#sockets.push(socket);
+    return {
+      send: async (frame) => {
+        const trouble = this.#trouble('before', frame);
+        if (trouble === undefined) await socket.send(frame);
+        else if (trouble.kind === 'delay')
+          this.#agenda.after(trouble.ms, () => void socket.send(frame));
+      },
+      close: () => {
+        isOpen = false;
+        return socket.close();
+      },
+    };
+  }
+
+  #trouble(when: Mishap['when'], frame: Uint8Array): Mishap | undefined {
+    const [trouble, onHit] = [...this.troubles].find(([each]) => each.when === when) ?? [];
+    if (trouble === undefined) return undefined;
+    if (when === 'before' ? onlyPrepares(frame) : onlyInforms(frame)) return undefined;
+    onHit?.();
+    return trouble;
+  }
+}
+
+const cluster = { clusterId: simulatedCluster };
+
+function onlyPrepares(frame: Uint8Array): boolean {
+  const decoded = decodeRequests(frame, cluster);
+  return (
+    decoded.kind === 'frame' &&
+    decoded.requests.every(
+      ({ operation }) => isOf(operation, 'query') || operation.kind === 'lease-begin',
+    )
+  );
+}
+
+const information: readonly Result['kind'][] = ['status', 'topology', 'control', 'lease'];
+
+function onlyInforms(frame: Uint8Array): boolean {
+  const decoded = decodeReplies(frame, cluster);
+  return (
+    decoded.kind === 'frame' &&
+    decoded.replies.every(({ result }) =>
+      result.kind === 'refused'
+        ? result.refusal.reason === 'not-leader'
+        : information.includes(result.kind),
+    )
+  );
+}

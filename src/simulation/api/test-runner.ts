@@ -1,0 +1,128 @@
+// A function cannot be saved in a file, so `dsys replay` runs the user's test again. This finds out which
+// test calls `simulate`, and is both ends of the order to repeat one run there.
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
+import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
+import type { Replayed, TestCall } from '../search/replay-file.ts';
+import type { WorldPlan } from '../search/search.ts';
+
+export interface ReplayOrder {
+  readonly caller: TestCall;
+  readonly plan: WorldPlan;
+  /** For a debugger; null: none. */
+  readonly port: number | null;
+}
+
+type Answer = { readonly run: Replayed } | { readonly error: DsysErrorOptions };
+
+/** What `expect.getState()` returns in vitest and jest. */
+interface RunnerState {
+  readonly testPath?: string;
+  readonly currentTestName?: string;
+}
+
+const calls = new Map<string, number>();
+const noTimeout = `--testTimeout=${2 ** 31 - 1}`;
+
+/** Counts the call. The arguments are only needed after a failure. */
+export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => readonly string[] } {
+  const vitest: RunnerState | undefined = Reflect.get(
+    globalThis,
+    Symbol.for('expect-global'),
+  )?.getState();
+  const jest: RunnerState | undefined = Reflect.get(
+    globalThis,
+    Symbol.for('$$jest-matchers-object'),
+  )?.state;
+  const { testPath, currentTestName: test = '' } = vitest ?? jest ?? {};
+  const call = (calls.get(`${testPath} ${test}`) ?? 0) + 1;
+  calls.set(`${testPath} ${test}`, call);
+  const args = (): readonly string[] => {
+    const flags = process.execArgv.filter((flag) => !/^--(inspect|watch)/.test(flag));
+    if (testPath === undefined) return [...flags, ...process.argv.slice(1)];
+    const folderOf = (name: string) =>
+      dirname(createRequire(testPath).resolve(`${name}/package.json`));
+    // vitest puts > between the names of a suite and its test, but not when it looks for a pattern.
+    const pattern = test.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll(' > ', ' (> )?');
+    const only = [testPath, `--testNamePattern=${pattern}`, noTimeout];
+    if (vitest !== undefined) return [join(folderOf('vitest'), 'vitest.mjs'), 'run', ...only];
+    return [
+      '--experimental-vm-modules',
+      join(folderOf('jest'), 'bin/jest.js'),
+      '--runTestsByPath',
+      ...only,
+    ];
+  };
+  return { test, call, args };
+}
+
+/** null: this process was not started by `dsys replay`. */
+export function replayOrder():
+  | (ReplayOrder & { readonly answer: (answer: Answer) => void })
+  | null {
+  const { DSYS_REPLAY: text } = process.env;
+  if (!text) return null;
+  const { file, ...order } = JSON.parse(text) as ReplayOrder & { readonly file: string };
+  return { ...order, answer: (answer) => writeFileSync(file, JSON.stringify(answer)) };
+}
+
+const outputLines = 15;
+const outputLengthMax = 10_000;
+
+interface Launch {
+  /** Runs the test here; empty: as it was run before, in `directory`. */
+  readonly command: readonly string[];
+  readonly directory: string;
+  readonly signal: AbortSignal;
+}
+
+export async function replayInTest(
+  order: ReplayOrder,
+  { command, directory, signal }: Launch,
+): Promise<Replayed> {
+  const folder = mkdtempSync(join(tmpdir(), 'dsys-replay-'));
+  const file = join(folder, 'answer.json');
+  const words = command.length > 0 ? command : [process.execPath, ...order.caller.args];
+  const { NODE_TEST_CONTEXT, ...env } = process.env;
+  const child = spawn(words[0] ?? '', words.slice(1), {
+    cwd: command.length === 0 && existsSync(directory) ? directory : '.',
+    env: { ...env, DSYS_REPLAY: JSON.stringify({ ...order, file }) },
+    // The address for the debugger is on stderr.
+    stdio: ['ignore', 'pipe', order.port === null ? 'pipe' : 'inherit'],
+    signal,
+  });
+  let output = '';
+  const hear = (text: unknown): void => {
+    output = `${output}${text}`.slice(-outputLengthMax);
+  };
+  for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
+  await once(child, 'close').catch(hear);
+  const answer = readJsonObjectIfAny(file) as Answer | null;
+  rmSync(folder, { recursive: true, force: true });
+  if (signal.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
+  if (answer !== null && 'run' in answer) return answer.run;
+  throw new DsysError(answer?.error ?? notReached(order.caller, words, output));
+}
+
+function notReached(
+  { test, call }: TestCall,
+  command: readonly string[],
+  output: string,
+): DsysErrorOptions {
+  const lines = [
+    `$ ${command.map(quoted).join(' ')}`,
+    ...output.trim().split('\n').slice(-outputLines),
+  ];
+  const who = test === '' ? 'the test' : `the test ${JSON.stringify(test)}`;
+  return {
+    code: 'program-failed',
+    message: [`${who} has not come to its call ${call} of simulate`, ...lines].join('\n  '),
+    hint: 'add -- and the command that runs this test',
+  };
+}

@@ -1,0 +1,590 @@
+// Decides whether a run was correct: invariants that are checked all the time, and checks at the
+// end.
+//
+//   during the run   invariants/, coverage
+//   at the end       every group is where it should be, and its replicas are equal; every write at `one`
+//                    is merged; failed writes had no effect; histories are linearizable
+
+import type { Ready } from '../../../core/contract.ts';
+import type { Configuration } from '../../../core/model/configuration.ts';
+import { type ControlRow, featureLevelOfThisBuild } from '../../../core/model/control-row.ts';
+import {
+  type GroupId,
+  groupId,
+  logIndex,
+  type NodeId,
+  type StorageId,
+} from '../../../core/model/ids.ts';
+import type { Change } from '../../../core/model/operation.ts';
+import {
+  nameOfKey,
+  parseCursor,
+  type WatchPosition,
+} from '../../../database/client/operations/watch.ts';
+import { corruptions } from '../../../database/faults/fault.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import { checkConvergence, checkHistory } from '../../../verification/checkers/check.ts';
+import { stepBudget } from '../../../verification/checkers/result.ts';
+import type { ClientRecorder, Recorded, RecordedWatch } from '../clients/recorder.ts';
+import type { Workload } from '../clients/workload.ts';
+import { dotName, valueText } from '../invariants/commits.ts';
+import { membersOf } from '../invariants/configurations.ts';
+import { stateHashOf } from '../invariants/equal-states.ts';
+import { createInvariants, type Invariants } from '../invariants/invariants.ts';
+import type { AddressBooks, Removals } from '../invariants/member-rules.ts';
+import type { Acknowledged, MergedOnce } from '../invariants/merge-rules.ts';
+import { type ReplicaView, replicasOf } from '../invariants/observations.ts';
+import { JustifiedStatements, StoredBeforeSent } from '../invariants/pbft-messages.ts';
+import { NewViewIsComplete, OneBatchPerPlace, PreparedIsKept } from '../invariants/pbft-rules.ts';
+import type { References } from '../invariants/reference.ts';
+import type { ExactlyOnce } from '../invariants/responses.ts';
+import type { LockHolders } from '../invariants/transaction-rules.ts';
+import {
+  type Counts,
+  CoverageCounter,
+  ElectionCoverage,
+  FaultCounter,
+  MemberCoverage,
+} from '../observers/coverage.ts';
+import type { MachineView, Observer } from '../observers/observers.ts';
+import { type Coverage, Violation } from '../outcome.ts';
+import { bytesOf, textOf } from '../plans/generate-operations.ts';
+import type { Plan } from '../plans/plan.ts';
+import { checkCarts, checkCounters, checkKeys, checkWeakReads } from './histories.ts';
+
+/** How long a value may exist after its time, when all clocks are right. */
+const expiryMsMax = 3000;
+
+/** The cluster in the calm. */
+export interface Scene {
+  /** Sorted by name. */
+  readonly machines: readonly MachineView[];
+  readonly workload: Pick<Workload, 'recorded' | 'history' | 'recorder'>;
+}
+
+export interface Checks {
+  readonly observers: readonly Observer[];
+  /** What the cluster still has to do, apart from operations of clients; null: nothing. */
+  openWork(scene: Scene): string | null;
+  /** The checks at the end. Throws a Violation. */
+  checkEnd(scene: Scene): void;
+  coverage(): Coverage;
+}
+
+export function createChecks(plan: Plan): Checks {
+  const { partitions } = plan;
+  const coverage = new CoverageCounter();
+  const invariants = createInvariants(plan, (configurations) => [
+    coverage,
+    new MemberCoverage(coverage.counts),
+    new ElectionCoverage(coverage.counts, configurations),
+  ]);
+  return {
+    observers: [invariants.watch],
+    openWork: ({ machines: all }) => {
+      const machines = reachableMachines({ machines: all, partitions });
+      const { books, references } = invariants;
+      const [clock] = machines;
+      return (
+        openWorkOf(machines, partitions) ??
+        misplacementIn({ machines, partitions, books }) ??
+        (clock === undefined ? null : references.overdueAt(clock.wallMs - expiryMsMax))
+      );
+    },
+    checkEnd(scene) {
+      checkAtEnd(scene, { partitions, invariants });
+      const { decided, undecided } = checkKeys(scene.workload.history());
+      coverage.counts.count('check keys linearizable', decided);
+      coverage.counts.count('check keys undecided', undecided.length);
+      const { recorder } = scene.workload;
+      const transactions = checkTransactions(recorder);
+      coverage.counts.count('check transactions serializable', transactions.decided);
+      coverage.counts.count('check transactions undecided', transactions.undecided);
+      const changes = checkWatches(recorder, invariants.references);
+      coverage.counts.count('check changes watched', changes);
+      checkHolds(recorder, invariants.holders);
+    },
+    coverage() {
+      countRetries(coverage.counts, invariants);
+      return coverage.counts.toCoverage();
+    },
+  };
+}
+
+function checkAtEnd(
+  { machines, workload }: Scene,
+  { partitions, invariants }: { partitions: number; invariants: Invariants },
+): void {
+  const recorded = workload.recorded();
+  const { states, exactlyOnce, mergedOnce, removals } = invariants;
+  states.compareAll();
+  const present = reachableMachines({ machines, partitions });
+  checkReplicasEqual(present, partitions);
+  checkLastReads(machines, recorded);
+  checkMerged({ machines, present }, mergedOnce.acknowledged, removals);
+  checkFailed(recorded, { partitions, exactlyOnce, mergedOnce });
+  const mayLose = hasLostDisk(machines, removals);
+  checkCounters(recorded, mayLose);
+  if (!mayLose) checkCarts(recorded);
+  checkWeakReads(recorded);
+}
+
+/** Writes at `one` that were not merged yet are lost with the disk of their node. */
+function hasLostDisk(machines: readonly MachineView[], removals: Removals): boolean {
+  return machines.some(
+    ({ storageId, diskSurvived }) => !diskSurvived || removals.wasDeclaredLost(storageId),
+  );
+}
+
+function countRetries(counts: Counts, { exactlyOnce, mergedOnce, outcomes }: Invariants): void {
+  counts.set('rare transaction committed', outcomes.committed);
+  counts.set('rare session retry', exactlyOnce.repeated);
+  counts.set('rare dot proposed twice', mergedOnce.repeated);
+}
+
+// Checks at the end of a run what clients saw of transactions, locks and watches.
+
+/** Thousands of steps. */
+const questionsMax = 400;
+const memoryBytesMax = 64 << 20;
+
+/** Returns how many histories are right, and how many could not be decided. */
+function checkTransactions({ transactions }: Pick<ClientRecorder, 'transactions'>): {
+  readonly decided: number;
+  readonly undecided: number;
+} {
+  let [decided, undecided] = [0, 0];
+  for (const [model, unsorted] of transactions) {
+    const operations = [...unsorted].sort((a, b) => a.call - b.call);
+    const result = checkHistory(
+      {
+        kind: 'operations',
+        format: 'dsys',
+        operations,
+        conventions: { initials: [null], nullReads: 'exact', failedCas: 'nothing' },
+      },
+      { model, allowNegative: true, budget: stepBudget(questionsMax, memoryBytesMax) },
+    );
+    if (!('verdict' in result)) throw new Error(`${model}: ${result.expected}, ${result.found}`);
+    if (result.verdict === 'invalid') {
+      const story = [result.why ?? '', ...(result.story ?? [])].join('; ');
+      throw new Violation('serializability', `${model}: ${story}`);
+    }
+    if (result.verdict === 'valid') decided += 1;
+    else undecided += 1;
+  }
+  return { decided, undecided };
+}
+
+/** No lease ended while its client still relied on it. */
+function checkHolds({ holds }: Pick<ClientRecorder, 'holds'>, { expired }: LockHolders): void {
+  for (const { lease, until } of holds) {
+    const end = expired.get(logIndex(lease));
+    if (end === undefined || (until !== null && until <= end)) continue;
+    const facts = `the lease ${lease} expired at tick ${end}, but its client relied on it until ${until}`;
+    throw new Violation('leases', facts);
+  }
+}
+
+/** A watch delivers all changes between its cursors, in order. */
+function checkWatches(
+  { watches }: Pick<ClientRecorder, 'watches'>,
+  references: References,
+): number {
+  let changes = 0;
+  for (const watch of watches) {
+    changes += watch.changes.length;
+    const [from, to] = [positionsIn(watch.from), positionsIn(watch.to)];
+    for (const [at, start] of from.entries())
+      checkPartition(watch, references, [groupId(at + 1), start, to[at] ?? start]);
+  }
+  return changes;
+}
+
+function checkPartition(
+  { prefix, changes }: RecordedWatch,
+  references: References,
+  [group, from, to]: readonly [GroupId, WatchPosition, WatchPosition],
+): void {
+  const all = references.changesBetween(group, logIndex(from.index - 1), to.index);
+  if (all === null) return;
+  const matching = all.filter(({ key }) => key.startsWith(prefix));
+  const expected = matching
+    .slice(countUpTo(from, matching), countUpTo(to, matching))
+    .map(({ key, version, value }) => `${key} ${version.index} ${textOf(value)}`);
+  const known = new Set(expected);
+  const got = changes
+    .map(({ key, index, text }) => `${key} ${index} ${text}`)
+    .filter((each) => known.has(each));
+  if (got.join('\n') === expected.join('\n')) return;
+  const missing = expected.find((each) => !got.includes(each));
+  const found = missing === undefined ? 'in the wrong order, or twice' : `without ${missing}`;
+  const range = `from ${from.index} to ${to.index}`;
+  const facts = `group ${group}: a watch of ${prefix}* got the changes ${range} ${found}`;
+  throw new Violation('watch', facts);
+}
+
+/** How many of the changes are before the position. */
+function countUpTo({ index, key }: WatchPosition, changes: readonly Change[]): number {
+  const next = changes.findIndex(({ version }) => version.index > index);
+  const whole = next < 0 ? changes.length : next;
+  if (key === null) return whole;
+  return (
+    1 + changes.findIndex((each) => each.version.index === index && nameOfKey(each.key) === key)
+  );
+}
+
+/** The cursor of a simulated client always names its cluster. */
+function positionsIn(cursor: string): readonly WatchPosition[] {
+  const partitions = cursor.split('.').length;
+  return parseCursor(cursor, null, partitions);
+}
+
+// Checks the state of the cluster at the end of a run: replicas are equal, and writes had the
+// effects that their clients were told.
+
+interface Held {
+  readonly machine: MachineView;
+  readonly replica: ReplicaView;
+}
+
+/** What the replicas still have to apply or merge; null: nothing. */
+export function openWorkOf(machines: readonly MachineView[], partitions: number): string | null {
+  for (const [group, held] of byGroup(machines, partitions)) {
+    const why = openWorkIn(group, held);
+    if (why !== null) return why;
+  }
+  return null;
+}
+
+/** The replicas of each group are equal. */
+function checkReplicasEqual(machines: readonly MachineView[], partitions: number): void {
+  const replicas = [...byGroup(machines, partitions)].flatMap(([group, held]) =>
+    held.map(({ machine, replica }) => ({
+      node: machine.name,
+      group,
+      appliedIndex: replica.appliedIndex,
+      hash: stateHashOf(replica),
+    })),
+  );
+  const result = checkConvergence({ replicas, atTheEnd: true });
+  if (result.verdict !== 'invalid') return;
+  throw new Violation('convergence', result.why ?? 'the replicas differ');
+}
+
+function byGroup(
+  machines: readonly MachineView[],
+  partitions: number,
+): ReadonlyMap<GroupId, readonly Held[]> {
+  const groups = new Map<GroupId, Held[]>();
+  for (let number = 0; number <= partitions; number++) groups.set(groupId(number), []);
+  for (const machine of machines) {
+    for (const replica of replicasOf(machine, partitions)) {
+      groups.get(replica.group)?.push({ machine, replica });
+    }
+  }
+  return groups;
+}
+
+function openWorkIn(group: GroupId, held: readonly Held[]): string | null {
+  let first: { name: string; applied: number } | null = null;
+  for (const { machine, replica } of held) {
+    const { appliedIndex } = replica;
+    const { lastIndex } = replica.raft.view();
+    if (lastIndex > appliedIndex) {
+      return `group ${group}: ${machine.name} has applied ${appliedIndex} of ${lastIndex} entries`;
+    }
+    if (replica.machine.kind === 'data' && replica.machine.journal.pendingCount > 0) {
+      const { pendingCount } = replica.machine.journal;
+      return `group ${group}: ${pendingCount} writes at \`one\` of ${machine.name} are not merged`;
+    }
+    if (replica.machine.kind === 'data') {
+      const { locks, decided } = replica.machine.partition.transactions;
+      const open = locks.table.count + decided.count;
+      if (open > 0) return `group ${group}: ${open} transactions are open on ${machine.name}`;
+    }
+    first ??= { name: machine.name, applied: appliedIndex };
+    if (first.applied === appliedIndex) continue;
+    return `group ${group}: ${first.name} applied ${first.applied}, ${machine.name} ${appliedIndex}`;
+  }
+  return null;
+}
+
+/** If all members run, every replica answers, so the last reads must succeed, also at `all`. */
+export function checkLastReads(
+  machines: readonly MachineView[],
+  recorded: readonly Recorded[],
+): void {
+  if (machines.some(({ state, isMember }) => isMember && state !== 'up')) return;
+  const done = new Set(recorded.flatMap((each) => (each.outcome === 'ok' ? [each.planned] : [])));
+  const failed = recorded.find(({ planned }) => planned < 0 && !done.has(planned));
+  if (failed === undefined) return;
+  const { key, consistency, failure } = failed;
+  const why = `the last read of ${key} at ${consistency} failed (${failure}), although all members run`;
+  throw new Violation('progress', why);
+}
+
+/**
+ * Every acknowledged write at `one` is merged on every replica, unless its disk was destroyed or
+ * declared lost. A node that leaves normally hands over its writes first.
+ */
+function checkMerged(
+  {
+    machines,
+    present,
+  }: { readonly machines: readonly MachineView[]; readonly present: readonly MachineView[] },
+  acknowledged: readonly Acknowledged[],
+  removals: Pick<Removals, 'wasDeclaredLost'>,
+): void {
+  const survived = new Map(
+    machines.map(({ storageId, diskSurvived }) => [storageId, diskSurvived]),
+  );
+  for (const { owner, storageId, group, dot, key } of acknowledged) {
+    if (survived.get(storageId) !== true || removals.wasDeclaredLost(storageId)) continue;
+    for (const { name, node } of present) {
+      const machine = node?.replica(group)?.machine;
+      if (machine?.kind !== 'data' || machine.partition.hasMerged(dot)) continue;
+      throw new Violation(
+        'durability',
+        `group ${group}: ${owner} acknowledged ${dotName(dot)} of ${key} at \`one\`, ` +
+          `but ${name} has not merged it at the end`,
+      );
+    }
+  }
+}
+
+/** A failed write is in no log and in no journal, unless the log refused it. */
+export function checkFailed(
+  recorded: readonly Recorded[],
+  the: { partitions: number; exactlyOnce: ExactlyOnce; mergedOnce: MergedOnce },
+): void {
+  for (const each of recorded) {
+    const { f, key, session, outcome, failure, consistency, input } = each;
+    if (outcome !== 'fail' || session === null || failure === null) continue;
+    if (failure === 'not-a-number' || the.exactlyOnce.wasRefused(session)) continue;
+    const group = groupOfKey(key, the.partitions);
+    if (the.exactlyOnce.wasExpired(group, session)) continue;
+    const index = the.exactlyOnce.indexOf(group, session);
+    if (index !== undefined) {
+      const facts = `${session} (${f} ${key}) failed (${failure}), but is at index ${index}`;
+      throw new Violation('failed-without-effect', facts);
+    }
+    if (consistency !== 'one' || f !== 'write') continue;
+    if (!the.mergedOnce.wasAccepted(valueText(bytesOf(String(input))))) continue;
+    const facts = `${session} (${f} ${key} at \`one\`) failed (${failure}), but is in a journal`;
+    throw new Violation('failed-without-effect', facts);
+  }
+}
+
+// Checks that every group is where the control group wants it: no member is leaving, each
+// configuration equals its row of the placement table, no other node has a replica, removed nodes
+// have ended, and every node knows all members.
+
+interface Cluster {
+  readonly machines: readonly MachineView[];
+  readonly partitions: number;
+  readonly books: Pick<AddressBooks, 'of'>;
+}
+
+/**
+ * The machines without those that were removed, were started again, and know no current member.
+ * Nothing can tell them that they were removed, so they do not matter.
+ */
+export function reachableMachines({
+  machines,
+  partitions,
+}: Omit<Cluster, 'books'>): readonly MachineView[] {
+  const members = newestRow({ machines, partitions })?.members ?? [];
+  const wanted = new Set(members.map(({ storageId }) => storageId));
+  return machines.filter((machine) => machine.isMember || canLearnOfRemoval(machine, wanted));
+}
+
+/** What is not in place yet; null: nothing. */
+function misplacementIn(scene: Cluster): string | null {
+  const row = newestRow(scene);
+  if (row === null) return null;
+  return (
+    departuresIn(row) ??
+    replicasOutside(scene, row) ??
+    machinesOutside(scene, row) ??
+    unknownTo(scene, row)
+  );
+}
+
+/** From the node that has applied the most of the control group's log. */
+export function newestRow({ machines, partitions }: Omit<Cluster, 'books'>): ControlRow | null {
+  let newest: { readonly row: ControlRow; readonly index: number } | null = null;
+  for (const machine of machines) {
+    for (const { machine: state, appliedIndex: index } of replicasOf(machine, partitions)) {
+      if (state.kind !== 'control' || index <= (newest?.index ?? -1)) continue;
+      newest = { row: state.control.row, index };
+    }
+  }
+  return newest?.row ?? null;
+}
+
+function departuresIn({ departures }: ControlRow): string | null {
+  const [first] = departures;
+  if (first === undefined) return null;
+  const groups = first.groups.join();
+  return `${first.node} (${first.how}) is not released by groups ${groups}`;
+}
+
+function replicasOutside({ machines, partitions }: Cluster, row: ControlRow): string | null {
+  for (const machine of machines) {
+    for (const { group, raft } of replicasOf(machine, partitions)) {
+      const { configuration } = raft.view();
+      const wanted = wantedOf(row, group);
+      const where = `group ${group}: ${machine.name}`;
+      if (words(configuration) !== words(wanted)) {
+        return `${where} has the members ${words(configuration)} instead of ${words(wanted)}`;
+      }
+      if (!membersOf(configuration).includes(machine.name)) return `${where} still has a replica`;
+    }
+  }
+  return null;
+}
+
+/** Row 0 has the voters of the control group. All other members are its learners. */
+export function wantedOf({ placement, members }: ControlRow, group: number): Configuration {
+  const voters = placement[group] ?? [];
+  const others = members.map(({ node }) => node).filter((node) => !voters.includes(node));
+  return { voters, votersOutgoing: [], learners: group === 0 ? others : [] };
+}
+
+function words({ voters, votersOutgoing, learners }: Configuration): string {
+  const sorted = (nodes: readonly NodeId[]) => [...nodes].sort().join(' ');
+  return `${sorted(voters)} / ${sorted(votersOutgoing)} / ${sorted(learners)}`;
+}
+
+function machinesOutside(
+  { machines }: Cluster,
+  { members, featureLevel }: ControlRow,
+): string | null {
+  const wanted = new Set(members.map(({ storageId }) => storageId));
+  const isKnown = (storageId: StorageId) =>
+    machines.some((machine) => machine.storageId === storageId);
+  const missing = members.find(({ storageId }) => !isKnown(storageId));
+  if (missing !== undefined) return `${missing.node} is a member, but was never started`;
+  const stray = machines.find(
+    (machine) =>
+      machine.node !== null && !wanted.has(machine.storageId) && canLearnOfRemoval(machine, wanted),
+  );
+  if (stray !== undefined) return `${stray.name} still runs, although it was removed`;
+  const isAllUp = members.every(({ storageId }) =>
+    machines.some((machine) => machine.storageId === storageId && machine.state === 'up'),
+  );
+  if (!isAllUp || featureLevel === featureLevelOfThisBuild) return null;
+  return `all members run, but the feature level is still ${featureLevel}`;
+}
+
+/** Does the machine know a current member, which can tell it that it was removed? */
+function canLearnOfRemoval(
+  { membersAtStart }: MachineView,
+  members: ReadonlySet<StorageId>,
+): boolean {
+  return membersAtStart.some(({ storageId }) => members.has(storageId));
+}
+
+function unknownTo({ machines, books }: Cluster, { members }: ControlRow): string | null {
+  for (const machine of machines) {
+    if (machine.node === null || !machine.isMember) continue;
+    const atStart = machine.membersAtStart.map(({ storageId }) => storageId);
+    const known = books.of(machine) ?? atStart;
+    const missing = members.find(({ storageId }) => !known.includes(storageId));
+    if (missing !== undefined) return `${machine.name} does not know of ${missing.node}`;
+  }
+  return null;
+}
+
+// Decides whether a run of a PBFT cluster was correct: all honest nodes go through the same states, and the
+// clients see one order. Nodes lie only in what they send (database/faults/byzantine.ts), so at the end,
+// when nobody lies any more, even the liars must have the same state.
+
+/** Events that must happen at least once in a few hundred runs. */
+export const expectedPbftCoverage: readonly string[] = [
+  ...['corrupt', 'kill', 'power-cut', 'partition', 'pause'].map((kind) => `fault ${kind}`),
+  ...corruptions.map((how) => `lie ${how}`),
+  ...['pre-prepare', 'prepare', 'commit', 'checkpoint', 'view-change', 'new-view', 'progress'],
+  ...['ask-batch', 'batch', 'relay', 'ask-state', 'state'],
+  'rare view change',
+  'rare node between views',
+  'rare snapshot-installed',
+].map((name) => (name.includes(' ') ? name : `pbft ${name}`));
+
+export function createPbftChecks(): Checks {
+  const faults = new FaultCounter();
+  const { counts } = faults;
+  const states = new States(counts);
+  return {
+    observers: [
+      faults,
+      states,
+      new OneBatchPerPlace(),
+      new PreparedIsKept(),
+      new NewViewIsComplete(),
+      new JustifiedStatements(),
+      new StoredBeforeSent(),
+    ],
+    openWork: ({ machines }) => openPbftWork(machines),
+    checkEnd({ machines, workload }: Scene): void {
+      const recorded = workload.recorded();
+      checkLastReads(machines, recorded);
+      checkCounters(recorded);
+      const { decided, undecided } = checkKeys(workload.history());
+      counts.count('check keys linearizable', decided);
+      counts.count('check keys undecided', undecided.length);
+    },
+    coverage: () => counts.toCoverage(),
+  };
+}
+
+/** Nodes that have executed the same batches, or the same number of commands, have the same state. */
+class States implements Observer {
+  readonly #counts: Counts;
+  readonly #states = new Map<string, { readonly state: string; readonly node: string }>();
+  readonly #last = new Map<string, { readonly executed: number; readonly view: number }>();
+
+  constructor(counts: Counts) {
+    this.#counts = counts;
+  }
+
+  onStart({ name }: MachineView): void {
+    this.#last.delete(name);
+  }
+
+  onReady(machine: MachineView, { messages, events }: Ready): void {
+    for (const { message } of messages)
+      if (message.kind === 'pbft') this.#counts.count(`pbft ${message.message.kind}`);
+    for (const { kind } of events) this.#counts.count(`rare ${kind}`);
+    const { name, pbft } = machine;
+    if (pbft === null) return;
+    const [last, { view, isChanging, executed }] = [this.#last.get(name), pbft.view()];
+    if (last?.executed === executed && last.view === view) return;
+    this.#last.set(name, { executed, view });
+    if (last !== undefined && last.view !== view) this.#counts.count('rare view change');
+    if (isChanging) this.#counts.count('rare node between views');
+    const [hash, { applied }] = [pbft.partition.hash(), pbft];
+    this.#compare(name, `${executed} batches`, `${applied} ${hash}`);
+    this.#compare(name, `${applied} commands`, hash);
+  }
+
+  #compare(node: string, after: string, state: string): void {
+    const known = this.#states.get(after);
+    if (known === undefined) this.#states.set(after, { state, node });
+    else if (known.state !== state) {
+      const facts = `after ${after}, the state of ${node} is not that of ${known.node}`;
+      throw new Violation('state-machine-safety', facts);
+    }
+  }
+}
+
+/** What nodes still have to execute; null: nothing. */
+function openPbftWork(machines: readonly MachineView[]): string | null {
+  const views = machines.flatMap(({ name, pbft }) => (pbft ? [{ name, ...pbft.view() }] : []));
+  const most = Math.max(...views.map(({ executed }) => executed));
+  const late = views.find(({ executed, waiting }) => executed < most || waiting > 0);
+  if (late === undefined) return null;
+  const { name, executed, waiting } = late;
+  return `${name} has executed ${executed} of ${most} batches, and ${waiting} requests wait`;
+}

@@ -1,0 +1,462 @@
+// Creates simulated clients: the real client library (src/database/client) on simulated time, sockets and
+// randomness.
+
+import { isDecidedByLog } from '../../../core/calls/calls.ts';
+import { connectionId, type NodeId, nodeId } from '../../../core/model/ids.ts';
+import type { Limits } from '../../../core/model/limits.ts';
+import { isOf, type Request, type Result } from '../../../core/model/operation.ts';
+import type { Random } from '../../../core/model/random.ts';
+import type {
+  AdministerOptions,
+  ConfigureOptions,
+  ConflictOptions,
+  Db,
+  DeleteOptions,
+  IncrementOptions,
+  LeaveOptions,
+  LockOptions,
+  NodeAddress,
+  PutOptions,
+  QueryOptions,
+  ReadOptions,
+  ScanOptions,
+  TransactionOptions,
+  WatchOptions,
+} from '../../../database/client/api.ts';
+import { openDatabase } from '../../../database/client/open-database.ts';
+import type { ClientPlatform, SocketOptions } from '../../../database/client/platform/platform.ts';
+import { setImmediate } from '../../../foundation/real-time.ts';
+import {
+  decodeReplies,
+  decodeRequests,
+  encodeReplies,
+  encodeRequests,
+} from '../../../foundation/wire/frame.ts';
+import type { FabricClient } from '../machines/endpoint.ts';
+import {
+  simulatedCluster as clusterId,
+  type SimulatedClusterFile,
+  simulatedCluster,
+} from '../machines/initial-cluster.ts';
+import type { SimulatedNetwork } from '../machines/network.ts';
+import { DefaultMap } from '../observers/observers.ts';
+import type { Coverage } from '../outcome.ts';
+
+interface ClientsOptions {
+  readonly network: SimulatedNetwork;
+  readonly file: SimulatedClusterFile;
+  readonly random: Random;
+  readonly limits: Limits;
+  readonly partitions: number;
+  readonly pbft: boolean;
+  /** The time of day of the simulated world. */
+  readonly wallMs: () => number;
+}
+
+interface ClientOptions {
+  /** Unique; becomes the client id. */
+  readonly name: string;
+  /** How far the clock of the client is off. */
+  readonly clockOffMs?: number;
+  /**
+   * False: the client must ask a node for the number of partitions, as if it had no cluster.json.
+   */
+  readonly knowsPartitions?: boolean;
+  /** For a client inside of a process that can pause and crash. */
+  readonly adapt?: (platform: ClientPlatform) => ClientPlatform;
+}
+
+const keys = { publicKey: '', secretKey: '' };
+
+export class SimulatedClients {
+  readonly loop = new EventLoop();
+  readonly usage = new Usage();
+  readonly #options: ClientsOptions;
+  readonly #duplicates: Duplicates;
+
+  constructor(options: ClientsOptions) {
+    const { network, file, random } = options;
+    this.#options = options;
+    this.#duplicates = new Duplicates({
+      network,
+      random: random.stream('duplicates'),
+      nodes: () => file.members.map(({ node }) => node),
+    });
+  }
+
+  open({
+    name,
+    clockOffMs = 0,
+    knowsPartitions = true,
+    adapt = (same) => same,
+  }: ClientOptions): Db {
+    const { file, limits, partitions, pbft, wallMs } = this.#options;
+    const readNodes = (): readonly NodeAddress[] =>
+      file.members.map(({ node, addresses, publicKey }) => {
+        return { node, address: addresses.client, publicKey };
+      });
+    const db = openDatabase({
+      access: {
+        clusterId: simulatedCluster,
+        nodes: readNodes(),
+        keys,
+        partitions: knowsPartitions ? partitions : null,
+        pbft,
+        readNodes,
+      },
+      platform: adapt(this.#platform(name, () => wallMs() + clockOffMs)),
+      bounds: limits,
+    });
+    return this.usage.watch(db);
+  }
+
+  /** The time of day of the simulated world. */
+  get wallMs(): () => number {
+    return this.#options.wallMs;
+  }
+
+  /** The faults are over: requests are no longer repeated. */
+  onCalm(): void {
+    this.#duplicates.stop();
+  }
+
+  #platform(name: string, wallMs: () => number): ClientPlatform {
+    const { loop } = this;
+    const random = this.#options.random.stream(name);
+    let sockets = 0;
+    return {
+      nowMs: () => loop.nowMs,
+      wallMs,
+      random: () => random.below(2 ** 32) / 2 ** 32,
+      uniqueId: () => name,
+      startTimer: (delayMs, callback) => loop.startTimer(delayMs, callback),
+      nextTurn: (callback) => loop.nextTurn(callback),
+      openSocket: (options) => {
+        sockets += 1;
+        return this.#openSocket(`${name}@${options.address.node}.${sockets}`, random, options);
+      },
+    };
+  }
+
+  #openSocket(name: string, random: Random, { address, events }: SocketOptions) {
+    const duplicates = this.#duplicates;
+    const socket = this.#options.network.clientSocket({
+      name,
+      node: nodeId(address.node),
+      publicKey: address.publicKey,
+      // Most frames arrive in the tick in which they are sent: the cluster takes much longer.
+      delay: () => (random.chance(0.2) ? random.between(1, 3) : 0),
+      events: {
+        onUp: () => this.loop.run(events.onUp),
+        onDown: (fault) => this.loop.run(() => events.onDown(fault)),
+        onFrame: (frame) => this.loop.run(() => events.onFrame(duplicates.onReplies(name, frame))),
+      },
+    });
+    return {
+      send: (frame: Uint8Array) => {
+        duplicates.onRequests(name, frame);
+        return socket.send(frame);
+      },
+      close: () => socket.close(),
+    };
+  }
+}
+
+// The event loop of all simulated clients: timers on simulated time, and callbacks for the next
+// turn. Clients use promises, which the simulator cannot run by hand. So whenever a client did
+// something, the simulator waits until every promise has settled. The order is then the same in
+// every run.
+
+interface Timer {
+  readonly dueMs: number;
+  readonly callback: () => void;
+}
+
+export class EventLoop {
+  readonly #timers = new Set<Timer>();
+  #nextTurn: (() => void)[] = [];
+  #hasWork = false;
+  #failure: { readonly error: unknown } | null = null;
+  #nowMs = 0;
+
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
+  /** Would `settle` do nothing? */
+  get isSettled(): boolean {
+    return !this.#hasWork && this.#failure === null;
+  }
+
+  /** Time has passed: runs the timers that are due. */
+  advanceTo(nowMs: number): void {
+    this.#nowMs = nowMs;
+    for (const timer of this.#timers) {
+      if (timer.dueMs > nowMs) continue;
+      this.#timers.delete(timer);
+      this.run(timer.callback);
+    }
+  }
+
+  /** Runs code of a client, which may settle promises. */
+  run(callback: () => void): void {
+    this.#hasWork = true;
+    callback();
+  }
+
+  /** Starts work that takes time. An error that it does not handle ends the simulation. */
+  start(work: () => Promise<void>): void {
+    this.run(() => {
+      work().catch((error: unknown) => {
+        this.#failure ??= { error };
+      });
+    });
+  }
+
+  startTimer(delayMs: number, callback: () => void): () => void {
+    const timer = { dueMs: this.#nowMs + delayMs, callback };
+    this.#timers.add(timer);
+    return () => this.#timers.delete(timer);
+  }
+
+  nextTurn(callback: () => void): void {
+    this.#nextTurn.push(callback);
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.startTimer(delayMs, resolve);
+    });
+  }
+
+  /** Resolves when no client can do anything before the next frame or timer. */
+  async settle(): Promise<void> {
+    while (this.#hasWork) {
+      this.#hasWork = false;
+      await microtasksDone();
+      const callbacks = this.#nextTurn;
+      this.#nextTurn = [];
+      for (const callback of callbacks) this.run(callback);
+    }
+    if (this.#failure !== null) throw this.#failure.error;
+  }
+}
+
+/** Node.js runs an immediate only when its queue of microtasks is empty. */
+function microtasksDone(): Promise<void> {
+  return new Promise((resolve) => {
+    setImmediate(resolve);
+  });
+}
+
+// Sends requests of clients a second time: to another node at the same time, or a while later.
+// Sessions must keep such a write from being executed twice. Writes at `one` have no such
+// protection and are never repeated.
+//
+// A copy may take effect although the original was refused. So a refusal of the original no longer
+// proves that there was no effect, and its reply is changed to say that.
+
+const sharesAtOnce = { write: 0.08, administration: 0.15 } as const;
+const shareLater = 0.12;
+const laterTicksMax = 600;
+
+/** The sender of the copies, which ignores all replies. */
+const sender: FabricClient = {
+  id: connectionId('duplicates'),
+  isClosed: false,
+  reply: () => undefined,
+  onLost: () => undefined,
+};
+
+interface DuplicatesOptions {
+  readonly network: SimulatedNetwork;
+  readonly random: Random;
+  /** Where copies may go. */
+  readonly nodes: () => readonly NodeId[];
+}
+
+class Duplicates {
+  readonly #options: DuplicatesOptions;
+  /** Requests that were repeated and not answered yet, by socket. */
+  readonly #repeated = new DefaultMap<string, Set<number>>(() => new Set());
+  #copies = 0;
+  #isStopped = false;
+
+  constructor(options: DuplicatesOptions) {
+    this.#options = options;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** `socket` names the socket that sends the frame. */
+  onRequests(socket: string, frame: Uint8Array): void {
+    if (this.#isStopped) return;
+    const decoded = decodeRequests(frame, { clusterId });
+    if (decoded.kind === 'dropped') return;
+    for (const request of decoded.requests) {
+      // The client of a PBFT cluster repeats its requests itself, and a copy would need its signature.
+      if (request.seal !== undefined) continue;
+      const delays = this.#drawDelays(request);
+      if (delays.length > 0) this.#repeated.get(socket).add(request.id);
+      for (const ticks of delays) this.#sendCopy(request, ticks);
+    }
+  }
+
+  /** The frame as the client gets it. */
+  onReplies(socket: string, frame: Uint8Array): Uint8Array {
+    const repeated = this.#repeated.get(socket);
+    if (repeated.size === 0) return frame;
+    const decoded = decodeReplies(frame, { clusterId });
+    if (decoded.kind === 'dropped') return frame;
+    const replies = decoded.replies.map(({ id, result }) => {
+      const isRepeated = repeated.delete(id);
+      return { id, result: isRepeated ? withoutProof(result) : result };
+    });
+    const isChanged = replies.some(({ result }, at) => result !== decoded.replies[at]?.result);
+    return isChanged ? encodeReplies({ clusterId, replies }) : frame;
+  }
+
+  #drawDelays({ operation, consistency }: Request): readonly number[] {
+    const { random } = this.#options;
+    if (isOf(operation, 'administration'))
+      return random.chance(sharesAtOnce.administration) ? [0] : [];
+    if (!isOf(operation, 'write', 'transaction') || consistency === 'one') return [];
+    const delays = random.chance(sharesAtOnce.write) ? [0] : [];
+    return random.chance(shareLater) ? [...delays, random.between(1, laterTicksMax)] : delays;
+  }
+
+  #sendCopy(request: Request, ticks: number): void {
+    const { network, nodes, random } = this.#options;
+    const names = nodes();
+    const node = names[random.below(Math.max(1, names.length))];
+    if (node === undefined) return;
+    this.#copies += 1;
+    const requests = [{ ...request, id: this.#copies, forward: true }];
+    const frame = encodeRequests({ clusterId, requests });
+    network.schedule(() => {
+      const endpoint = network.endpoint(node);
+      endpoint?.addClient(sender);
+      endpoint?.onClientFrame(frame, sender);
+    }, ticks);
+  }
+}
+
+/** The refusals that the log decides are the same for every attempt, so they stay as they are. */
+function withoutProof(result: Result): Result {
+  if (result.kind !== 'refused' || result.refusal.effect !== 'none') return result;
+  const { refusal } = result;
+  if (isDecidedByLog(refusal.reason)) return result;
+  return { kind: 'refused', refusal: { ...refusal, effect: 'unknown' } };
+}
+
+// Counts which options of the library the clients of a run have used. What no run uses is not tested.
+
+interface OptionsOf {
+  readonly put: PutOptions;
+  readonly get: ReadOptions;
+  readonly del: DeleteOptions;
+  readonly incr: IncrementOptions;
+  readonly scan: ScanOptions;
+  readonly transaction: TransactionOptions;
+  readonly batch: TransactionOptions;
+  readonly lock: LockOptions;
+  readonly elect: LockOptions;
+  readonly observe: Pick<ReadOptions, 'signal'>;
+  readonly watch: WatchOptions;
+  readonly conflicts: ConflictOptions;
+  readonly status: QueryOptions;
+  readonly hashes: QueryOptions;
+  readonly records: QueryOptions;
+  readonly topology: QueryOptions;
+  readonly control: QueryOptions;
+  readonly join: AdministerOptions;
+  readonly leave: LeaveOptions;
+  readonly configure: ConfigureOptions;
+  readonly handIn: AdministerOptions;
+}
+
+/** Every method of the library with options. The compiler finds what is missing. */
+type Method = Exclude<keyof Db, 'close' | symbol>;
+type Names<Options> = Readonly<Record<keyof Options, true>>;
+
+const read: Names<ReadOptions> = {
+  consistency: true,
+  timeoutMs: true,
+  via: true,
+  fence: true,
+  signal: true,
+};
+const write: Names<DeleteOptions> = { ...read, ifVersion: true, context: true };
+const transaction: Names<TransactionOptions> = {
+  timeoutMs: true,
+  attempts: true,
+  fence: true,
+  signal: true,
+};
+const lock: Names<LockOptions> = { ttlMs: true, waitMs: true, signal: true };
+const query: Names<QueryOptions> = { timeoutMs: true };
+
+const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
+  put: { ...write, ttlMs: true },
+  get: read,
+  del: write,
+  incr: read,
+  scan: { ...read, prefix: true, after: true, limit: true },
+  transaction,
+  batch: transaction,
+  lock,
+  elect: lock,
+  observe: { signal: true },
+  watch: { key: true, prefix: true, from: true, signal: true },
+  conflicts: { ...read, key: true },
+  status: query,
+  hashes: query,
+  records: query,
+  topology: query,
+  control: query,
+  join: query,
+  leave: { ...query, how: true, force: true, storageId: true },
+  configure: { ...query, replicationFactor: true, deadNodeTimeoutMs: true },
+  handIn: query,
+};
+
+const methods = Object.keys(options) as readonly Method[];
+
+/** What a few hundred runs must use. */
+export const expectedUsage: readonly string[] = methods.flatMap((method) =>
+  Object.keys(options[method]).map((option) => `library ${method} ${option}`),
+);
+
+class Usage {
+  readonly #counts = new Map<string, number>();
+
+  /** The same client, whose calls are counted. */
+  watch(db: Db): Db {
+    const counted: Partial<Record<Method, unknown>> = {};
+    for (const method of methods) {
+      const call = db[method].bind(db) as (...given: readonly unknown[]) => unknown;
+      counted[method] = (...given: readonly unknown[]) => {
+        this.#count(method, given.at(-1));
+        return call(...given);
+      };
+    }
+    const close = () => db.close();
+    return { ...counted, close, [Symbol.asyncDispose]: close } as Db;
+  }
+
+  toCoverage(): Coverage {
+    return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
+  }
+
+  /** `given`: the last argument, which may also be a key or a value. */
+  #count(method: Method, given: unknown): void {
+    if (typeof given !== 'object' || given === null) return;
+    for (const option of Object.keys(options[method])) {
+      if ((given as Readonly<Record<string, unknown>>)[option] === undefined) continue;
+      const name = `library ${method} ${option}`;
+      this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1);
+    }
+  }
+}

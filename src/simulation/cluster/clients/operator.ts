@@ -1,0 +1,399 @@
+// The operator of the simulated cluster: makes the planned changes of the cluster through a client,
+// like the commands of dsys, and keeps the cluster file. In the calm it finishes every change,
+// replaces every member whose disk is gone, and adds a member if all the others are leaving.
+
+import type { Bootstrap, Ready } from '../../../core/contract.ts';
+import { type Configuration, majority } from '../../../core/model/configuration.ts';
+import type { Member } from '../../../core/model/control-row.ts';
+import {
+  type GroupId,
+  groupId,
+  type NodeId,
+  nodeId,
+  type StorageId,
+} from '../../../core/model/ids.ts';
+import type { Random } from '../../../core/model/random.ts';
+import type { Db } from '../../../database/client/api.ts';
+import {
+  type Configure,
+  describeFault,
+  isMembershipFault,
+  type Join,
+  type Leave,
+  type MembershipFault,
+} from '../../../database/faults/fault.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { newestRow, wantedOf } from '../checks/checks.ts';
+import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
+import type { Machine, Machines } from '../machines/machine.ts';
+import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
+import type { PlannedFault } from '../plans/plan.ts';
+import type { EventLoop } from './clients.ts';
+
+/** Name of the member that is added when all the others are leaving. */
+const spare = nodeId('spare');
+/** Between two checks whether a refused join has taken effect. */
+const lateMs = 1000;
+
+interface OperatorOptions {
+  readonly db: Db;
+  readonly loop: EventLoop;
+  readonly machines: Machines;
+  readonly file: SimulatedClusterFile;
+  readonly random: Random;
+  /** Would every group keep a majority without the disk of this member? */
+  readonly mayLose: (node: NodeId) => boolean;
+  /** False: the plan has no changes of the cluster, and lost disks are not replaced. */
+  readonly isElastic: boolean;
+}
+
+export class Operator {
+  readonly #options: OperatorOptions;
+  readonly #context: OperatorContext;
+  readonly #generations = new Map<NodeId, number>();
+  readonly #open = new Set<string>();
+  /** Disks that are being replaced. */
+  readonly #replacing = new Set<StorageId>();
+  readonly #leaving = new Map<MembershipChange, NodeId>();
+  #isCalm = false;
+
+  constructor(options: OperatorOptions) {
+    const { machines, file, db } = options;
+    this.#options = options;
+    this.#context = {
+      machines,
+      file,
+      db,
+      refused: new Set(),
+      sleep: (ms) => options.loop.sleep(ms),
+      newMember: (node, zone) => memberOf(node, { zone, generation: this.#nextGeneration(node) }),
+    };
+  }
+
+  get isElastic(): boolean {
+    return this.#options.isElastic;
+  }
+
+  /** Changes that are not complete. */
+  get open(): readonly string[] {
+    return [...this.#open];
+  }
+
+  mayLose({ name, isMember }: Machine): boolean {
+    return !isMember || this.#options.mayLose(name);
+  }
+
+  isPossible(fault: MembershipFault): boolean {
+    const { machines, file } = this.#options;
+    switch (fault.kind) {
+      case 'join':
+      case 'configure':
+        return true;
+      case 'leave':
+        return file.member(fault.node) !== null;
+      case 'replace': {
+        const machine = machines.of(fault.node);
+        const isMember = machine?.isMember === true && file.member(fault.node) !== null;
+        return isMember && (machine.node === null || this.mayLose(machine));
+      }
+      case 'revive':
+        return this.#removedMachine(fault.node) !== null;
+    }
+  }
+
+  start({ fault, id }: { readonly fault: MembershipFault; readonly id: number }): void {
+    const name = `change ${id} (${describeFault(fault)})`;
+    switch (fault.kind) {
+      case 'join':
+        this.#begin(name, (change) => change.join(fault));
+        return;
+      case 'configure':
+        this.#begin(name, (change) => change.configure(fault));
+        return;
+      case 'leave':
+        this.#begin(name, async (change) => {
+          this.#leaving.set(change, fault.node);
+          await change.leave(fault);
+          this.#leaving.delete(change);
+        });
+        return;
+      case 'replace':
+        this.#destroy(fault.node);
+        this.#replace(name, fault.node);
+        return;
+      case 'revive':
+        this.#options.loop.start(async () => this.#removedMachine(fault.node)?.revive());
+    }
+  }
+
+  /** The faults are over. */
+  onCalm(): void {
+    this.#isCalm = this.#options.isElastic;
+    if (this.#isCalm) this.#options.loop.start(() => this.#startLateMembers());
+  }
+
+  onTick(): void {
+    if (!this.#isCalm) return;
+    const { machines, file } = this.#options;
+    for (const { name, storageId, diskSurvived, isMember } of machines.current) {
+      const isLost = !diskSurvived && isMember && file.member(name)?.storageId === storageId;
+      if (isLost && !this.#replacing.has(storageId)) this.#replace(`replacing ${name}`, name);
+    }
+    const stays = (node: NodeId) =>
+      ![...this.#leaving.values()].includes(node) && machines.of(node)?.diskSurvived === true;
+    if (this.#generations.has(spare) || file.members.some(({ node }) => stays(node))) return;
+    this.#begin('adding a spare member', (change) => change.join({ node: spare, zone: '' }));
+  }
+
+  /** A refused join may take effect later, if a paused node had received an earlier attempt. */
+  async #startLateMembers(): Promise<void> {
+    const { refused, db, file, machines, sleep } = this.#context;
+    for (; refused.size > 0; await sleep(lateMs)) {
+      const control = await db.control().catch(() => null);
+      for (const member of control?.row.members ?? []) {
+        if (!refused.delete(member.storageId)) continue;
+        file.add(member);
+        await machines.add(member).start();
+      }
+    }
+  }
+
+  #replace(name: string, node: NodeId): void {
+    const storageId = this.#options.file.member(node)?.storageId;
+    if (storageId === undefined) return;
+    this.#replacing.add(storageId);
+    this.#begin(name, async (change) => {
+      await change.replace(node);
+      this.#replacing.delete(storageId);
+    });
+  }
+
+  #begin(name: string, work: (change: MembershipChange) => Promise<void>): void {
+    const random = this.#options.random.stream(name);
+    const change = new MembershipChange({ context: this.#context, random });
+    this.#open.add(name);
+    this.#options.loop.start(async () => {
+      await work(change);
+      this.#open.delete(name);
+    });
+  }
+
+  /** A machine that is down already is left as it is. */
+  #destroy(node: NodeId): void {
+    const machine = this.#options.machines.of(node);
+    if (machine === null || machine.node === null) return;
+    machine.kill({});
+    machine.wipe();
+  }
+
+  /** The last removed machine of that name, unless one of that name runs. */
+  #removedMachine(node: NodeId): Machine | null {
+    const machines = this.#options.machines.ofName(node);
+    if (machines.some(({ isAlive }) => isAlive)) return null;
+    return machines.findLast(({ mayRevive, diskSurvived }) => mayRevive && diskSurvived) ?? null;
+  }
+
+  #nextGeneration(node: NodeId): number {
+    const isInitial = this.#options.machines.ofName(node).length > 0;
+    const generation = (this.#generations.get(node) ?? (isInitial ? 1 : 0)) + 1;
+    this.#generations.set(node, generation);
+    return generation;
+  }
+}
+
+/** Does the plan change the members or the settings of the cluster? */
+export function isElastic(faults: readonly PlannedFault[]): boolean {
+  return faults.some(({ fault }) => isMembershipFault(fault));
+}
+
+// One change of the cluster by the operator, as the commands join, leave, replace and configure
+// make it:
+//
+//   join       ask the cluster to add the member ─► start its machine
+//   leave      ask the cluster to remove the member ─► wait until it is removed
+//   replace    leave, because the disk is lost ─► join under the same name with an empty disk
+
+interface OperatorContext {
+  readonly machines: Machines;
+  readonly file: SimulatedClusterFile;
+  readonly db: Db;
+  /** Disks of members that the cluster refused to add. */
+  readonly refused: Set<StorageId>;
+  readonly sleep: (ms: number) => Promise<void>;
+  /** A member with a disk that no member had before. */
+  readonly newMember: (node: NodeId, zone: string) => Member;
+}
+
+/** Between two checks whether the member is removed. */
+const pollMs = 250;
+/** Short, so that requests are abandoned and repeated often. */
+const timeoutMs = { min: 300, max: 3000 } as const;
+const pauseMsMax = 600;
+
+class MembershipChange {
+  readonly #context: OperatorContext;
+  readonly #random: Random;
+
+  constructor(options: { context: OperatorContext; random: Random }) {
+    this.#context = options.context;
+    this.#random = options.random;
+  }
+
+  async join({ node, zone }: Pick<Join, 'node' | 'zone'>): Promise<void> {
+    const { file, machines, db, newMember, refused } = this.#context;
+    const member = newMember(node, zone);
+    if (file.member(node) === null) file.add(member);
+    const error = await this.#request((options) => db.join(member, options));
+    if (error === null) {
+      file.add(member);
+      await machines.add(member).start();
+    } else {
+      file.remove(member);
+      refused.add(member.storageId);
+    }
+  }
+
+  async leave({ node, force }: Pick<Leave, 'node' | 'force'>): Promise<void> {
+    const member = this.#context.file.member(node);
+    if (member !== null) await this.#remove(member, { how: 'leaving', force });
+  }
+
+  /** The machine is down, or its disk is gone. */
+  async replace(node: NodeId): Promise<void> {
+    const member = this.#context.file.member(node);
+    if (member === null) return;
+    const isRemoved = await this.#remove(member, { how: 'lost', force: true });
+    if (isRemoved) await this.join(member);
+  }
+
+  async configure({ replicationFactor, deadNodeTimeoutMs }: Configure): Promise<void> {
+    const settings = {
+      ...(replicationFactor === null ? {} : { replicationFactor }),
+      ...(deadNodeTimeoutMs === null ? {} : { deadNodeTimeoutMs }),
+    };
+    await this.#request((options) => this.#context.db.configure({ ...settings, ...options }));
+  }
+
+  /** False: the cluster refused, or the node that was declared lost is back. */
+  async #remove(
+    { node, storageId }: Member,
+    leave: { readonly how: 'leaving' | 'lost'; readonly force: boolean },
+  ): Promise<boolean> {
+    const { db, file, sleep } = this.#context;
+    for (;;) {
+      const error = await this.#request((options) =>
+        db.leave(node, { ...leave, storageId, ...options }),
+      );
+      if (error === null) await this.#untilRemoved(storageId);
+      if (error === null || error.code === 'node-not-found') {
+        file.remove({ node, storageId });
+        return true;
+      }
+      if (leave.how === 'leaving') return false;
+      await sleep(pollMs);
+      if (this.#isRunning(node, storageId)) return false;
+    }
+  }
+
+  async #untilRemoved(storageId: StorageId): Promise<void> {
+    const { db, sleep } = this.#context;
+    for (;;) {
+      const control = await db.control().catch(() => null);
+      const members = control?.row.members;
+      if (members?.some((member) => member.storageId === storageId) === false) return;
+      await sleep(pollMs);
+    }
+  }
+
+  #isRunning(node: NodeId, storageId: StorageId): boolean {
+    const machine = this.#context.machines.of(node);
+    return machine?.storageId === storageId && machine.node !== null;
+  }
+
+  /** Repeats the request until the cluster has accepted it, or has refused it for good. */
+  async #request(
+    send: (options: { readonly timeoutMs: number }) => Promise<unknown>,
+  ): Promise<DsysError | null> {
+    for (;;) {
+      try {
+        await send({ timeoutMs: this.#random.between(timeoutMs.min, timeoutMs.max) });
+        return null;
+      } catch (error) {
+        if (!(error instanceof DsysError)) throw error;
+        if (!error.retryable && error.outcome === 'failed') return error;
+      }
+      await this.#context.sleep(this.#random.between(20, pauseMsMax));
+    }
+  }
+}
+
+// Decides which disks may be destroyed: every group must keep a majority. It knows all
+// configurations that were ever written to a log; those before the last committed one no longer
+// matter.
+
+interface Written {
+  readonly index: number;
+  readonly configuration: Configuration;
+}
+
+export class QuorumGuard implements Observer {
+  readonly #partitions: number;
+  readonly #written = new DefaultMap<GroupId, Written[]>(() => []);
+
+  constructor({ settings }: Bootstrap) {
+    this.#partitions = settings.partitions;
+  }
+
+  onStart({ node }: MachineView): void {
+    for (let number = 0; number <= this.#partitions; number++) {
+      const view = node?.replica(groupId(number))?.raft.view();
+      if (view === undefined) continue;
+      const { configuration, configurationIndex: index } = view;
+      this.#written.get(groupId(number)).push({ index, configuration });
+    }
+  }
+
+  onReady(_machine: MachineView, { persist }: Ready): void {
+    for (const { group, snapshot } of persist?.snapshots ?? []) {
+      const { index, configuration } = snapshot.point;
+      this.#written.get(group).push({ index, configuration });
+    }
+    for (const record of persist?.records ?? []) {
+      if (record.kind !== 'entries') continue;
+      for (const { index, payload } of record.entries) {
+        if (payload.kind !== 'configuration') continue;
+        const { configuration } = payload;
+        this.#written.get(record.group).push({ index, configuration });
+      }
+    }
+  }
+
+  /** Would every group keep a majority without the disk of `node`? */
+  mayLose(node: NodeId, machines: Machines): boolean {
+    const isIntact = (voter: NodeId) => voter !== node && machines.of(voter)?.diskSurvived === true;
+    for (let number = 0; number <= this.#partitions; number++) {
+      for (const { voters, votersOutgoing } of this.#inUse(groupId(number), machines)) {
+        for (const set of [voters, votersOutgoing]) {
+          if (!set.includes(node)) continue;
+          if (set.filter(isIntact).length < majority(set.length)) return false;
+        }
+      }
+    }
+    return true;
+  }
+
+  /** The last committed configuration, all later ones, and the next one, which may begin at any time. */
+  #inUse(group: GroupId, machines: Machines): readonly Configuration[] {
+    const row = newestRow({ machines: machines.current, partitions: this.#partitions });
+    const next = row === null ? [] : [wantedOf(row, group)];
+    const commits = machines.current.map(
+      ({ node }) => node?.replica(group)?.raft.view().commitIndex ?? 0,
+    );
+    const committed = Math.max(0, ...commits);
+    const written = this.#written.get(group);
+    const indexes = written.map(({ index }) => index).filter((index) => index <= committed);
+    const first = Math.max(0, ...indexes);
+    const present = written.filter(({ index }) => index >= first);
+    return [...present.map((each) => each.configuration), ...next];
+  }
+}

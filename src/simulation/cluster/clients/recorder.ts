@@ -1,0 +1,167 @@
+// What the clients saw, in order. Every call and every return has a rank of its own, so no two
+// events of a run happen at the same time, although several may happen in one tick.
+
+import type { Consistency } from '../../../core/model/operation.ts';
+import type { Operation } from '../../../verification/checkers/history/history.ts';
+import type { Json } from '../../../verification/checkers/history/json.ts';
+import {
+  type Asked,
+  type Recorded as Call,
+  Recorder,
+} from '../../../verification/workloads/recorder.ts';
+
+/** What the simulator knows of an operation, in addition. */
+interface Facts {
+  /** Id in the plan. One planned operation may be recorded as several. */
+  readonly planned: number;
+  readonly key: string;
+  readonly consistency: Consistency;
+  /** The concurrent values that a write replaces, as its client says. Absent: all. */
+  readonly replaces?: readonly string[];
+  readonly tick: number;
+  /** All concurrent values that were read. */
+  values?: readonly string[];
+  /** The error code of a failure; null: it succeeded, or its condition was not met. */
+  failure: string | null;
+  /** The session of a failed write, as `clientId/seq`; null if it was never sent. */
+  session: string | null;
+}
+
+export type Recorded = Call & Facts;
+
+/** How the transactions of a class are checked (src/verification/checkers). */
+export type TransactionModel = 'list-append' | 'rw-register' | 'bank' | 'long-fork';
+
+interface RecordedTransaction {
+  readonly model: TransactionModel;
+  readonly client: number;
+  readonly f: string;
+  readonly input: Json;
+  readonly output: Json;
+  readonly call: number;
+  /** False: it may have been committed or not. */
+  readonly isKnown: boolean;
+}
+
+/** What a watch has delivered between two cursors. */
+export interface RecordedWatch {
+  readonly prefix: string;
+  readonly from: string;
+  readonly to: string;
+  readonly changes: readonly {
+    readonly key: string;
+    readonly index: number;
+    readonly text: string | null;
+  }[];
+}
+
+/** While a client relied on a lock, in ticks. */
+interface Hold {
+  readonly lease: number;
+  until: number | null;
+}
+
+const neverSent = { failure: null, session: null };
+
+export class ClientRecorder extends Recorder<Facts> {
+  readonly watches: RecordedWatch[] = [];
+  readonly holds: Hold[] = [];
+  readonly #transactions = new Map<TransactionModel, Operation[]>();
+  #rank = 0;
+
+  constructor() {
+    super(() => this.nextRank());
+  }
+
+  /** By model. */
+  get transactions(): ReadonlyMap<TransactionModel, readonly Operation[]> {
+    return this.#transactions;
+  }
+
+  /** The transaction has just returned. */
+  addTransaction({ model, isKnown, ...asked }: RecordedTransaction): void {
+    const operations = this.#transactions.get(model) ?? [];
+    this.#transactions.set(model, operations);
+    const end = isKnown ? this.nextRank() : null;
+    operations.push({
+      id: operations.length,
+      ...asked,
+      // A client runs several transactions at once, so their order is not the order of their calls.
+      client: `client${asked.client}.${operations.length}`,
+      key: null,
+      output: isKnown ? asked.output : null,
+      outcome: isKnown ? 'ok' : 'unknown',
+      return: end,
+      line: operations.length + 1,
+      times: [asked.call, end],
+    });
+  }
+
+  addWatch(watch: RecordedWatch): void {
+    this.watches.push(watch);
+  }
+
+  /** A client holds a lock from now on, until it says otherwise or `lost` is aborted. */
+  beginHold(lease: number, lost: AbortSignal, now: () => number): { end(): void } {
+    const hold: Hold = { lease, until: null };
+    this.holds.push(hold);
+    const end = () => {
+      hold.until ??= now();
+    };
+    lost.addEventListener('abort', end, { once: true });
+    return { end };
+  }
+
+  /** Returns the rank of the next event. */
+  nextRank(): number {
+    this.#rank += 1;
+    return this.#rank;
+  }
+
+  override begin(
+    asked: Asked & Omit<Facts, keyof typeof neverSent>,
+    call = this.nextRank(),
+  ): Recorded {
+    return super.begin(Object.assign({}, neverSent, asked), call);
+  }
+
+  override fail(recorded: Recorded, reason: Pick<Facts, keyof typeof neverSent> = neverSent): void {
+    super.fail(recorded);
+    Object.assign(recorded, reason);
+  }
+
+  /** The history for src/verification/checkers, in order of the calls. */
+  history(): readonly Operation[] {
+    const sorted = this.operations.filter(isRelevant).sort((a, b) => a.call - b.call);
+    return sorted.map((recorded, at) => asOperation(recorded, at));
+  }
+}
+
+/**
+ * Can the operation show that a history is not linearizable? Failed operations cannot, except a cas
+ * whose comparison failed; neither can reads at `one`, which may return old values.
+ */
+function isRelevant({ f, consistency, outcome, failure }: Recorded): boolean {
+  if (outcome === 'fail') return f === 'cas' && failure === null;
+  return f !== 'read' || (consistency !== 'one' && outcome === 'ok');
+}
+
+/** An acknowledged write at `one` takes effect later, when it is merged. */
+function asOperation(recorded: Recorded, at: number): Operation {
+  const { client, f, key, consistency, input, output, call, outcome } = recorded;
+  const isOpen = outcome === 'unknown' || consistency === 'one';
+  const end = isOpen ? null : recorded.return;
+  return {
+    id: at,
+    client: `client${client}`,
+    f,
+    key,
+    input,
+    output: isOpen ? null : output,
+    outcome: isOpen ? 'unknown' : outcome,
+    call,
+    return: end,
+    line: at + 1,
+    times: [call, end],
+  };
+}

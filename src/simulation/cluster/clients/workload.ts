@@ -1,0 +1,273 @@
+// The clients of a run: each plays its part of the plan through the client library and records what
+// it is told.
+//
+//   plan ─► PlannedClient (a session, a few operations at once) ─► OperationRun ─► Db (src/database/client)
+//                                                                      └─► ClientRecorder ─► history
+//
+// In the calm every operation must complete. When the members no longer change, every key is read
+// once more at quorum, and at all when the replicas are equal: these last reads must contain what
+// was acknowledged. Their ids are negative, unlike those of the plan.
+
+import { compareIds, tick } from '../../../core/model/ids.ts';
+import type { Random } from '../../../core/model/random.ts';
+import type { Db } from '../../../database/client/api.ts';
+import { type Ability, can } from '../../../database/client/capabilities.ts';
+import type { Operation } from '../../../verification/checkers/history/history.ts';
+import { isObject } from '../plans/generate-operations.ts';
+import type { Plan, PlannedOperation } from '../plans/plan.ts';
+import type { EventLoop, SimulatedClients } from './clients.ts';
+import { useLibrary } from './library-calls.ts';
+import { type OperationContext, OperationRun } from './operation-run.ts';
+import { ClientRecorder, type Recorded } from './recorder.ts';
+
+/** Levels at which every key is read at the end. */
+export type LastLevel = 'quorum' | 'all';
+
+interface WorkloadOptions {
+  readonly plan: Plan;
+  readonly clients: SimulatedClients;
+  readonly random: Random;
+  /** In the calm: must a last read at this level succeed now? */
+  readonly mayReadLast: (level: LastLevel) => boolean;
+}
+
+/** Operations of one client that are in flight at the same time; each client draws its maximum. */
+const inFlightMax = 6;
+/** Share of the clients that are closed and opened again during the run. */
+const reopenedShare = 0.25;
+const lastReadTicks = 400;
+/** Ticks between two uses of the library that are not planned. */
+const useTicksMax = 1500;
+
+export class Workload {
+  readonly #options: WorkloadOptions;
+  readonly #recorder = new ClientRecorder();
+  readonly #clients: readonly PlannedClient[];
+  /** Opened for the last reads, when all members that the others knew may have left. */
+  #reader: PlannedClient | null = null;
+  /** Operations that were not issued yet, the next one last. */
+  readonly #planned: PlannedOperation[];
+  readonly #keys: readonly string[];
+  #isCalm = false;
+  #now = 0;
+  /** Levels of the last reads that are still to come. */
+  #levels: readonly LastLevel[];
+  #lastReads = 0;
+
+  constructor(options: WorkloadOptions) {
+    const { operations } = options.plan;
+    this.#options = options;
+    this.#levels = this.#can('all') ? ['quorum', 'all'] : ['quorum'];
+    const keys = operations
+      .filter(({ kind }) => kind !== 'scan' && kind !== 'watch')
+      .flatMap(({ key }) => key.split(' '))
+      .filter(isObject);
+    this.#keys = [...new Set(keys)].sort(compareIds);
+    this.#planned = [...operations].sort((a, b) => b.at - a.at || b.id - a.id);
+    const count = Math.max(0, ...operations.map(({ client }) => client));
+    this.#clients = Array.from({ length: count }, (_, at) => this.#newClient(at + 1));
+  }
+
+  /** Is every operation of the plan and every last read complete? */
+  get isDone(): boolean {
+    return this.#isPlanDone && this.#levels.length === 0 && this.#reader?.isIdle !== false;
+  }
+
+  onTick(now: number): void {
+    this.#now = now;
+    for (let next = this.#planned.at(-1); next && next.at <= now; next = this.#planned.at(-1)) {
+      this.#planned.pop();
+      this.#clients[next.client - 1]?.add(next);
+    }
+    for (const client of this.#clients) client.onTick(now);
+    if (!this.#isCalm || !this.#isPlanDone) return;
+    const due = this.#levels.filter((level) => this.#options.mayReadLast(level));
+    if (due.length > 0) this.#issueLastReads(due);
+    this.#reader?.onTick(now);
+  }
+
+  onCalm(): void {
+    this.#isCalm = true;
+    for (const client of this.#clients) client.onCalm();
+  }
+
+  /** For the message of a run that never comes to rest. */
+  openOperations(): readonly string[] {
+    const clients = this.#reader === null ? this.#clients : [...this.#clients, this.#reader];
+    return clients.flatMap((client) => client.open.map(nameOf));
+  }
+
+  recorded(): readonly Recorded[] {
+    return this.#recorder.operations;
+  }
+
+  history(): readonly Operation[] {
+    return this.#recorder.history();
+  }
+
+  get recorder(): Pick<ClientRecorder, 'transactions' | 'watches' | 'holds'> {
+    return this.#recorder;
+  }
+
+  get #isPlanDone(): boolean {
+    return this.#planned.length === 0 && this.#clients.every((client) => client.isIdle);
+  }
+
+  #newClient(number: number, operationsMax?: number): PlannedClient {
+    const { clients, plan } = this.#options;
+    const random = this.#options.random.stream(`client${number}`);
+    const openDb = (name: string): Db =>
+      clients.open({
+        name,
+        clockOffMs: plan.clocks.clientsOffMs[number - 1] ?? 0,
+        knowsPartitions: number % 3 !== 0,
+      });
+    return new PlannedClient({
+      name: `client${number}`,
+      openDb,
+      operationsMax: operationsMax ?? random.stream('in flight').between(1, inFlightMax),
+      reopenAt: random.chance(reopenedShare) ? random.between(1, plan.ticks) : null,
+      loop: clients.loop,
+      random,
+      partitions: plan.partitions,
+      wallMs: clients.wallMs,
+      context: {
+        recorder: this.#recorder,
+        keys: this.#keys,
+        memory: new Map(),
+        now: () => this.#now,
+        isCalm: () => this.#isCalm,
+        sleep: (ms) => clients.loop.sleep(ms),
+        loop: clients.loop,
+        hasWriteOptions: this.#can('expiry') && this.#can('contexts'),
+      },
+    });
+  }
+
+  #can(ability: Ability): boolean {
+    return can(this.#options.plan.pbft === undefined ? 'raft' : 'pbft', ability);
+  }
+
+  #issueLastReads(levels: readonly LastLevel[]): void {
+    this.#levels = this.#levels.filter((level) => !levels.includes(level));
+    const client = this.#clients.length + 1;
+    this.#reader ??= this.#newClient(client, 2 * this.#keys.length);
+    for (const key of this.#keys) {
+      for (const consistency of levels) {
+        this.#lastReads += 1;
+        this.#reader.add({
+          id: -this.#lastReads,
+          at: tick(this.#now),
+          client,
+          via: 'leader',
+          kind: 'read',
+          key,
+          value: null,
+          consistency,
+          timeoutTicks: lastReadTicks,
+        });
+      }
+    }
+  }
+}
+
+interface PlannedClientOptions {
+  readonly name: string;
+  readonly openDb: (name: string) => Db;
+  readonly operationsMax: number;
+  /** When the client is closed and opened again; null: never. */
+  readonly reopenAt: number | null;
+  readonly loop: EventLoop;
+  readonly random: Random;
+  readonly partitions: number;
+  readonly wallMs: () => number;
+  readonly context: Omit<OperationContext, 'db' | 'clientName' | 'random' | 'openDb'>;
+}
+
+class PlannedClient {
+  readonly #options: PlannedClientOptions;
+  readonly #waiting: PlannedOperation[] = [];
+  readonly #running = new Set<PlannedOperation>();
+  #clientName: string;
+  #db: Db;
+  /** Opened by operations that need a client of their own. */
+  #sideClients = 0;
+  #useAt: number;
+
+  constructor(options: PlannedClientOptions) {
+    this.#options = options;
+    this.#clientName = options.name;
+    this.#db = options.openDb(options.name);
+    this.#useAt = options.random.stream('queries').between(1, useTicksMax);
+  }
+
+  get isIdle(): boolean {
+    return this.#waiting.length + this.#running.size === 0;
+  }
+
+  get open(): readonly PlannedOperation[] {
+    return [...this.#running, ...this.#waiting];
+  }
+
+  add(planned: PlannedOperation): void {
+    this.#waiting.push(planned);
+  }
+
+  /** A replica may be gone for good: operations that need all of them would hold up the others. */
+  onCalm(): void {
+    const kept = this.#waiting.filter(({ consistency }) => consistency !== 'all');
+    this.#waiting.splice(0, this.#waiting.length, ...kept);
+  }
+
+  onTick(now: number): void {
+    const { random, operationsMax, reopenAt, context } = this.#options;
+    if (now === reopenAt) this.#reopen();
+    while (this.#running.size < operationsMax) {
+      const planned = this.#waiting.shift();
+      if (planned === undefined) break;
+      this.#start(planned);
+    }
+    if (now < this.#useAt || context.isCalm()) return;
+    const stream = random.stream(`query/${now}`);
+    this.#useAt = now + stream.between(1, useTicksMax);
+    this.#use(stream);
+  }
+
+  /** Open operations end, and the next ones belong to a new session. */
+  #reopen(): void {
+    const { loop, name, openDb } = this.#options;
+    const db = this.#db;
+    loop.start(() => db.close());
+    this.#clientName = `${name}b`;
+    this.#db = openDb(this.#clientName);
+  }
+
+  #start(planned: PlannedOperation): void {
+    const { loop, random, context } = this.#options;
+    const run = new OperationRun(planned, {
+      db: this.#db,
+      ...context,
+      clientName: this.#clientName,
+      random: random.stream(`operation/${planned.id}`),
+      openDb: () => {
+        this.#sideClients += 1;
+        return this.#options.openDb(`${this.#options.name}s${this.#sideClients}`);
+      },
+    });
+    this.#running.add(planned);
+    loop.start(async () => {
+      await run.run();
+      this.#running.delete(planned);
+    });
+  }
+
+  #use(random: Random): void {
+    const db = this.#db;
+    const { loop, partitions, wallMs } = this.#options;
+    loop.start(() => useLibrary({ db, random, partitions, wallMs }));
+  }
+}
+
+function nameOf({ id, kind, key, client, consistency }: PlannedOperation): string {
+  return `operation ${id}: ${kind} ${key} at ${consistency} by client${client}`;
+}

@@ -1,0 +1,164 @@
+// All invariants that are checked during a run. They only observe, and end the run with a
+// Violation.
+//
+//   simulator ─► Watch ─► Commits, Disks, Configurations   what the cluster as a whole has done
+//                    └──► invariants                       ─► Violation
+//
+// A new invariant names its source, and has a mutant (test/mutants) or a fabricated observation that
+// violates it.
+
+import type { GroupId } from '../../../core/model/ids.ts';
+import type { Plan } from '../plans/plan.ts';
+import { Commits } from './commits.ts';
+import { ConfigurationChanges, ConfigurationRules, VoterDisks } from './configurations.ts';
+import { Disks } from './disks.ts';
+import { DurableBeforeSent, RecoveryAfterCrash } from './durability.ts';
+import { GrantedVotes, VoteRequests } from './election-messages.ts';
+import {
+  CheckQuorum,
+  ElectedByVoters,
+  ElectionSafety,
+  OneVotePerTerm,
+  UndisturbedLeader,
+} from './elections.ts';
+import { StateEquality, TombstonePurges, Watermarks } from './equal-states.ts';
+import {
+  CommitsInOwnTerm,
+  LeaderAppendOnly,
+  LeaderCompleteness,
+  LogMatching,
+  MonotonicIndexes,
+  ProposedOnce,
+} from './log-rules.ts';
+import {
+  AddressBooks,
+  ForeignFrames,
+  ReleaseReports,
+  Removals,
+  ReplacedDisks,
+  ReplicaDrops,
+} from './member-rules.ts';
+import { checkMerges, MergedOnce } from './merge-rules.ts';
+import { type Invariant, Observations } from './observations.ts';
+import { References } from './reference.ts';
+import { Acknowledgements, LeaderMessages } from './replication-messages.ts';
+import { ChangesAreWritten, LogTakesEffect, TermsAreAdopted } from './required-steps.ts';
+import {
+  AcknowledgedChanges,
+  AcknowledgedReplicas,
+  AppliedEverywhere,
+  ConfirmedReads,
+  ExactlyOnce,
+  FreshReads,
+  ReadYourWrites,
+  RequestLimit,
+} from './responses.ts';
+import {
+  checkExpirations,
+  checkLockedKeys,
+  checkLogTime,
+  checkMarks,
+  EqualChanges,
+  LockHolders,
+  TransactionOutcomes,
+} from './transaction-rules.ts';
+
+/** The invariants of one run, and those that the checks at the end use. */
+export interface Invariants {
+  readonly watch: Observations;
+  readonly commits: Commits;
+  readonly states: StateEquality;
+  readonly exactlyOnce: ExactlyOnce;
+  readonly mergedOnce: MergedOnce;
+  readonly removals: Removals;
+  readonly books: AddressBooks;
+  readonly references: References;
+  readonly holders: LockHolders;
+  readonly outcomes: TransactionOutcomes;
+}
+
+type OtherObservers = (configurations: ConfigurationRules) => readonly Invariant[];
+
+/** `others` are called after the invariants. */
+export function createInvariants(plan: Plan, others: OtherObservers): Invariants {
+  const { partitions } = plan;
+  const commits = new Commits();
+  const disks = new Disks();
+  const configurations = new ConfigurationRules(commits);
+  const voterDisks = new VoterDisks(configurations, disks);
+  const removals = new Removals(configurations, partitions);
+  const books = new AddressBooks();
+  const references = new References(commits, configurations, plan.limits, plan.conflicts);
+  const states = new StateEquality(partitions, references);
+  const exactlyOnce = new ExactlyOnce(commits, references);
+  const mergedOnce = new MergedOnce(disks, commits, references);
+  const holders = new LockHolders(references);
+  const outcomes = new TransactionOutcomes(references);
+  checkMerges(references, mergedOnce, plan.conflicts);
+  checkLockedKeys(references);
+  checkMarks(references);
+  checkExpirations(references);
+  checkLogTime(references);
+  // An invariant that compares old and new state must come before the one that stores the new
+  // state.
+  const invariants: readonly Invariant[] = [
+    new RecoveryAfterCrash(disks),
+    disks,
+    new ElectionSafety(),
+    new OneVotePerTerm(),
+    new DurableBeforeSent({ disks, commits, configurations, voterDisks }),
+    new LeaderCompleteness(commits),
+    new CommitsInOwnTerm(),
+    configurations,
+    commits,
+    new ConfigurationChanges(commits, configurations, disks),
+    voterDisks,
+    new ElectedByVoters({ configurations, voterDisks, removals }),
+    removals,
+    new ReplacedDisks(partitions),
+    new ReleaseReports(configurations),
+    new LeaderAppendOnly(),
+    new LogMatching(),
+    new MonotonicIndexes(),
+    new ProposedOnce(),
+    new CheckQuorum(),
+    new UndisturbedLeader(),
+    states,
+    exactlyOnce,
+    mergedOnce,
+    outcomes,
+    holders,
+    new EqualChanges(references),
+    new TombstonePurges(commits, configurations),
+    new Watermarks(),
+    new FreshReads(),
+    new ConfirmedReads(),
+    new ReplicaDrops(configurations),
+    new AcknowledgedChanges(commits),
+    new AppliedEverywhere(),
+    new AcknowledgedReplicas(disks),
+    new ReadYourWrites(disks),
+    new ForeignFrames(),
+    new RequestLimit(plan.limits),
+    ...protocolRules(commits, configurations),
+    books,
+    ...others(configurations),
+  ];
+  const committed = (group: GroupId): number => commits.of(group).last;
+  const watch = new Observations({ partitions, committed, invariants });
+  const all = { commits, states, exactlyOnce, mergedOnce, removals, books, references, holders };
+  return { watch, ...all, outcomes };
+}
+
+/** What a replica must do, and what it may send. */
+function protocolRules(commits: Commits, configurations: ConfigurationRules): readonly Invariant[] {
+  return [
+    new ChangesAreWritten(),
+    new TermsAreAdopted(),
+    new LogTakesEffect(),
+    new VoteRequests(configurations),
+    new GrantedVotes(configurations),
+    new LeaderMessages(commits, configurations),
+    new Acknowledgements(),
+  ];
+}

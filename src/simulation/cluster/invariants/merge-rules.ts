@@ -1,0 +1,246 @@
+// Writes at `one`: each is merged into its partition exactly once, and none disappears unnoticed.
+
+import { covers } from '../../../core/clocks/vector.ts';
+import type { Ready } from '../../../core/contract.ts';
+import { sameBytes } from '../../../core/data/hash.ts';
+import { dotOf, knownAt } from '../../../core/data/merges.ts';
+import type { KeyRow } from '../../../core/model/applied-state.ts';
+import type { Command } from '../../../core/model/command.ts';
+import { policyOf } from '../../../core/model/control-row.ts';
+import {
+  compareTimestamps,
+  type Dot,
+  type GroupId,
+  type LogIndex,
+  type NodeId,
+  type StorageId,
+  type Timestamp,
+} from '../../../core/model/ids.ts';
+import type { Result, TentativeWrite } from '../../../core/model/operation.ts';
+import { DefaultMap, type MachineView } from '../observers/observers.ts';
+import { Violation } from '../outcome.ts';
+import { conflictRules } from '../plans/generate-operations.ts';
+import { type Commits, dotName, valueText } from './commits.ts';
+import type { Disks } from './disks.ts';
+import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './observations.ts';
+import { type Applied, type Applies, appliesNothing, Repeats } from './reference.ts';
+
+export interface Acknowledged {
+  readonly owner: NodeId;
+  /** The disk that stored it. */
+  readonly storageId: StorageId;
+  readonly group: GroupId;
+  readonly dot: Dot;
+  readonly key: string;
+}
+
+interface Merge {
+  readonly index: LogIndex;
+  readonly dot: Dot;
+}
+
+/**
+ * A write at `one` has a dot as its name, and each dot is merged once (Bayou, Terry et al. 1995,
+ * section 4; dotted version vectors, Preguiça et al. 2012). A dot names the same write for ever,
+ * and merging it again changes nothing. So a replica that has applied a merge must remember its
+ * dot, also after a restart or a snapshot.
+ */
+export class MergedOnce implements Invariant {
+  readonly #repeats: Repeats;
+  /** The committed merges of each group. */
+  readonly #merges = new DefaultMap<GroupId, Merge[]>(() => []);
+  /** By `group dot`: the write that the dot names. */
+  readonly #writes = new Map<string, string>();
+  /** Values of all accepted writes, as texts. */
+  readonly #accepted = new Set<string>();
+  /** Dots of the writes that are durable in a journal, by node and time, which are unique. */
+  readonly #durable = new Map<string, Dot>();
+  readonly acknowledged: Acknowledged[] = [];
+  /** Of the acknowledged writes. */
+  readonly #moments = new Set<string>();
+
+  constructor(disks: Disks, commits: Commits, references: Applies = appliesNothing) {
+    disks.onDurable((node, record) => {
+      if (record.kind !== 'tentative') return;
+      const { key, hlc, dot } = record.write;
+      this.#durable.set(`${node} ${momentName({ group: record.group, key, hlc })}`, dot);
+    });
+    const nameOf = (command: Command) =>
+      command.kind === 'merge' ? dotName(command.write.dot) : null;
+    this.#repeats = new Repeats(commits, references, nameOf, 'merged-once');
+    commits.onCommitted(({ group, entry, by }) => {
+      const { payload } = entry;
+      if (payload.kind !== 'command' || payload.command.kind !== 'merge') return;
+      this.#checkName(by, group, payload.command.write);
+      if (references.wasLocked(group, entry.index)) return;
+      this.#merges.get(group).push({ index: entry.index, dot: payload.command.write.dot });
+    });
+  }
+
+  get repeated(): number {
+    return this.#repeats.count;
+  }
+
+  /** False: the merge at `index` repeats an earlier one. */
+  isFirst(group: GroupId, dot: Dot, index: number): boolean {
+    return (this.#repeats.firstOf(group, dotName(dot)) ?? index) === index;
+  }
+
+  /** Has any node accepted a write of this value at `one`? */
+  wasAccepted(value: string): boolean {
+    return this.#accepted.has(value);
+  }
+
+  onReady(machine: MachineView, { persist }: Ready): void {
+    for (const { group } of persist?.drops ?? []) this.#checkDrop(machine, group);
+    for (const record of persist?.records ?? []) {
+      if (record.kind !== 'tentative') continue;
+      this.#checkName(machine.name, record.group, record.write);
+      if (record.write.value !== null) this.#accepted.add(valueText(record.write.value));
+    }
+  }
+
+  /** Also after a restart or a snapshot. */
+  onView({ name }: MachineView, replica: ReplicaView, { before, now }: ReplicaChange): void {
+    if (replica.machine.kind !== 'data' || before?.appliedIndex === now.appliedIndex) return;
+    // A state from disk or from a snapshot is checked completely.
+    const isWhole = before === null || now.start.index > before.appliedIndex;
+    const from = isWhole ? 0 : before.appliedIndex;
+    for (const { index, dot } of this.#merges.get(replica.group)) {
+      if (index <= from || index > now.appliedIndex) continue;
+      if (replica.machine.partition.hasMerged(dot)) continue;
+      throw new Violation(
+        'merged-once',
+        `group ${replica.group}: ${name} has applied the log up to ${now.appliedIndex}, but does ` +
+          `not know ${dotName(dot)}, which was merged at index ${index}`,
+      );
+    }
+  }
+
+  /** The journal is deleted with its replica. */
+  #checkDrop({ name, storageId }: MachineView, group: GroupId): void {
+    const merged = new Set(this.#merges.get(group).map(({ dot }) => dotName(dot)));
+    for (const write of this.acknowledged) {
+      if (write.storageId !== storageId || write.group !== group) continue;
+      if (merged.has(dotName(write.dot))) continue;
+      const facts = `although its write ${dotName(write.dot)} of ${write.key} at \`one\` is not merged`;
+      throw new Violation('durability', `group ${group}: ${name} drops its replica, ${facts}`);
+    }
+  }
+
+  /**
+   * A write at `one` is acknowledged when it is durable in the journal of the node that accepted it.
+   * Another node may pass on the answer.
+   */
+  onAnswer(
+    { name, storageId }: MachineView,
+    { request, group }: ObservedRequest,
+    result: Result,
+  ): void {
+    const { operation, consistency } = request;
+    if (result.kind !== 'written' || consistency !== 'one' || group === null) return;
+    if (!('key' in operation)) return;
+    const { key } = operation;
+    const moment = momentName({ group, key, hlc: result.version.hlc });
+    const dot = this.#durable.get(`${name} ${moment}`);
+    if (dot !== undefined) {
+      this.acknowledged.push({ owner: name, storageId, group, dot, key });
+      this.#moments.add(moment);
+    }
+    if (this.#moments.has(moment)) return;
+    const facts = `${name} acknowledged a write of ${key} at \`one\` that is in no journal`;
+    throw new Violation('durability', facts);
+  }
+
+  #checkName(node: NodeId, group: GroupId, write: TentativeWrite): void {
+    const { dot, key, value, hlc } = write;
+    const name = `${group} ${dotName(dot)}`;
+    const text = `${key} ${value === null ? 'deleted' : valueText(value)} ${hlc.wallMs}.${hlc.logical}`;
+    const known = this.#writes.get(name);
+    if (known === undefined) this.#writes.set(name, text);
+    else if (known !== text) {
+      const facts = `group ${group}: the dot ${dotName(dot)} names ${known}, but ${text} on ${node}`;
+      throw new Violation('merged-once', facts);
+    }
+  }
+}
+
+function momentName(write: {
+  readonly group: GroupId;
+  readonly key: string;
+  readonly hlc: Timestamp;
+}): string {
+  const { group, key, hlc } = write;
+  return `${group} ${key} ${hlc.wallMs}.${hlc.logical}`;
+}
+
+/**
+ * What a merge leaves behind, by the policy of its key.
+ *
+ * `siblings`: every value that the writer had not seen, and its own (dotted version vectors; Preguiça et al.
+ * 2012). Otherwise no write is lost silently (Jepsen on Riak and Cassandra, 2013): it becomes the value, or a
+ * later write has seen it, or the remaining value is newer. If neither value has seen the other, the loser is
+ * in the conflict log, which is bounded, but always has the latest conflict.
+ */
+export function checkMerges(
+  references: Pick<Applies, 'onApplied'>,
+  mergedOnce: Pick<MergedOnce, 'isFirst'>,
+  rules = conflictRules,
+): void {
+  references.onApplied((applied) => {
+    const { group, index, command, result } = applied;
+    if (command.kind !== 'merge' || result.kind === 'locked') return;
+    const isNew = mergedOnce.isFirst(group, command.write.dot, index);
+    if (policyOf(rules, command.write.key) === 'siblings')
+      checkSiblings(applied, command.write, isNew);
+    else {
+      checkWinner(applied, command.write);
+      if (isNew) checkLoser(applied, command.write);
+    }
+  });
+}
+
+function checkSiblings(applied: Applied, write: TentativeWrite, isFirst: boolean): void {
+  const { group, index, before, partition } = applied;
+  const isNew = isFirst && (before === null || !covers(before.version.vector, write.dot));
+  const context = knownAt(write.context, group, applied);
+  const kept = versionsOf(before).filter((dot) => !isNew || !covers(context, dot));
+  const own = isNew && write.value !== null ? [write.dot] : [];
+  const expected = [...kept, ...own].map(dotName).sort().join(', ');
+  const found = versionsOf(partition.read(write.key)).map(dotName).sort().join(', ');
+  if (found === expected) return;
+  const facts = `group ${group}: ${write.key} has the values ${found || 'none'} after the merge at`;
+  throw new Violation('siblings', `${facts} index ${index}, expected ${expected || 'none'}`);
+}
+
+function checkWinner({ group, index, partition }: Applied, write: TentativeWrite): void {
+  const row = partition.read(write.key);
+  if (row === null || row.version.index >= index) return;
+  const { vector, hlc } = row.version;
+  if (covers(vector, write.dot) || compareTimestamps(hlc, write.hlc) >= 0) return;
+  const facts = `group ${group}: ${dotName(write.dot)} of ${write.key} was merged at index ${index}`;
+  const remains = `but the older value of index ${row.version.index} remains`;
+  throw new Violation('conflict-log', `${facts}, ${remains}`);
+}
+
+function checkLoser(applied: Applied, write: TentativeWrite): void {
+  const { group, index, before, partition } = applied;
+  if (before === null || write.delta !== undefined) return;
+  const isSeen =
+    covers(before.version.vector, write.dot) ||
+    covers(knownAt(write.context, group, applied), dotOf(before));
+  if (isSeen || sameBytes(before.value, write.value)) return;
+  if (partition.conflictRows().some((row) => row.index >= index)) return;
+  const facts = `group ${group}: ${dotName(write.dot)} of ${write.key} was merged at ${index}`;
+  const lost = 'into a value that had not seen it, but the losing value is not in the conflict log';
+  throw new Violation('conflict-log', `${facts} ${lost}`);
+}
+
+/** The dots of a row and its siblings. A tombstone is not a value. */
+function versionsOf(row: KeyRow | null): readonly Dot[] {
+  if (row === null) return [];
+  return [
+    ...(row.value === null ? [] : [dotOf(row)]),
+    ...(row.siblings ?? []).map(({ dot }) => dot),
+  ];
+}

@@ -1,0 +1,431 @@
+// Injects the faults of a plan: each starts at its tick and turn, and ends when its time is over. A
+// fault that is impossible, like killing a process that does not run, is skipped and not reported.
+
+import { assert } from '../../core/model/assert.ts';
+import {
+  controlGroup,
+  incarnation,
+  logIndex,
+  type NodeId,
+  storageId,
+  term,
+  tick,
+} from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { Random } from '../../core/model/random.ts';
+import {
+  durationOf,
+  type Fault,
+  type ForeignFrame,
+  type GarbageFrame,
+  isMembershipFault,
+  isNetworkEffect,
+  type LiveEffect,
+  type MembershipFault,
+  type NetworkEffect,
+} from '../../database/faults/fault.ts';
+import { encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
+import type { Operator } from './clients/operator.ts';
+import type { CrashOptions } from './machines/disk.ts';
+import { foreignCluster, simulatedCluster, storageOf } from './machines/initial-cluster.ts';
+import type { Machine, Machines } from './machines/machine.ts';
+import type { LinkConditions, SimulatedNetwork } from './machines/network.ts';
+import type { Observer } from './observers/observers.ts';
+import type { PlannedFault } from './plans/plan.ts';
+
+interface NemesisOptions {
+  readonly faults: readonly PlannedFault[];
+  readonly machines: Machines;
+  readonly operator: Operator;
+  readonly network: SimulatedNetwork;
+  readonly conditions: LinkConditions;
+  readonly observer: Required<Observer>;
+  readonly random: Random;
+}
+
+interface Active {
+  readonly planned: PlannedFault;
+  /**
+   * The affected machine, whose name another one may have when the fault ends; null: the network.
+   */
+  readonly machine: Machine | null;
+  readonly endsAt: number;
+}
+
+export class Nemesis {
+  readonly #options: NemesisOptions;
+  readonly #nodeFaults: NodeFaults;
+  /** Faults that have not started yet, the next one last. */
+  readonly #waiting: PlannedFault[];
+  #active: Active[] = [];
+  #effects: readonly NetworkEffect[] = [];
+  /** The faults of a scenario. */
+  #scripted: readonly NetworkEffect[] = [];
+
+  constructor(options: NemesisOptions) {
+    this.#options = options;
+    this.#nodeFaults = new NodeFaults(options.machines, options.operator);
+    this.#waiting = [...options.faults].sort(
+      (a, b) => b.fault.at - a.fault.at || b.turn - a.turn || b.id - a.id,
+    );
+  }
+
+  /** The active faults of the network. */
+  get effects(): readonly NetworkEffect[] {
+    return this.#effects;
+  }
+
+  /** Starts a fault that is not in the plan. Returns the function that ends it. */
+  disturb(effect: LiveEffect): () => void {
+    if (isNetworkEffect(effect)) {
+      this.#scripted = [...this.#scripted, effect];
+      this.#changeNetwork();
+      return () => {
+        this.#scripted = this.#scripted.filter((other) => other !== effect);
+        this.#changeNetwork();
+      };
+    }
+    const fault = { ...effect, at: tick(0), for: 1 } as NodeFault;
+    const target = { machine: this.#machine(effect.node), random: this.#options.random };
+    this.#nodeFaults.start(fault, target);
+    return () => this.#nodeFaults.end(fault, target);
+  }
+
+  /** Starts the faults that are due. The promise covers the processes that must start or stop. */
+  startDue(now: number, turn: number): Promise<void> | null {
+    for (let next = this.#waiting.at(-1); next !== undefined; next = this.#waiting.at(-1)) {
+      if (next.fault.at > now || (next.fault.at === now && next.turn > turn)) break;
+      this.#waiting.pop();
+      this.#begin(next, now);
+    }
+    return this.#nodeFaults.takeWork();
+  }
+
+  /** Ends the faults whose time is over. */
+  endDue(now: number): Promise<void> | null {
+    for (const active of this.#active.filter(({ endsAt }) => endsAt <= now)) this.#end(active);
+    return this.#nodeFaults.takeWork();
+  }
+
+  /** Stops the processes that were asked to stop and have handed over their leaderships. */
+  stopDrained(): Promise<void> | null {
+    return this.#nodeFaults.stopDrained();
+  }
+
+  /** Ends all faults, cancels those to come, and starts every process that can start. */
+  endAll(): Promise<void> | null {
+    this.#waiting.length = 0;
+    this.#scripted = [];
+    this.#changeNetwork();
+    for (const active of [...this.#active]) this.#end(active);
+    this.#options.conditions.calm();
+    for (const machine of this.#options.machines.all) this.#nodeFaults.recover(machine);
+    return this.#nodeFaults.takeWork();
+  }
+
+  #begin(planned: PlannedFault, now: number): void {
+    const { fault } = planned;
+    if (!this.#isPossible(planned)) return;
+    // Reported first, because the start may cause other events.
+    this.#options.observer.onFault(planned, 'start');
+    if (durationOf(fault) > 0) {
+      const isOfNode = 'node' in fault && !isNetworkEffect(fault);
+      const machine = isOfNode ? this.#machine(fault.node) : null;
+      this.#active.push({ planned, machine, endsAt: now + durationOf(fault) });
+    }
+    this.#start(planned);
+  }
+
+  #isPossible({ fault }: PlannedFault): boolean {
+    if (isMembershipFault(fault)) return this.#options.operator.isPossible(fault);
+    if (!('node' in fault) || isNetworkEffect(fault)) return true;
+    const machine = this.#options.machines.of(fault.node);
+    return machine !== null && this.#nodeFaults.isPossible(fault, machine);
+  }
+
+  #start({ fault, id }: PlannedFault): void {
+    if (isMembershipFault(fault)) {
+      this.#options.operator.start({ fault, id });
+      return;
+    }
+    this.#startInWorld(fault, id);
+  }
+
+  #startInWorld(fault: Exclude<Fault, MembershipFault>, id: number): void {
+    const random = this.#options.random.stream(`fault/${id}`);
+    switch (fault.kind) {
+      case 'partition':
+      case 'isolate':
+      case 'slow':
+      case 'flaky':
+      case 'dup':
+      case 'reorder':
+      case 'drop':
+      case 'clients':
+      case 'corrupt':
+        this.#changeNetwork();
+        return;
+      case 'foreign-frame':
+        this.#inject(fault, foreignFrame(fault));
+        return;
+      case 'garbage-frame':
+        this.#inject(fault, garbageFrame(fault, random));
+        return;
+      default:
+        this.#nodeFaults.start(fault, { machine: this.#machine(fault.node), random });
+    }
+  }
+
+  #end(active: Active): void {
+    const { planned } = active;
+    const { fault } = planned;
+    this.#active = this.#active.filter((other) => other !== active);
+    this.#options.observer.onFault(planned, 'end');
+    if (active.machine !== null) {
+      const random = this.#options.random.stream(`end/${planned.id}`);
+      this.#nodeFaults.end(fault as NodeFault, { machine: active.machine, random });
+    } else this.#changeNetwork();
+  }
+
+  #changeNetwork(): void {
+    const planned = this.#active.map((active) => active.planned.fault).filter(isNetworkEffect);
+    this.#effects = [...planned, ...this.#scripted];
+    for (const machine of this.#options.machines.all) machine.changeNetwork();
+  }
+
+  #inject({ from, to }: { readonly from: NodeId; readonly to: NodeId }, frame: Uint8Array): void {
+    const { network } = this.#options;
+    network.schedule(() => network.endpoint(to)?.onForgedFrame(frame, from));
+  }
+
+  #machine(node: NodeId): Machine {
+    const machine = this.#options.machines.of(node);
+    assert(machine !== null, () => `no machine is called ${node}`);
+    return machine;
+  }
+}
+
+// Faults of one machine: its process, its disk and its clock. Faults may overlap. A process that
+// several of them keep down is started when the last one ends.
+
+type NodeFault = Exclude<
+  Extract<Fault, { node: unknown }>,
+  MembershipFault | { kind: 'isolate' | 'clients' | 'corrupt' }
+>;
+
+interface Target {
+  readonly machine: Machine;
+  readonly random: Random;
+}
+
+const everything = Number.MAX_SAFE_INTEGER;
+
+/** These keep the process down until they end. */
+const keepDown: readonly Fault['kind'][] = [
+  'kill',
+  'power-cut',
+  'restart',
+  'bit-flip',
+  'wipe',
+  'restore',
+  'disk-full',
+  'disk-failing',
+];
+
+class NodeFaults {
+  readonly #machines: Machines;
+  readonly #operator: Pick<Operator, 'mayLose'>;
+  /** Number of active faults that keep the process of a machine down. */
+  readonly #holds = new Map<Machine, number>();
+  #work: Promise<void>[] = [];
+
+  constructor(machines: Machines, operator: Pick<Operator, 'mayLose'>) {
+    this.#machines = machines;
+    this.#operator = operator;
+  }
+
+  /** Starts and stops of processes since the last call; null: none. */
+  takeWork(): Promise<void> | null {
+    if (this.#work.length === 0) return null;
+    const work = Promise.all(this.#work).then(() => undefined);
+    this.#work = [];
+    return work;
+  }
+
+  /** False when the fault makes no sense now, or would destroy the last majority of a group. */
+  isPossible(fault: Fault, machine: Machine): boolean {
+    switch (fault.kind) {
+      case 'kill':
+      case 'power-cut':
+        return machine.isRunning;
+      case 'bit-flip':
+      case 'wipe':
+      case 'restore':
+        return machine.isRunning && machine.diskSurvived && this.#operator.mayLose(machine);
+      case 'restart':
+        return machine.state === 'up' && !machine.isDraining;
+      case 'pause':
+        return machine.state === 'up';
+      case 'disk-full':
+      case 'disk-failing':
+        return !isGone(machine) && machine.disk.failure === null;
+      default:
+        return true;
+    }
+  }
+
+  start(fault: NodeFault, target: Target): void {
+    if (keepDown.includes(fault.kind)) this.#hold(target.machine, 1);
+    this.#start(fault, target);
+  }
+
+  #start(fault: NodeFault, { machine, random }: Target): void {
+    switch (fault.kind) {
+      case 'kill':
+        machine.kill(keptByKill(machine, random));
+        return;
+      case 'power-cut':
+        machine.cutPower({ logBytes: fault.tornBytes, stateBatches: fault.stateBatches });
+        return;
+      case 'restart':
+        machine.drain();
+        return;
+      case 'pause':
+        machine.pause();
+        return;
+      case 'skew':
+        machine.clock.skewMs += fault.ms;
+        return;
+      case 'clock-jump':
+        machine.clock.jump(fault.ms);
+        return;
+      case 'disk-slow':
+        machine.disk.slowedTicks += fault.delayMs / limits.tickMs;
+        return;
+      case 'disk-full':
+        machine.disk.fail('disk-full');
+        return;
+      case 'disk-failing':
+        machine.disk.fail('disk-failed');
+        return;
+      case 'bit-flip':
+        machine.kill(keptByKill(machine, random));
+        machine.flipBit(fault);
+        return;
+      case 'wipe':
+        machine.kill(keptByKill(machine, random));
+        machine.wipe();
+        return;
+      case 'restore':
+        machine.kill(keptByKill(machine, random));
+        machine.restore();
+    }
+  }
+
+  end(fault: NodeFault, { machine, random }: Target): void {
+    switch (fault.kind) {
+      case 'pause':
+        machine.resume({ clockFirst: random.chance(0.5) });
+        return;
+      case 'skew':
+        machine.clock.skewMs -= fault.ms;
+        return;
+      case 'disk-slow':
+        machine.disk.slowedTicks -= fault.delayMs / limits.tickMs;
+        return;
+      case 'clock-jump':
+        return;
+      case 'disk-full':
+      case 'disk-failing':
+        machine.disk.repair();
+        this.#release(machine);
+        return;
+      default:
+        this.#release(machine);
+    }
+  }
+
+  #hold(machine: Machine, by: 1 | -1): number {
+    const holds = (this.#holds.get(machine) ?? 0) + by;
+    this.#holds.set(machine, holds);
+    return holds;
+  }
+
+  #release(machine: Machine): void {
+    if (this.#hold(machine, -1) > 0) return;
+    const stopped = machine.isDraining ? machine.stop() : Promise.resolve();
+    this.#work.push(stopped.then(() => machine.start()));
+  }
+
+  /** Stops the processes that were asked to stop and have handed over their leaderships. */
+  stopDrained(): Promise<void> | null {
+    for (const machine of this.#machines.current) {
+      if (machine.isDrained) this.#work.push(machine.stop());
+    }
+    return this.takeWork();
+  }
+
+  /** In the calm, clocks are right and every process runs that can start. */
+  recover(machine: Machine): void {
+    machine.clock.reset();
+    this.#work.push(machine.start());
+  }
+}
+
+function isGone({ state, isMember }: Machine): boolean {
+  return state === 'refused' || !isMember;
+}
+
+/** A killed process loses buffered data, and any part of the current write may be on the disk. */
+function keptByKill(machine: Machine, random: Random): CrashOptions {
+  const share = random.below(3);
+  const logBytes = share === 0 ? 0 : share === 1 ? everything : random.between(1, 400);
+  return { logBytes, stateBatches: machine.disk.unsynced };
+}
+
+// Frames that a node must drop: from another cluster, from an unknown disk, and damaged or random
+// bytes. Their content would do harm if a node accepted it.
+
+const unknownStorage = storageId('00000000-0000-4000-a000-00000000dead');
+const noiseBytesMax = 300;
+/** An odd number cannot cancel out, and a checksum detects so few. */
+const flippedBits = [1, 3] as const;
+
+function foreignFrame({ from, stranger }: ForeignFrame): Uint8Array {
+  return stranger === 'cluster'
+    ? frameOf({ ...headerOf(from), clusterId: foreignCluster })
+    : frameOf({ ...headerOf(from), storageId: unknownStorage });
+}
+
+function garbageFrame({ from, content }: GarbageFrame, random: Random): Uint8Array {
+  if (content === 'noise') {
+    return Uint8Array.from({ length: random.between(0, noiseBytesMax) }, () => random.below(256));
+  }
+  const frame = frameOf(headerOf(from));
+  for (let flips = flippedBits[random.below(2)] ?? 1; flips > 0; flips--) {
+    const at = random.below(frame.length);
+    frame[at] = (frame[at] ?? 0) ^ (1 << random.below(8));
+  }
+  return frame;
+}
+
+function headerOf(sender: NodeId): PeerHeader {
+  return {
+    clusterId: simulatedCluster,
+    sender,
+    storageId: storageOf(sender),
+    incarnation: incarnation(4_000_000),
+  };
+}
+
+/** A heartbeat of a very high term, which every node that accepted it would follow. */
+function frameOf(header: PeerHeader): Uint8Array {
+  const message = {
+    kind: 'heartbeat',
+    term: term(1_000_000),
+    commitIndex: logIndex(0),
+    readRound: 0,
+    quiesce: false,
+  } as const;
+  return encodePeerFrame(header, [{ kind: 'group', group: controlGroup, message }]);
+}

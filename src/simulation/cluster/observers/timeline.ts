@@ -1,0 +1,101 @@
+// A simulated run as a timeline. Its nodes record themselves as real ones do (database/timeline/recorder.ts).
+
+import type { Input, Ready } from '../../../core/contract.ts';
+import type { NodeId } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import {
+  faultEvent,
+  type NodeCondition,
+  type TimelineEvent,
+} from '../../../database/timeline/event.ts';
+import type { Passage } from '../../../database/timeline/passage.ts';
+import { Recorder } from '../../../database/timeline/recorder.ts';
+import type { Plan, PlannedFault } from '../plans/plan.ts';
+import type { End, MachineView, Observer } from './observers.ts';
+
+export class TimelineObserver implements Observer {
+  readonly events: TimelineEvent[] = [];
+  readonly #recorders = new Map<NodeId, Recorder>();
+  readonly #names = new Set<NodeId>();
+  #tick = 1;
+  /** Events of one tick keep their order: each is a little later than the one before. */
+  #step = 0;
+
+  readonly #skippedMs: () => number;
+
+  /** `skippedMs`: time that has passed without ticks. */
+  constructor({ seed, partitions, pbft }: Plan, skippedMs = () => 0) {
+    this.#skippedMs = skippedMs;
+    this.events.push({
+      t: 0,
+      kind: 'opening',
+      source: 'simulated',
+      cluster: `seed ${seed}`,
+      epochMs: null,
+      partitions,
+      consensus: pbft === undefined ? 'raft' : 'pbft',
+    });
+  }
+
+  onStart({ name }: MachineView): void {
+    this.#names.add(name);
+    const emit = (event: TimelineEvent): void => void this.events.push(event);
+    this.#recorders.set(name, new Recorder({ node: name, now: () => this.#now(), emit }));
+    this.#onCondition(name, 'up');
+  }
+
+  onEnd({ name }: MachineView, how: End): void {
+    this.#onCondition(name, conditions[how]);
+  }
+
+  onStartRefused({ name, refusal }: MachineView): void {
+    this.#onCondition(name, 'crashed');
+    this.events.push({
+      t: this.#now(),
+      kind: 'note',
+      node: name,
+      text: `cannot start: ${refusal}`,
+    });
+  }
+
+  onInput({ name }: MachineView, input: Input): void {
+    this.#recorders.get(name)?.onInput(input);
+  }
+
+  onReady({ name, node, pbft }: MachineView, ready: Ready): void {
+    const recorded = node ?? pbft;
+    if (recorded !== null) this.#recorders.get(name)?.onReady(recorded, ready);
+  }
+
+  onFault({ id, fault }: PlannedFault, phase: 'start' | 'end'): void {
+    const t = this.#now();
+    const nodes = [...this.#names];
+    this.events.push(faultEvent({ t, id: String(id), phase, effect: fault, nodes }));
+    if (fault.kind === 'pause') this.#onCondition(fault.node, phase === 'start' ? 'paused' : 'up');
+  }
+
+  readonly tell = (passage: Passage): void => {
+    this.events.push({ t: this.#now(), kind: 'passage', passage });
+  };
+
+  onTick(tick: number): void {
+    this.#tick = tick + 1;
+    this.#step = 0;
+  }
+
+  #onCondition(node: NodeId, condition: NodeCondition): void {
+    this.events.push({ t: this.#now(), kind: 'condition', node, condition });
+  }
+
+  #now(): number {
+    this.#step += 1;
+    return this.#skippedMs() + limits.tickMs * (this.#tick + Math.min(0.999, this.#step / 10_000));
+  }
+}
+
+const conditions: Readonly<Record<End, NodeCondition>> = {
+  kill: 'killed',
+  stop: 'stopped',
+  fatal: 'crashed',
+  removed: 'removed',
+};

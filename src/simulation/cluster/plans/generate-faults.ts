@@ -1,0 +1,416 @@
+// Draws the faults of a run from its seed. This is swarm testing (Groce et al. 2012): each seed
+// omits some kinds of faults and makes others frequent, because a run with all kinds has too few of
+// each. Each kind has its own random stream.
+
+import { type NodeId, nodeId, type Tick, tick } from '../../../core/model/ids.ts';
+import { pick, type Random, shuffled } from '../../../core/model/random.ts';
+import {
+  type Fault,
+  type FaultKind,
+  type Isolate,
+  type MembershipFault,
+  type MessageKind,
+  membershipFaultKinds,
+} from '../../../database/faults/fault.ts';
+import {
+  drawFault,
+  type WorldFault,
+  type WorldKind,
+  worldKinds,
+} from '../../../verification/faults/generate-faults.ts';
+import type { PlannedFault } from './plan.ts';
+
+type FaultMix = Readonly<Partial<Record<FaultKind, number>>>;
+
+interface FaultDraw {
+  readonly random: Random;
+  readonly members: readonly NodeId[];
+  /** Duration of the faults. */
+  readonly ticks: number;
+  /** Disks that may be destroyed. A cluster that loses more cannot continue. */
+  readonly disksLostMax: number;
+}
+
+/** Minimum and maximum number in 10,000 ticks, in a run that has this kind. */
+const frequency: Readonly<Record<WorldKind, readonly [min: number, max: number]>> = {
+  kill: [3, 30],
+  'power-cut': [3, 30],
+  restart: [2, 12],
+  pause: [3, 20],
+  partition: [3, 20],
+  isolate: [3, 15],
+  slow: [3, 20],
+  flaky: [3, 20],
+  dup: [3, 20],
+  reorder: [3, 20],
+  drop: [3, 15],
+  clients: [3, 15],
+  skew: [2, 12],
+  'clock-jump': [2, 12],
+  'disk-slow': [3, 15],
+  'disk-full': [2, 8],
+  'disk-failing': [2, 8],
+  'bit-flip': [1, 3],
+  wipe: [1, 3],
+  restore: [1, 3],
+  'foreign-frame': [10, 60],
+  'garbage-frame': [10, 60],
+};
+
+/** The data of the node is gone for good. */
+export const diskLosses: readonly FaultKind[] = ['wipe', 'restore', 'bit-flip'];
+
+const perTicks = 10_000;
+const shareOfRuns = 0.5;
+const turnsMax = 4;
+
+/** The kinds of faults of a run, and the number of each in 10,000 ticks. */
+export function drawMix(random: Random): FaultMix {
+  const mix: Partial<Record<FaultKind, number>> = {};
+  for (const kind of worldKinds) {
+    const stream = random.stream(kind);
+    const [min, max] = frequency[kind];
+    if (stream.chance(shareOfRuns)) mix[kind] = stream.between(min, max);
+  }
+  return { ...mix, ...drawMembershipMix(random.stream('membership')) };
+}
+
+export function drawFaults(draw: FaultDraw, mix: FaultMix): PlannedFault[] {
+  const faults = worldKinds.flatMap((kind, number) =>
+    drawKind(draw, kind, mix[kind] ?? 0).map(
+      ({ fault, turn }, at): PlannedFault => ({ id: 1000 * (number + 1) + at, turn, fault }),
+    ),
+  );
+  let disksLost = 0;
+  return inOrder(faults).filter(({ fault: { kind } }) => {
+    if (!diskLosses.includes(kind)) return true;
+    disksLost += 1;
+    return disksLost <= draw.disksLostMax;
+  });
+}
+
+/** By time. */
+export function inOrder(faults: readonly PlannedFault[]): PlannedFault[] {
+  return [...faults].sort((a, b) => a.fault.at - b.fault.at || a.id - b.id);
+}
+
+function drawKind(draw: FaultDraw, kind: WorldKind, rate: number): Omit<PlannedFault, 'id'>[] {
+  const random = draw.random.stream(kind);
+  const found: Omit<PlannedFault, 'id'>[] = [];
+  if (rate === 0) return found;
+  const gap = Math.max(1, Math.floor(perTicks / rate));
+  for (let at = random.between(1, 2 * gap); at < draw.ticks; at += random.between(1, 2 * gap)) {
+    const turn = random.chance(0.5) ? 0 : random.between(1, turnsMax);
+    const fault = drawFault(random, { kind, at: tick(at), members: draw.members });
+    for (const each of [fault, ...companions(random, fault, draw.members)]) {
+      found.push({ turn, fault: each });
+    }
+  }
+  return found;
+}
+
+/** Faults that start together, on several nodes. */
+function companions(
+  random: Random,
+  fault: WorldFault,
+  members: readonly NodeId[],
+): readonly WorldFault[] {
+  switch (fault.kind) {
+    case 'kill':
+    case 'power-cut':
+    case 'restart':
+    case 'pause': {
+      if (!random.chance(0.2)) return [];
+      const others = members.filter((node) => node !== fault.node && random.chance(0.7));
+      return others.map((node) => ({ ...fault, node }));
+    }
+    default:
+      return [];
+  }
+}
+
+// Draws the changes of the cluster in a run; two in five runs have none. New members get the next
+// number as name, and sometimes a name that exists. Any node may leave or be replaced.
+
+type MembershipKind = MembershipFault['kind'];
+type Mix = Readonly<Partial<Record<FaultKind, number>>>;
+
+interface MembershipDraw {
+  readonly random: Random;
+  /** Initial members. */
+  readonly members: readonly NodeId[];
+  readonly ticks: number;
+  readonly replicationFactor: number;
+}
+
+const changeFrequency: Readonly<Record<MembershipKind, readonly [min: number, max: number]>> = {
+  join: [4, 14],
+  leave: [3, 12],
+  replace: [3, 9],
+  configure: [3, 9],
+  revive: [6, 20],
+};
+
+const shareWithChanges = 0.5;
+const shareOfKinds = 0.6;
+/** Maximum number of new names. */
+const newcomersMax = 4;
+const replicationFactorMax = 5;
+const firstId = 100_000;
+const firstReturnId = 110_000;
+
+function drawMembershipMix(random: Random): Mix {
+  const mix: Partial<Record<MembershipKind, number>> = {};
+  if (!random.chance(shareWithChanges)) return mix;
+  for (const kind of membershipFaultKinds) {
+    const stream = random.stream(kind);
+    const [min, max] = changeFrequency[kind];
+    if (stream.chance(shareOfKinds)) mix[kind] = stream.between(min, max);
+  }
+  return mix;
+}
+
+export function drawMembership(draw: MembershipDraw, mix: Mix): PlannedFault[] {
+  const newcomers = new Newcomers(draw.members);
+  const planned: PlannedFault[] = [];
+  for (const [number, kind] of membershipFaultKinds.entries()) {
+    const random = draw.random.stream(kind);
+    let id = firstId + 1000 * number;
+    for (const at of times(random, { rate: mix[kind] ?? 0, ticks: draw.ticks })) {
+      const turn = random.chance(0.5) ? 0 : random.between(1, turnsMax);
+      for (const fault of drawMembershipFaults(random, { kind, at, draw, newcomers })) {
+        planned.push({ id: id++, turn, fault });
+      }
+    }
+  }
+  if (planned.length > 0) {
+    const returns = drawReturns({ ...draw, random: draw.random.stream('return') });
+    const churn = drawChurn({ ...draw, random: draw.random.stream('churn') });
+    for (const [at, fault] of [...returns, ...churn].entries()) {
+      planned.push({ id: firstReturnId + at, turn: 0, fault });
+    }
+  } else {
+    // Other changes would delay the replacement until the stale member has caught up.
+    const election = drawStaleElection({ ...draw, random: draw.random.stream('votes') });
+    planned.push(...election.map((fault, at) => ({ id: firstReturnId + at, turn: 0, fault })));
+  }
+  return planned.filter(({ fault }) => fault.at < draw.ticks);
+}
+
+function times(random: Random, { rate, ticks }: { rate: number; ticks: number }): number[] {
+  if (rate === 0) return [];
+  const gap = Math.floor(perTicks / rate);
+  const found: number[] = [];
+  for (let at = random.between(1, gap); at < ticks; at += random.between(1, 2 * gap)) {
+    found.push(at);
+  }
+  return found;
+}
+
+interface Place {
+  readonly kind: MembershipKind;
+  readonly at: number;
+  readonly draw: MembershipDraw;
+  readonly newcomers: Newcomers;
+}
+
+/** Sometimes two nodes join and another one leaves at the same time. */
+function drawMembershipFaults(
+  random: Random,
+  place: Place,
+): readonly (MembershipFault | Isolate)[] {
+  const { kind, newcomers } = place;
+  const at = tick(place.at);
+  const anyNode = (): NodeId => pick(random, newcomers.names);
+  const join = (): MembershipFault => ({
+    kind: 'join',
+    at,
+    node: newcomers.next(random),
+    zone: pick(random, ['', '', 'a', 'b']),
+  });
+  const leave = (): MembershipFault => ({
+    kind: 'leave',
+    at,
+    node: anyNode(),
+    force: random.chance(0.3),
+  });
+  switch (kind) {
+    case 'join':
+      return random.chance(0.3) ? [join(), join(), leave()] : [join()];
+    case 'leave':
+      return random.chance(0.2) ? [leave(), leave()] : withIsolation(random, leave());
+    case 'replace':
+    case 'revive':
+      return [{ kind, at, node: anyNode() }];
+    case 'configure':
+      return drawSettingsChanges(random, place);
+  }
+}
+
+/** The leaving node may be isolated for a while, with writes that no other node has. */
+function withIsolation(
+  random: Random,
+  leave: MembershipFault,
+): readonly (MembershipFault | Isolate)[] {
+  if (leave.kind !== 'leave' || !random.chance(0.4)) return [leave];
+  const at = tick(leave.at + random.between(0, 40));
+  const lasts = random.between(20, 500);
+  return [leave, { kind: 'isolate', at, node: leave.node, breaks: random.chance(0.4), for: lasts }];
+}
+
+/** The settings may change again before the first change has been carried out. */
+function drawSettingsChanges(random: Random, { at }: Place): readonly MembershipFault[] {
+  const first: MembershipFault = { kind: 'configure', at: tick(at), ...drawSettings(random) };
+  if (!random.chance(0.4)) return [first];
+  const later = tick(at + random.between(5, 80));
+  return [first, { kind: 'configure', at: later, ...drawSettings(random) }];
+}
+
+function drawSettings(random: Random) {
+  const isOfCopies = random.chance(0.8);
+  return {
+    replicationFactor: isOfCopies ? random.between(1, replicationFactorMax) : null,
+    deadNodeTimeoutMs: isOfCopies ? null : random.between(600, 6000),
+  };
+}
+
+class Newcomers {
+  readonly #known: NodeId[];
+  readonly #most: number;
+
+  constructor(members: readonly NodeId[]) {
+    this.#known = [...members];
+    this.#most = members.length + newcomersMax;
+  }
+
+  get names(): readonly NodeId[] {
+    return this.#known;
+  }
+
+  /** A new name, or one that exists or existed before. */
+  next(random: Random): NodeId {
+    const isKnown = random.chance(0.15) || this.#known.length >= this.#most;
+    if (isKnown) return pick(random, this.#known);
+    const name = nodeId(`node${this.#known.length + 1}`);
+    this.#known.push(name);
+    return name;
+  }
+}
+
+/** With one node gone and one paused, a majority must remain. */
+const membersMin = 5;
+const shareOfReturns = 0.8;
+const returnsMax = 3;
+const asleepTicksMax = 700;
+/** Ticks after the request to leave. A join is refused while the old member is still there. */
+const joinsAfter = [150, 225, 300, 375, 450];
+
+/**
+ * A member leaves and joins again under the same name with a new disk, while another node is paused
+ * and isolated. When that node resumes, it reaches only one of the others at first. It may still
+ * lead groups in whose configuration the name stands for the old disk, and must not count the new
+ * one (docs/internals/decisions/008). Faults that are drawn independently almost never lead there.
+ */
+function drawReturns(draw: {
+  readonly random: Random;
+  /** Initial members. */
+  readonly members: readonly NodeId[];
+  readonly ticks: number;
+}): readonly Fault[] {
+  const { random, members, ticks } = draw;
+  if (members.length < membersMin || !random.chance(shareOfReturns)) return [];
+  const times = Array.from({ length: random.between(1, returnsMax) }, () => {
+    return tick(random.between(1, Math.max(1, ticks - asleepTicksMax)));
+  });
+  return times.flatMap((at) => drawReturn(random, members, at));
+}
+
+function drawReturn(random: Random, members: readonly NodeId[], at: Tick): readonly Fault[] {
+  const [node, sleeper, witness, ...others] = shuffled(random, members);
+  if (node === undefined || sleeper === undefined || witness === undefined) return [];
+  const asleep = { at, for: random.between(400, asleepTicksMax) };
+  const silence = { kind: 'flaky', at, share: 1, for: asleep.for + 100 } as const;
+  const between = { from: others, to: [sleeper], oneWay: false };
+  return [
+    { kind: 'leave', at, node, force: true },
+    ...joinsAfter.map((after) => ({ kind: 'join', at: tick(at + after), node, zone: '' }) as const),
+    { kind: 'pause', node: sleeper, ...asleep },
+    { kind: 'isolate', node: sleeper, breaks: true, ...asleep },
+    { ...silence, ...between },
+  ];
+}
+
+const shareOfChurns = 0.4;
+
+/**
+ * The number of copies falls and rises again and again, so that replicas leave their groups and come back as
+ * voters. Meanwhile snapshots get lost, frames arrive late, and writes at `one` are offered in another order.
+ */
+function drawChurn(draw: {
+  readonly random: Random;
+  readonly members: readonly NodeId[];
+  readonly ticks: number;
+}): readonly Fault[] {
+  const { random, members, ticks } = draw;
+  if (!random.chance(shareOfChurns)) return [];
+  const faults: Fault[] = [];
+  const begin = random.between(1, Math.max(1, Math.floor(ticks / 2)));
+  let at = begin;
+  for (let change = 0; change < 8 && at < ticks; change++) {
+    const replicationFactor = change % 2 === 0 ? random.between(1, 2) : members.length;
+    const settings = { replicationFactor, deadNodeTimeoutMs: null };
+    faults.push({ kind: 'configure', at: tick(at), ...settings });
+    at += random.between(60, 250);
+  }
+  const from = shuffled(random, members).slice(Math.floor(members.length / 2));
+  const links = { from, to: [], oneWay: false };
+  for (const message of ['install-snapshot', 'propose-merge'] as const) {
+    const start = random.between(begin, Math.max(begin, at - 100));
+    faults.push({ kind: 'drop', at: tick(start), for: random.between(50, 300), message, ...links });
+  }
+  const late = { share: 0.3, windowMs: 300, ...links };
+  return [...faults, { kind: 'reorder', at: tick(begin), for: at - begin, ...late }];
+}
+
+const shareOfStaleElections = 0.4;
+/** Time to give every node a replica of every group. */
+const spreadTicks = 300;
+const staleTicks = 1200;
+/** Ticks after the stale member has heard its last leader. */
+const rejoinsAfter = [150, 250, 350, 450, 550, 650];
+const silencesAfter = [550, 800, 1050];
+const silenceTicks = 150;
+
+/**
+ * A stale member campaigns while a replaced node is still empty (docs/internals/decisions/007 and 008).
+ * One node hears no leader, so it keeps its old configurations, and may itself be removed in the
+ * meantime. Another node leaves, joins again with a new disk, and gets no snapshot. From time to time it
+ * hears no leader either, so that no lease keeps it from voting.
+ */
+function drawStaleElection({ random, members, ticks }: MembershipDraw): readonly Fault[] {
+  if (members.length < membersMin || !random.chance(shareOfStaleElections)) return [];
+  const [node, stale] = shuffled(random, members);
+  if (node === undefined || stale === undefined) return [];
+  const begin = spreadTicks + random.between(1, Math.max(1, ticks - staleTicks - spreadTicks));
+  const after = (delay: number) => tick(begin + delay);
+  const drop = (on: NodeId, delay: number, lasts: number, ...messages: MessageKind[]) => {
+    const link = { from: [on], to: [], oneWay: false, at: after(delay), for: lasts };
+    return messages.map((message): Fault => ({ kind: 'drop', message, ...link }));
+  };
+  const sometimes = (...faults: Fault[]) => (random.chance(0.5) ? faults : []);
+  const everywhere = { replicationFactor: members.length, deadNodeTimeoutMs: null };
+  return [
+    // Otherwise the replacement waits for the stale member whenever that is to take over a replica.
+    { kind: 'configure', at: after(-spreadTicks), ...everywhere },
+    // A restart ends its leaderships, and makes it campaign in idle groups too.
+    { kind: 'kill', at: after(0), node: stale, for: 10 },
+    ...drop(stale, 0, staleTicks, 'append', 'heartbeat', 'install-snapshot', 'not-a-member'),
+    ...sometimes({ kind: 'leave', at: after(random.between(20, 600)), node: stale, force: true }),
+    { kind: 'leave', at: after(20), node, force: true },
+    // The leaving node may keep its replicas for a while, and may find no successor as a leader.
+    ...sometimes(...drop(node, 0, random.between(100, 400), 'not-a-member', 'timeout-now')),
+    ...rejoinsAfter.map((delay): Fault => ({ kind: 'join', at: after(delay), node, zone: '' })),
+    ...drop(node, 0, staleTicks, 'install-snapshot'),
+    ...silencesAfter.flatMap((delay) => drop(node, delay, silenceTicks, 'append', 'heartbeat')),
+  ];
+}

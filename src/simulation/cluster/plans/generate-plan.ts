@@ -1,0 +1,287 @@
+// Draws a plan from a seed: the size of the cluster, its limits, network and disks, the faults, and
+// the operations of the clients. Each part has its own random stream, so a change in one does not
+// affect the others.
+
+import { liarsMax } from '../../../core/model/configuration.ts';
+import { featureLevelOfThisBuild, features } from '../../../core/model/control-row.ts';
+import { tick } from '../../../core/model/ids.ts';
+import { type Bounds, limits } from '../../../core/model/limits.ts';
+import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
+import type { PbftBounds } from '../../../core/pbft/contract.ts';
+import { corruptions } from '../../../database/faults/fault.ts';
+import { memberNames, namesOf } from '../machines/initial-cluster.ts';
+import { diskLosses, drawFaults, drawMembership, drawMix, inOrder } from './generate-faults.ts';
+import { classOf, drawOperations } from './generate-operations.ts';
+import type {
+  Clocks,
+  DiskDelay,
+  NetworkConditions,
+  Pace,
+  Plan,
+  PlannedFault,
+  PlannedOperation,
+} from './plan.ts';
+
+export interface DrawOptions {
+  /** Default: Raft. */
+  readonly consensus?: 'pbft';
+  /** Default: 3 or 5, drawn. */
+  readonly nodes?: number;
+  readonly ticks?: number;
+  /** `fixed`: no node joins, leaves or is replaced. Everything else remains the same. */
+  readonly members?: MembersDrawn;
+}
+
+export type MembersDrawn = 'drawn' | 'fixed';
+export const membersDrawn: readonly MembersDrawn[] = ['drawn', 'fixed'];
+
+/** Clock errors of most runs. */
+export const smallClockErrors: Clocks = { offMsMax: 25_000, clientsOffMs: [] };
+
+/** Ten minutes, so that no node is declared lost in a run without membership changes. */
+export const deadNodeTimeoutMs = 600_000;
+/** Half a minute of virtual time, which is enough for dozens of faults. */
+const ticksUsual = 3000;
+
+export function drawPlan(seed: string, options: DrawOptions = {}): Plan {
+  const random = seededRandom(`${seed}/plan`);
+  const shape = random.stream('shape');
+  // Drawn even when the number is given, so that the rest of the plan does not depend on that.
+  const drawn = shape.chance(0.5) ? 3 : 5;
+  const nodes = options.nodes ?? drawn;
+  const ticks = options.ticks ?? ticksUsual;
+  const replicationFactor = nodes >= 5 && shape.chance(0.4) ? 5 : Math.min(3, nodes);
+  const members = memberNames(nodes);
+  const mix = drawMix(random.stream('mix'));
+  const changes = drawMembership(
+    { random: random.stream('membership'), members, ticks, replicationFactor },
+    mix,
+  );
+  const membership = options.members === 'fixed' ? [] : changes;
+  const isElastic = membership.length > 0;
+  const clocks = drawClocks(random.stream('clocks'));
+  const faults = drawFaults(
+    {
+      random: random.stream('faults'),
+      members: namesOf({ nodes, faults: membership }),
+      ticks,
+      disksLostMax: Math.floor((replicationFactor - 1) / 2),
+    },
+    mix,
+  );
+  return {
+    schema: 1,
+    seed,
+    nodes,
+    ticks,
+    partitions: shape.between(1, 4),
+    replicationFactor,
+    resolver: 'lww',
+    leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
+    ...drawSettings(random.stream('temper'), isElastic),
+    limits: drawBounds(random.stream('bounds')),
+    network: drawNetwork(random.stream('network')),
+    disk: drawDisk(random.stream('disk')),
+    pace: drawPace(random.stream('pace')),
+    clocks,
+    mix,
+    faults: inOrder([
+      ...(clocks === smallClockErrors ? faults : faults.map(withLargeClockError)),
+      ...membership,
+    ]),
+    operations: drawOperations({ random: random.stream('operations'), members, ticks }),
+  };
+}
+
+/** When dead nodes are declared lost, and the initial feature level. */
+function drawSettings(
+  random: Random,
+  isElastic: boolean,
+): Pick<Plan, 'deadNodeTimeoutMs' | 'featureLevel'> {
+  const isShort = random.chance(0.4);
+  const shortMs = random.between(600, 6000);
+  const isOld = random.chance(0.2);
+  return {
+    deadNodeTimeoutMs: isElastic && isShort ? shortMs : deadNodeTimeoutMs,
+    featureLevel: isElastic && isOld ? features.baseline : featureLevelOfThisBuild,
+  };
+}
+
+function drawNetwork(random: Random): NetworkConditions {
+  const delayMin = random.chance(0.6) ? 0 : random.between(0, 2);
+  const some = (share: number, percent: number) =>
+    random.chance(share) ? random.between(1, percent) / 100 : 0;
+  return {
+    delayMin,
+    delayMax: delayMin + random.between(0, random.chance(0.7) ? 2 : 6),
+    loss: some(0.4, 5),
+    dup: some(0.4, 10),
+    reorder: some(0.4, 20),
+  };
+}
+
+function drawDisk(random: Random): DiskDelay {
+  const usual = random.chance(0.6) ? 0 : random.between(0, 1);
+  const spread = random.between(0, 3);
+  // With slow disks, more is in progress when a fault happens. But two writes must take less than
+  // an election timeout, or no leader could remain.
+  const extra = random.chance(0.15) ? random.between(2, 4) : 0;
+  return { delayMin: usual + extra, delayMax: usual + spread + 2 * extra };
+}
+
+function drawPace(random: Random): Pace {
+  return { lazy: random.chance(0.5) ? 0 : random.between(5, 60) / 100 };
+}
+
+const hourMs = 3_600_000;
+const farMs = 6 * hourMs;
+/** So far ahead that nodes refuse the writes of the client (`clock-ahead`). */
+const refusedMs = 60 * 24 * hourMs;
+/** Maximum of generate-operations.ts. */
+const clientsMax = 8;
+
+/** In some runs the clocks of nodes and clients are wrong by hours. */
+function drawClocks(random: Random): Clocks {
+  if (!random.chance(0.3)) return smallClockErrors;
+  const drawOffset = () => (random.chance(0.4) ? random.between(-farMs, farMs) : 0);
+  const clientsOffMs = Array.from({ length: clientsMax }, drawOffset);
+  if (random.chance(0.2)) clientsOffMs[0] = refusedMs;
+  return { offMsMax: farMs, clientsOffMs };
+}
+
+/** Makes the clock errors 1000 times larger. */
+function withLargeClockError(planned: PlannedFault): PlannedFault {
+  const { fault } = planned;
+  if (fault.kind !== 'skew' && fault.kind !== 'clock-jump') return planned;
+  return { ...planned, fault: { ...fault, ms: 1000 * fault.ms } };
+}
+
+/** Each limit is small in some runs and has its usual value in the others. */
+function drawBounds(random: Random): Partial<Bounds> {
+  const drawn: Partial<Record<keyof Bounds, number>> = {};
+  for (const [name, [min, max]] of Object.entries(smallLimits) as [keyof Bounds, Range][]) {
+    const stream = random.stream(name);
+    if (stream.chance(alwaysSmall.includes(name) ? 0.9 : 0.4))
+      drawn[name] = stream.between(min, max);
+  }
+  const trailing = drawn.logEntriesTrailing ?? limits.logEntriesTrailing;
+  const most = drawn.logEntriesMax ?? limits.logEntriesMax;
+  return { ...drawn, logEntriesTrailing: Math.min(trailing, most) };
+}
+
+type Range = readonly [min: number, max: number];
+
+/** These make snapshots and recovery frequent, so they are small in most runs. */
+const alwaysSmall: readonly (keyof Bounds)[] = [
+  'logEntriesMax',
+  'logEntriesTrailing',
+  'stateSaveTicks',
+  'snapshotChunkBytes',
+  'stableTicks',
+];
+
+/** Every limit that a plan may change, with the range of its small values. */
+export const smallLimits: Readonly<Record<keyof Bounds, Range>> = {
+  appendBytesMax: [100, 4000],
+  appendsInFlightMax: [1, 8],
+  bulkBytesMin: [50, 3000],
+  uncommittedBytesMax: [1000, 20_000],
+  proposedBytesMax: [200, 4000],
+  waitingBytesMax: [400, 8000],
+  logEntriesMax: [2, 24],
+  logBytesMax: [2000, 40_000],
+  logEntriesTrailing: [0, 8],
+  nodeLogBytesMax: [3000, 60_000],
+  snapshotChunkBytes: [60, 1200],
+  pendingReadsMax: [1, 10],
+  readRoundsInFlightMax: [1, 3],
+  pendingRequestsMax: [3, 30],
+  journalWritesMax: [3, 30],
+  journalBytesMax: [500, 20_000],
+  sessionsMax: [1, 5],
+  sessionResultsMax: [2, 20],
+  sessionResultBytesMax: [200, 4000],
+  sessionIdleMs: [2000, 60_000],
+  conflictsMax: [1, 6],
+  conflictBytesMax: [50, 2000],
+  vectorOriginsMax: [1, 4],
+  preparedMax: [1, 6],
+  decidedMax: [1, 6],
+  marksMax: [1, 3],
+  changeBytesMax: [1000, 40_000],
+  scanEntriesMax: [1, 6],
+  scanBytesMax: [50, 2000],
+  stateSaveTicks: [2, 40],
+  stateRowsMax: [2, 200],
+  movesMax: [1, 4],
+  moveBytesMax: [1, 4000],
+  stableTicks: [5, 200],
+};
+
+// Draws the plan of a PBFT cluster: up to f of its 3f + 1 nodes lie, while all kinds of other faults happen.
+
+/** Draws the plan of a Raft or a PBFT cluster. */
+export function drawAnyPlan(seed: string, options: DrawOptions = {}): Plan {
+  return options.consensus === 'pbft' ? drawPbftPlan(seed, options) : drawPlan(seed, options);
+}
+
+function drawPbftPlan(seed: string, options: DrawOptions = {}): Plan {
+  const random = seededRandom(`${seed}/pbft`);
+  const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);
+  const plan = drawPlan(seed, { ...options, nodes, members: 'fixed' });
+  const faultyMax = liarsMax(nodes);
+  // A lost disk is like a liar that stays silent for good.
+  const liars = random.chance(0.7) ? faultyMax : random.between(0, faultyMax);
+  let disksLost = 0;
+  const faults = plan.faults.filter(({ fault: { kind } }) => {
+    if (!diskLosses.includes(kind)) return true;
+    disksLost += 1;
+    return disksLost <= faultyMax - liars;
+  });
+  return {
+    ...plan,
+    partitions: 1,
+    replicationFactor: memberNames(nodes).length,
+    pbft: drawPbftBounds(random.stream('bounds')),
+    faults: inOrder([...faults, ...drawLies(random.stream('lies'), plan, liars)]),
+    operations: plan.operations.filter(isSupported).map(atQuorum),
+  };
+}
+
+/** The liars stay the same, because a node that has lied may have broken a promise. */
+function drawLies(random: Random, { nodes, ticks }: Plan, liars: number): PlannedFault[] {
+  const names = [...memberNames(nodes)];
+  const faults: PlannedFault[] = [];
+  for (let i = 0; i < liars; i++) {
+    // The first one begins as the primary, whose lies are the most dangerous.
+    const [node] = names.splice(random.chance(0.4) ? 0 : random.below(names.length), 1);
+    for (let at = random.between(1, 500); node && at < ticks; at += random.between(50, 1500)) {
+      const how = random.chance(0.4) ? 'equivocate' : pick(random, corruptions);
+      const fault = { kind: 'corrupt', node, how, at: tick(at), for: random.between(20, 1500) };
+      faults.push({ id: 1_000_000 + faults.length, turn: 0, fault } as PlannedFault);
+    }
+  }
+  return faults;
+}
+
+/** Small limits make checkpoints and copies of the state frequent. */
+function drawPbftBounds(random: Random): PbftBounds {
+  return {
+    batchRequestsMax: random.between(1, 8),
+    batchBytesMax: random.between(200, 20_000),
+    waitingMax: random.between(4, 40),
+    batchesInFlightMax: random.between(1, 4),
+    checkpointBatches: random.between(2, 16),
+    patienceTicks: random.between(20, 60),
+    repeatTicks: random.between(5, 15),
+  };
+}
+
+function isSupported({ kind, key }: PlannedOperation): boolean {
+  if (kind === 'transaction' || kind === 'guarded' || kind === 'watch') return false;
+  return kind === 'scan' || ['register', 'list', 'counter', 'mixed'].includes(classOf(key));
+}
+
+function atQuorum(operation: PlannedOperation): PlannedOperation {
+  return { ...operation, via: 'leader', consistency: 'quorum' };
+}

@@ -1,0 +1,119 @@
+// A run as data: everything that it depends on, in plain JSON. The same plan gives the same run,
+// bit for bit, and removing a fault or an operation does not change the others.
+//
+//   seed ─► drawPlan ─► Plan ─► simulate ─► Outcome
+//                        ▲ shrinking removes faults and operations
+
+import type { ConflictRules, Leaders, Settings } from '../../../core/model/control-row.ts';
+import type { NodeId, Tick } from '../../../core/model/ids.ts';
+import type { Bounds } from '../../../core/model/limits.ts';
+import type { Consistency } from '../../../core/model/operation.ts';
+import type { PbftBounds } from '../../../core/pbft/contract.ts';
+import type { Fault, FaultKind } from '../../../database/faults/fault.ts';
+
+export interface Plan {
+  readonly schema: 1;
+  readonly seed: string;
+  readonly nodes: number;
+  /** Duration of the faults. Afterwards everything must complete. */
+  readonly ticks: number;
+  readonly partitions: number;
+  readonly replicationFactor: number;
+  readonly resolver: Settings['resolver'];
+  readonly leaders: Leaders;
+  /** A member that is dead for longer is declared lost. */
+  readonly deadNodeTimeoutMs: number;
+  /** Initial feature level of the cluster (core/model/control-row.ts). */
+  readonly featureLevel: number;
+  /** Differences from core/model/limits.ts. Small limits make rare situations frequent. */
+  readonly limits: Partial<Bounds>;
+  /** Default: the rules for the keys of drawn operations. */
+  readonly conflicts?: ConflictRules;
+  /** Present: the nodes agree by PBFT, with these limits. */
+  readonly pbft?: PbftBounds;
+  readonly network: NetworkConditions;
+  readonly disk: DiskDelay;
+  readonly pace: Pace;
+  readonly clocks: Clocks;
+  /** Frequency of each kind of fault when the faults were drawn. Only for information. */
+  readonly mix: Readonly<Partial<Record<FaultKind, number>>>;
+  readonly faults: readonly PlannedFault[];
+  readonly operations: readonly PlannedOperation[];
+}
+
+/** The network without faults. */
+export interface NetworkConditions {
+  /** Minimum and maximum delay of a frame, in ticks. */
+  readonly delayMin: number;
+  readonly delayMax: number;
+  /** Shares of frames that are lost, duplicated and reordered, 0..1. */
+  readonly loss: number;
+  readonly dup: number;
+  readonly reorder: number;
+}
+
+/** Duration of a disk write without faults, in ticks. */
+export interface DiskDelay {
+  readonly delayMin: number;
+  readonly delayMax: number;
+}
+
+/** How often processes get the processor. */
+export interface Pace {
+  /** Share of the turns in which a process with work must wait, 0..1. */
+  readonly lazy: number;
+}
+
+export interface Clocks {
+  /** Largest error of a node's clock. */
+  readonly offMsMax: number;
+  /** Clock errors of the clients, starting with client 1. Other clients have the right time. */
+  readonly clientsOffMs: readonly number[];
+}
+
+export interface PlannedFault {
+  /** Unique in its plan. Names the random stream of the fault. */
+  readonly id: number;
+  /** Turn of the first tick at which the fault starts; 0: before any message arrives. */
+  readonly turn: number;
+  readonly fault: Fault;
+}
+
+export type OperationKind =
+  | 'read'
+  | 'write'
+  | 'cas'
+  | 'append'
+  | 'delete'
+  | 'increment'
+  | 'scan'
+  /** See operation-run.ts. */
+  | 'transaction'
+  /** See operation-run.ts. */
+  | 'guarded'
+  | 'watch';
+
+export interface PlannedOperation {
+  /** Unique in its plan. Names the random stream of the operation. */
+  readonly id: number;
+  /** Start of the operation, or later if the client is busy. */
+  readonly at: Tick;
+  /** From 1. */
+  readonly client: number;
+  /**
+   * The only node that the client may ask; `leader`: it chooses, which is the leader if it is
+   * known.
+   */
+  readonly via: NodeId | 'leader';
+  readonly kind: OperationKind;
+  /** For a scan or watch: the prefix. For a transaction: all keys, separated by spaces. */
+  readonly key: string;
+  /**
+   * The new value, the appended text, the increment, or the steps of a transaction; null for other
+   * operations.
+   */
+  readonly value: string | null;
+  readonly consistency: Consistency;
+  /** Timeout of each request to the library, which retries within this time. */
+  readonly timeoutTicks: number;
+}

@@ -1,0 +1,232 @@
+// A simulated cluster as a stage for scenarios and workloads, with all invariants of the simulator and its
+// checks at the end.
+
+import { assert } from '../../core/model/assert.ts';
+import type { ConsensusName } from '../../core/model/configuration.ts';
+import { featureLevelOfThisBuild } from '../../core/model/control-row.ts';
+import { nodeId, tick } from '../../core/model/ids.ts';
+import { pbftBounds } from '../../core/pbft/contract.ts';
+import type { Db } from '../../database/client/api.ts';
+import type { Effect, Fault, LiveEffect } from '../../database/faults/fault.ts';
+import type { Tell } from '../../database/timeline/passage.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { playScenario } from '../../verification/scenarios/player.ts';
+import type { Heading, Scenario } from '../../verification/scenarios/scenario.ts';
+import {
+  leaderOf,
+  placementOf,
+  repeatUntil,
+  type Stage,
+  type StageAction,
+} from '../../verification/system-under-test.ts';
+import type { Checks } from './checks/checks.ts';
+import type { World } from './environment.ts';
+import { memberNames } from './machines/initial-cluster.ts';
+import type { Machine } from './machines/machine.ts';
+import type { Observer } from './observers/observers.ts';
+import { type Outcome, Violation } from './outcome.ts';
+import { deadNodeTimeoutMs } from './plans/generate-plan.ts';
+import type { Plan } from './plans/plan.ts';
+import { simulate } from './simulator.ts';
+
+/** Ten minutes. A scenario that takes longer is stuck. */
+const ticksMax = 60_000;
+const readyMsMax = 30_000;
+const day = 24 * 3_600_000;
+
+const noChecks: Checks = {
+  observers: [],
+  openWork: () => null,
+  checkEnd: () => undefined,
+  coverage: () => ({}),
+};
+
+/** A scenario or a lesson. */
+export interface Script extends Heading, Pick<Plan, 'conflicts'> {
+  readonly play: (stage: Stage, tell: Tell) => Promise<unknown>;
+  readonly skipsInvariants?: boolean;
+}
+
+export function scriptOf(scenario: Scenario): Script {
+  return {
+    ...scenario,
+    play: (stage, tell) => playScenario(scenario, stage, tell, { isFresh: true }),
+  };
+}
+
+/** The seed determines the delays of the network and the disks, and all randomness of the nodes. */
+export function simulateScript(
+  script: Script,
+  seed: string,
+  tell: Tell,
+  observer: Observer = {},
+): Promise<Outcome> {
+  const play = async (stage: Stage): Promise<void> => {
+    try {
+      // As after `dsys up`.
+      await repeatUntil(stage, readyMsMax, () => leaderOf(stage), Boolean);
+      await script.play(stage, tell);
+    } catch (cause) {
+      throw cause instanceof DsysError ? new Violation('expectation', cause.message) : cause;
+    }
+  };
+  return onSimulatedStage(
+    planOf(script, seed),
+    play,
+    observer,
+    script.skipsInvariants ? noChecks : undefined,
+  );
+}
+
+export function onSimulatedStage(
+  plan: Plan,
+  work: (stage: Stage) => Promise<void>,
+  observer: Observer = {},
+  checks?: Checks,
+): Promise<Outcome> {
+  const consensus = plan.pbft === undefined ? 'raft' : 'pbft';
+  const script = (world: World) => work(new SimulatedStage(world, consensus, observer));
+  return simulate(plan, { script, observers: [observer], checks });
+}
+
+export function planOf(
+  { nodes, consensus, conflicts = {} }: Pick<Script, 'nodes' | 'consensus' | 'conflicts'>,
+  seed: string,
+): Plan {
+  const isPbft = consensus === 'pbft';
+  return {
+    schema: 1,
+    seed,
+    nodes,
+    ticks: ticksMax,
+    partitions: isPbft ? 1 : 4,
+    replicationFactor: isPbft ? nodes : Math.min(3, nodes),
+    ...(isPbft && { pbft: pbftBounds }),
+    resolver: 'lww',
+    conflicts,
+    leaders: 'together',
+    deadNodeTimeoutMs,
+    featureLevel: featureLevelOfThisBuild,
+    limits: {},
+    network: { delayMin: 0, delayMax: 2, loss: 0, dup: 0, reorder: 0 },
+    disk: { delayMin: 0, delayMax: 1 },
+    pace: { lazy: 0 },
+    clocks: { offMsMax: day, clientsOffMs: [] },
+    mix: {},
+    faults: [],
+    operations: [],
+  };
+}
+
+export class SimulatedStage implements Stage {
+  readonly db: Db;
+  nodes: readonly string[];
+  readonly consensus: ConsensusName;
+  readonly #world: World;
+  readonly #ends = new Set<() => void>();
+  readonly #observer: Observer;
+  /** What tells the observer that a node was resumed. */
+  readonly #pauses = new Map<string, () => void>();
+  #clients = 0;
+  #faults = 0;
+
+  constructor(world: World, consensus: ConsensusName, observer: Observer) {
+    this.#observer = observer;
+    this.#world = world;
+    this.consensus = consensus;
+    this.db = world.clients.open({ name: 'scenario' });
+    this.nodes = memberNames(world.machines.current.length);
+  }
+
+  async connect(): Promise<Db> {
+    this.#clients += 1;
+    return this.#world.clients.open({ name: `scenario${this.#clients}` });
+  }
+
+  nowMs(): number {
+    return this.#world.clients.loop.nowMs;
+  }
+
+  sleep(ms: number): Promise<void> {
+    return this.#world.clients.loop.sleep(ms);
+  }
+
+  async act(action: StageAction, node: string): Promise<void> {
+    if (node === 'all') {
+      await Promise.all(this.nodes.map((each) => this.act(action, each)));
+      return;
+    }
+    const machine = this.#world.machines.of(nodeId(node));
+    assert(machine !== null, () => `there is no machine ${node}`);
+    switch (action) {
+      case 'kill':
+        machine.kill({ stateBatches: machine.disk.unsynced });
+        return;
+      case 'cut-power':
+        machine.cutPower({ logBytes: 0, stateBatches: 0 });
+        return;
+      case 'stop':
+        return this.#stop(machine);
+      case 'start':
+        return machine.start();
+      case 'restart':
+        await this.#stop(machine);
+        return machine.start();
+      case 'pause':
+        machine.pause();
+        this.#pauses.set(node, this.#announce({ kind: 'pause', node: machine.name }));
+        return;
+      case 'resume':
+        machine.resume({ clockFirst: false });
+        this.#pauses.get(node)?.();
+        this.#pauses.delete(node);
+    }
+  }
+
+  async disturb(effect: LiveEffect): Promise<() => Promise<void>> {
+    const announceEnd = this.#announce(effect);
+    const endEffect = this.#world.nemesis.disturb(effect);
+    const end = (): void => {
+      announceEnd();
+      endEffect();
+    };
+    this.#ends.add(end);
+    return async () => {
+      if (this.#ends.delete(end)) end();
+    };
+  }
+
+  async heal(): Promise<void> {
+    for (const end of this.#ends) end();
+    this.#ends.clear();
+  }
+
+  async join(node: string): Promise<void> {
+    const fault = { kind: 'join', node: nodeId(node), zone: '', at: tick(0) } as const;
+    this.#world.operator.start({ fault, id: 0 });
+    this.nodes = [...this.nodes, node];
+    const isInPlace = async (): Promise<boolean> => {
+      const wanted = (await placementOf(this)).filter((nodes) => nodes.includes(node));
+      const status = (await this.db.status()).find((answer) => answer.node === node);
+      const groups = status?.ok ? status.answer.groups : [];
+      const held = groups.filter(({ group, voters }) => group > 0 && voters.includes(fault.node));
+      return wanted.length > 0 && held.length === wanted.length;
+    };
+    await repeatUntil(this, readyMsMax, isInPlace, Boolean);
+  }
+
+  /** Tells the observer of a fault that is in no plan. Returns what tells of its end. */
+  #announce(effect: Effect): () => void {
+    this.#faults += 1;
+    const fault = { ...effect, at: tick(this.#world.now), for: 1 } as Fault;
+    const planned = { id: this.#faults, turn: 0, fault };
+    this.#observer.onFault?.(planned, 'start');
+    return () => this.#observer.onFault?.(planned, 'end');
+  }
+
+  /** The simulator stops the process when it has handed over its leaderships. */
+  async #stop(machine: Machine): Promise<void> {
+    machine.drain();
+    while (machine.isAlive) await this.sleep(10);
+  }
+}

@@ -1,0 +1,212 @@
+// A deterministic simulator (after FoundationDB, Zhou et al. 2021, and TigerBeetle's VOPR): it runs
+// the real nodes and clients in a simulated world that a plan describes.
+//
+//   Plan ─► World (network, machines, faults, clients) ─► Run (tick by tick) ─► Outcome
+//             ▲ requests              ▲ everything that happens
+//          Workload                 Checks (invariants, coverage, checks at the end)
+
+import { seededRandom } from '../../core/model/random.ts';
+import { type Checks, createChecks, createPbftChecks, type Scene } from './checks/checks.ts';
+import { type LastLevel, Workload } from './clients/workload.ts';
+import { World } from './environment.ts';
+import type { Observer } from './observers/observers.ts';
+import { Trace } from './observers/trace.ts';
+import { type Failure, type Outcome, Violation } from './outcome.ts';
+import type { Plan } from './plans/plan.ts';
+import { playTick } from './tick.ts';
+
+interface SimulateOptions {
+  /** Receives every line of the trace. */
+  readonly trace?: (line: string) => void;
+  /** Additional observers, called before the checks. */
+  readonly observers?: readonly Observer[];
+  /** Default: all that there are. */
+  readonly checks?: Checks | undefined;
+  /** Awaited from time to time, so that a program can do other things. An error ends the run. */
+  readonly breathe?: () => Promise<void>;
+  /** Runs in the simulated world. The faults of the plan end when it has ended. */
+  readonly script?: (world: World) => Promise<void>;
+}
+
+/** Runs a plan to its end or to the first failure. The same plan always has the same outcome. */
+export async function simulate(plan: Plan, options: SimulateOptions = {}): Promise<Outcome> {
+  const random = seededRandom(`${plan.seed}/run`);
+  const trace = new Trace({ now: () => world.now, write: options.trace });
+  const { checks = plan.pbft === undefined ? createChecks(plan) : createPbftChecks() } = options;
+  const observers = [trace, ...(options.observers ?? []), ...checks.observers];
+  const world: World = new World({ plan, random: random.stream('world'), observers });
+  const workload = new Workload({
+    plan,
+    clients: world.clients,
+    random: random.stream('workload'),
+    mayReadLast: (level) => run.mayReadLast(level),
+  });
+  const run: Run = new Run({
+    world,
+    ticks: plan.ticks,
+    workload,
+    checks,
+    breathe: options.breathe,
+    script: options.script,
+  });
+  const failure = await run.play();
+  return outcomeOf({ plan, run, world, failure, trace, checks, workload });
+}
+
+function outcomeOf(parts: {
+  readonly plan: Plan;
+  readonly run: Run;
+  readonly world: World;
+  readonly failure: Outcome['failure'];
+  readonly trace: Trace;
+  readonly checks: Checks;
+  readonly workload: Workload;
+}): Outcome {
+  const { plan, run, world, failure, trace, checks, workload } = parts;
+  return {
+    seed: plan.seed,
+    ticks: run.now,
+    failure,
+    coverage: { ...checks.coverage(), ...world.clients.usage.toCoverage() },
+    traceHash: trace.hash,
+    history: workload.history(),
+  };
+}
+
+// Plays a run tick by tick: first with the faults of the plan, then a calm in which everything must
+// complete.
+
+/** Half a minute. If no operation completes in this time, none ever will. */
+const calmTicksMax = 3000;
+/** Changes of the members take longer, because data moves one partition after the other. */
+const elasticCalmTicksMax = 6000;
+/** How often the state is checked in the calm, in ticks. */
+const checkTicks = 10;
+/** How often `breathe` is called, in ticks. */
+const breatheTicks = 50;
+
+interface RunOptions {
+  readonly world: World;
+  readonly ticks: number;
+  readonly workload: Workload;
+  readonly checks: Checks;
+  readonly breathe?: (() => Promise<void>) | undefined;
+  readonly script?: ((world: World) => Promise<void>) | undefined;
+}
+
+export class Run {
+  readonly #world: World;
+  readonly #options: RunOptions;
+  #now = 0;
+  /** Was everything merged and applied at a moment in the calm without open operations? */
+  #wasComplete = false;
+  #isCalm = false;
+
+  constructor(options: RunOptions) {
+    this.#options = options;
+    this.#world = options.world;
+  }
+
+  /**
+   * May the last reads at this level start? They must succeed. At `all` that requires that every
+   * replica is up to date, and after changes of the members that these are complete.
+   */
+  mayReadLast(level: LastLevel): boolean {
+    const needsQuorum = level === 'quorum' && !this.#world.operator.isElastic;
+    return this.#wasComplete || (this.#isCalm && needsQuorum);
+  }
+
+  get now(): number {
+    return this.#now;
+  }
+
+  /** Returns the failure that ended the run, or null. */
+  async play(): Promise<Failure | null> {
+    try {
+      await this.#world.start();
+      const isOver = this.#startScript();
+      while (this.#now < this.#options.ticks && !isOver()) await this.#tick();
+      await this.#calm();
+      return null;
+    } catch (error) {
+      return failureOf(error, this.#now);
+    }
+  }
+
+  /** Returns whether it has ended. */
+  #startScript(): () => boolean {
+    const { script, ticks } = this.#options;
+    if (script === undefined) return () => false;
+    let isOver = false;
+    const { clients } = this.#world;
+    clients.onCalm();
+    clients.loop.start(async () => {
+      await script(this.#world);
+      isOver = true;
+    });
+    return () => {
+      if (!isOver && this.#now === ticks - 1)
+        throw new Violation('progress', 'the scenario does not end');
+      return isOver;
+    };
+  }
+
+  async #calm(): Promise<void> {
+    const { workload, checks, ticks } = this.#options;
+    await this.#world.calm();
+    workload.onCalm();
+    const { isElastic } = this.#world.operator;
+    this.#isCalm = true;
+    const calmMax = isElastic ? elasticCalmTicksMax : calmTicksMax;
+    let open: string | null = 'not checked yet';
+    let operations = Number.POSITIVE_INFINITY;
+    let progressAt = Math.min(ticks, this.#now);
+    while (open !== null) {
+      // A client can still have a long queue.
+      const { length } = workload.openOperations();
+      if (length < operations) progressAt = this.#now;
+      operations = length;
+      if (this.#now >= progressAt + calmMax) throw new Violation('progress', open);
+      for (let i = 0; i < checkTicks; i++) await this.#tick();
+      const work = this.#openChanges() ?? checks.openWork(this.#scene);
+      const running = this.#openOperations();
+      this.#wasComplete ||= running === null && work === null;
+      open = running ?? work ?? (workload.isDone ? null : 'last reads are missing');
+    }
+    checks.checkEnd(this.#scene);
+  }
+
+  async #tick(): Promise<void> {
+    if (this.#now % breatheTicks === 0) await this.#options.breathe?.();
+    this.#now += 1;
+    await playTick(this.#world, this.#options.workload);
+  }
+
+  get #scene(): Scene {
+    const machines = this.#world.machines.all;
+    return { machines, workload: this.#options.workload };
+  }
+
+  /** Changes of the cluster that are not complete; null: none. */
+  #openChanges(): string | null {
+    const { open } = this.#world.operator;
+    return open.length === 0 ? null : `${open.length} changes are open: ${open.join('; ')}`;
+  }
+
+  /** Operations of clients that are not complete; null: none. */
+  #openOperations(): string | null {
+    const open = this.#options.workload.openOperations();
+    if (open.length === 0) return null;
+    return `${open.length} operations are open: ${open.slice(0, 5).join('; ')}`;
+  }
+}
+
+function failureOf(error: unknown, now: number): Failure {
+  if (error instanceof Violation) {
+    const { invariant, message } = error;
+    const kind = invariant === 'progress' ? 'liveness' : 'correctness';
+    return { kind, invariant, message, tick: now };
+  }
+  const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  return { kind: 'crash', invariant: 'assertion', message, tick: now };
+}

@@ -1,0 +1,66 @@
+// One tick of a simulated world. Frames, disk writes and the output of nodes take turns until nothing is
+// left to do.
+//
+//   tick ─► faults ─► clocks ─► clients ─► turn: frames ─► disk writes ─► output of nodes ─┐
+//                                           ▲─────────── while there is anything to do ────┘
+
+import { assert } from '../../core/model/assert.ts';
+import { tick } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { Workload } from './clients/workload.ts';
+import type { World } from './environment.ts';
+
+/** With more turns in one tick, nodes are sending messages in a loop. */
+const turnsMax = 2000;
+
+/** Waits only where there is something to wait for, because most ticks have little else to do. */
+export async function playTick(world: World, workload: Workload | null): Promise<void> {
+  const { nemesis, network, schedule, clients } = world;
+  world.now += 1;
+  network.advance(1);
+  schedule.turn();
+  const ended = nemesis.endDue(world.now);
+  if (ended !== null) await ended;
+  const started = nemesis.startDue(world.now, 0);
+  if (started !== null) await started;
+  advanceClocks(world, workload);
+  if (!clients.loop.isSettled) await clients.loop.settle();
+  for (let turn = 1; ; turn++) {
+    assert(turn < turnsMax, () => `tick ${world.now} never ends`);
+    const work = nemesis.startDue(world.now, turn);
+    if (work !== null) await work;
+    const moved = network.deliverDue() > 0;
+    if (!clients.loop.isSettled) await clients.loop.settle();
+    const written = write(world);
+    // The promises of the writes settle in a microtask.
+    if (written) await null;
+    const flushed = schedule.flush();
+    world.check();
+    if (!moved && !written && !flushed) break;
+  }
+  // Faults whose turn did not come, and processes that can stop now.
+  const late = nemesis.startDue(world.now, Number.POSITIVE_INFINITY);
+  if (late !== null) await late;
+  const stopped = nemesis.stopDrained();
+  if (stopped !== null) await stopped;
+  world.observer.onTick(tick(world.now));
+  world.check();
+}
+
+/** Timers fire, and clients make new requests. */
+function advanceClocks(
+  { operator, schedule, clients, now }: World,
+  workload: Workload | null,
+): void {
+  for (const machine of schedule.order) machine.onTick(now);
+  clients.loop.advanceTo(now * limits.tickMs);
+  operator.onTick();
+  workload?.onTick(now);
+}
+
+/** Completes the disk writes that are due. */
+function write({ schedule }: World): boolean {
+  let any = false;
+  for (const machine of schedule.order) any = machine.completeWrites() || any;
+  return any;
+}

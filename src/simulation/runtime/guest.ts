@@ -1,0 +1,171 @@
+// One simulated process of a user's program, from its start to its crash. Its code runs only in events of the
+// agenda, and everything that follows from such an event belongs to the same guest. The replaced functions of
+// Node.js (runtime.ts) ask who calls them, and give each guest its own time and chance.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Random } from '../../core/model/random.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { Agenda } from './scheduler.ts';
+import { placeIn, stackHere } from './source-locations.ts';
+
+export type ErrorEvent = 'uncaughtException' | 'unhandledRejection';
+
+export interface GuestOptions {
+  readonly agenda: Agenda;
+  readonly random: Random;
+  readonly wallMs: () => number;
+  readonly log: (line: string) => void;
+  /** An exception or a rejection that the program has not handled. */
+  readonly onError: (error: unknown, event: ErrorEvent) => void;
+  /** It has used something that is not simulated. This counts even if the program catches the error. */
+  readonly onRefusal: (error: DsysError) => void;
+  /** Before each of its events. */
+  readonly onTurn?: () => void;
+  /** Before a timer of the program fires. It may pause or kill the guest. */
+  readonly onTimer?: (ms: number) => void;
+}
+
+/** Within one event, time stands still. A program that looks this often waits for it to move. */
+const clockReadsMax = 1_000_000;
+/** Further immediates in a row take a millisecond each, so that a loop that polls lets time pass. */
+const freeImmediates = 100;
+
+const running = new AsyncLocalStorage<Guest | undefined>();
+
+export function currentGuest(): Guest | undefined {
+  return running.getStore();
+}
+
+/** For work that dsys does for a guest with the real functions of Node.js. */
+export function outside<Result>(work: () => Result): Result {
+  return running.run(undefined, work);
+}
+
+export class Guest {
+  readonly random: Random;
+  /** The time of day at its start. */
+  readonly timeOrigin: number;
+  readonly #options: GuestOptions;
+  readonly #startMs: number;
+  /** The events that became due in a pause; null: it is not paused. */
+  #held: { readonly turn: () => void; readonly isTimer: boolean }[] | null = null;
+  #isAlive = true;
+  #clockReads = 0;
+  #immediates = 0;
+
+  constructor(options: GuestOptions) {
+    this.random = options.random;
+    this.timeOrigin = options.wallMs();
+    this.#options = options;
+    this.#startMs = options.agenda.nowMs;
+  }
+
+  get isAlive(): boolean {
+    return this.#isAlive;
+  }
+
+  uptimeMs(): number {
+    this.#countClockRead();
+    return this.#options.agenda.nowMs - this.#startMs;
+  }
+
+  wallMs(): number {
+    this.#countClockRead();
+    return Math.floor(this.#options.wallMs());
+  }
+
+  log(line: string): void {
+    if (this.#isAlive) this.#options.log(line);
+  }
+
+  /** Runs code of the guest later, unless it has died by then. Returns what cancels it. */
+  after(ms: number, callback: () => void): () => void {
+    let isCanceled = false;
+    const turn = (): void => {
+      if (this.#held !== null) this.#held.push({ turn, isTimer: ms > 0 });
+      else if (!isCanceled) this.#turn(callback);
+    };
+    const cancel = this.#options.agenda.after(ms, turn);
+    return () => {
+      isCanceled = true;
+      cancel();
+    };
+  }
+
+  /** Like `after`, for a timer that the program itself has set. */
+  setTimer(ms: number, callback: () => void): () => void {
+    let cancel = this.after(ms, () => {
+      outside(() => this.#options.onTimer?.(ms));
+      if (this.#held === null) this.attempt(callback);
+      else cancel = this.after(0, callback);
+    });
+    return () => cancel();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve));
+  }
+
+  /** As `setImmediate`. */
+  soon(callback: () => void): () => void {
+    const inRow = this.#immediates + 1;
+    return this.after(inRow > freeImmediates ? 1 : 0, () => {
+      this.#immediates = inRow;
+      callback();
+    });
+  }
+
+  /** Runs code of the guest within its current event. */
+  attempt(callback: () => void): void {
+    try {
+      if (this.#isAlive) callback();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  fail(error: unknown, event: ErrorEvent = 'uncaughtException'): void {
+    if (this.#isAlive) outside(() => this.#options.onError(error, event));
+  }
+
+  /** Ends the simulation. Returns the error for the caller of `what`. */
+  refuse(what: string, hint: string): DsysError {
+    return outside(() => {
+      const place = placeIn(stackHere());
+      const message = `${what} is not simulated${place === null ? '' : `, at ${place}`}`;
+      const details = { call: what, place };
+      const error = new DsysError({ code: 'not-simulated', message, hint, details });
+      if (this.#isAlive) this.#options.onRefusal(error);
+      return error;
+    });
+  }
+
+  pause(): void {
+    this.#held ??= [];
+  }
+
+  /** Whether a real process sees its timers or its input first depends on where it was stopped. */
+  resume(): void {
+    const held = this.#held ?? [];
+    if (this.random.chance(0.7)) held.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
+    for (const { turn } of held) this.#options.agenda.after(0, turn);
+    this.#held = null;
+  }
+
+  /** What it waits for never happens, so no `finally` runs, as after SIGKILL. */
+  kill(): void {
+    this.#isAlive = false;
+  }
+
+  #turn(callback: () => void): void {
+    this.#clockReads = 0;
+    this.#immediates = 0;
+    this.#options.onTurn?.();
+    running.run(this, () => this.attempt(callback));
+  }
+
+  #countClockRead(): void {
+    if (++this.#clockReads > clockReadsMax)
+      throw this.refuse('a loop that waits for the clock', 'wait with a timer');
+  }
+}

@@ -1,0 +1,67 @@
+// Runs the JavaScript of users deterministically, in the process of dsys or of their test.
+//
+//   Agenda ─► one event ─► Guest ─► the program ─► setTimeout, Date, Math.random … ─► Agenda
+//                                               └► files, sockets, processes ─► an error
+//
+// The replaced functions stay, because modules keep references to them. Only guests notice a difference.
+
+import { syncBuiltinESMExports } from 'node:module';
+import { format } from 'node:util';
+import { runInThisContext } from 'node:vm';
+import { replaceChance } from './random.ts';
+import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { replaceClocks, replaceTimers } from './timers.ts';
+import { realWorkWatch, replaceTheRest } from './unsupported-apis.ts';
+
+/** Can be repeated, for example after a test has installed fake timers. */
+export function prepareSandbox(): void {
+  replaceTimers();
+  replaceClocks();
+  replaceChance();
+  replaceTheRest();
+  replace(console, { log, info: log, debug: log, warn: log, error: log });
+  for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
+  replace(globalThis, { queueMicrotask: guarded });
+  replace(process, { nextTick: guarded });
+  // Jest gives tests a copy of `process`, which gets no events.
+  replace(runInThisContext('process'), { emit });
+  syncBuiltinESMExports();
+}
+
+let simulations = 0;
+
+/** Guests may run during `work`. */
+export async function inSandbox<Result>(work: () => Promise<Result>): Promise<Result> {
+  prepareSandbox();
+  if (simulations++ === 0) realWorkWatch.enable();
+  try {
+    return await work();
+  } finally {
+    if (--simulations === 0) realWorkWatch.disable();
+  }
+}
+
+function log({ guest }: Call, ...given: unknown[]): void {
+  guest.log(format(...given));
+}
+
+function write({ guest }: Call, data: unknown, ...rest: unknown[]): boolean {
+  guest.log(String(data));
+  const callback = rest.at(-1);
+  if (typeof callback === 'function') process.nextTick(callback);
+  return true;
+}
+
+function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {
+  real(() => guest.attempt(() => callback(...given)));
+}
+
+/**
+ * Node.js reports a rejection in the context of its promise. That of a guest must not reach the test
+ * runner.
+ */
+function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknown {
+  if (event !== 'unhandledRejection') return real(event, ...given);
+  guest.fail(given[0], event);
+  return true;
+}

@@ -1,0 +1,90 @@
+// Base class of all commands, and the only file that imports @oclif/core. Every command parses its
+// arguments, because oclif accepts unknown flags otherwise.
+
+import * as Args from '@oclif/core/args';
+import { Command } from '@oclif/core/command';
+import type { Config } from '@oclif/core/config';
+import * as Flags from '@oclif/core/flags';
+import type * as Interfaces from '@oclif/core/interfaces';
+import { settings } from '@oclif/core/settings';
+import { type Output, type Shown, standardOutput } from './output.ts';
+import { reportFailure } from './usage-error.ts';
+
+export { Args, type Config, Flags, type Interfaces, settings };
+
+/** Only the help and the build need these parts of oclif. */
+export const importConfig = () => import('@oclif/core/config');
+export const importHelp = (): Promise<typeof import('@oclif/core/help')> =>
+  import('@oclif/core/help');
+
+const globalFlags = {
+  json: Flags.boolean({
+    description: 'print one JSON value, also for errors',
+    helpGroup: 'GLOBAL',
+  }),
+  quiet: Flags.boolean({ char: 'q', description: 'print names only', helpGroup: 'GLOBAL' }),
+};
+
+export type FlagsOf<Class extends typeof Command> = Interfaces.InferredFlags<
+  Class['flags'] & typeof globalFlags
+>;
+export type ArgsOf<Class extends typeof Command> = Interfaces.InferredArgs<Class['args']>;
+
+/** Parsed flags and arguments, and the output of a running command. */
+export interface Input<Class extends typeof Command> {
+  readonly flags: FlagsOf<Class>;
+  readonly args: ArgsOf<Class>;
+  readonly output: Output;
+}
+
+export abstract class DsysCommand<Class extends typeof Command> extends Command {
+  static override baseFlags = globalFlags;
+
+  /** Heading in `dsys --help`. */
+  static group = 'more';
+
+  /** Runs the command; the result is printed. */
+  abstract execute(input: Input<Class>): Promise<Shown>;
+
+  /** Skips oclif's own startup, which would search for plugins a second time. */
+  start(): Promise<unknown> {
+    return this._run();
+  }
+
+  override async run(): Promise<void> {
+    // oclif itself does not see arguments that a command has inherited.
+    const { args: expected, flags: own, baseFlags, strict } = this.ctor as unknown as Class;
+    const { flags: known, argv } = withLiteralValues(own, this.argv);
+    const { flags, args } = await this.parse(
+      { args: expected, flags: known, baseFlags, strict },
+      argv,
+    );
+    const output = standardOutput(flags as { json: boolean; quiet: boolean });
+    const input = { flags, args, output } as unknown as Input<Class>;
+    await output.finish(await this.execute(input));
+  }
+
+  /** Replaces oclif's own error output. */
+  override async catch(cause: unknown): Promise<void> {
+    reportFailure(cause, { argv: this.argv, command: this.ctor });
+  }
+}
+
+/**
+ * oclif refuses `--prefix=--json`, because the value names a flag. So it gets such a value behind a null
+ * character, which no real argument contains, and the parser of the flag removes that again.
+ */
+function withLiteralValues(own: Interfaces.FlagInput, words: readonly string[]) {
+  const flags = { ...own };
+  const end = words.includes('--') ? words.indexOf('--') : words.length;
+  const argv = words.map((word, at) => {
+    const [, name = '', value] = /^--([^=]+)=(-.*)$/s.exec(word) ?? [];
+    const flag = own?.[name];
+    if (at >= end || flag?.type !== 'option' || flag.options !== undefined) return word;
+    const parse: typeof flag.parse = (text, ...rest) =>
+      flag.parse(text.replace(/^\0/, ''), ...rest);
+    flags[name] = { ...flag, parse };
+    return `--${name}=\0${value}`;
+  });
+  return { flags, argv };
+}

@@ -1,0 +1,188 @@
+// Shared by the commands that read and write data: connects, runs one operation, and formats the
+// result.
+
+import { fstatSync } from 'node:fs';
+import type { Db, Fence } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
+import { advice, DsysError, dsys, exitCodes } from '../../foundation/errors.ts';
+import { kindOf, openCluster } from '../../lab/cluster/cluster.ts';
+import { withConnection } from '../../lab/cluster/connection.ts';
+import { expectNode } from '../../lab/cluster/faults/target.ts';
+import { explainable } from '../../lab/cluster/status/failed-operations.ts';
+import { asDsysError } from '../terminal/error-text.ts';
+import { printable } from '../terminal/text.ts';
+import type { Shown } from './output.ts';
+
+export interface DataFlags {
+  readonly name: string | undefined;
+  readonly consistency: 'one' | 'quorum' | 'all';
+  readonly via: string | undefined;
+  readonly timeout: number | undefined;
+  readonly fence?: Fence | undefined;
+}
+
+/** Client options that were given as flags. */
+interface CallOptions {
+  readonly consistency: 'one' | 'quorum' | 'all';
+  readonly timeoutMs?: number;
+  readonly via?: string;
+  readonly fence?: Fence;
+}
+
+interface Measured<Result> {
+  readonly result: Result;
+  readonly durationMs: number;
+  /** Number of replicas of each key. */
+  readonly replicas: number;
+}
+
+/** Connects, runs one operation and measures its duration. */
+export async function operate<Result>(
+  flags: DataFlags,
+  operation: (db: Db, options: CallOptions) => Promise<Result>,
+): Promise<Measured<Result>> {
+  const cluster = await openCluster(flags.name);
+  const via = flags.via === undefined ? {} : { via: expectNode(flags.via, cluster.nodes) };
+  const timeoutMs = flags.timeout === undefined ? {} : { timeoutMs: flags.timeout };
+  const fence = flags.fence === undefined ? {} : { fence: flags.fence };
+  const options = { consistency: flags.consistency, ...timeoutMs, ...via, ...fence };
+  const replicas = Math.min(cluster.file.settings.replicationFactor, cluster.nodes.length);
+  const began = Date.now();
+  try {
+    return await withConnection(cluster, async (db) => {
+      const startedAt = performance.now();
+      const result = await operation(db, options);
+      const durationMs = Math.round((performance.now() - startedAt) * 10) / 10;
+      return { result, durationMs, replicas };
+    });
+  } catch (cause) {
+    if (!can(kindOf(cluster), 'memory')) throw cause;
+    const { consistency: level } = flags;
+    throw explainable(cluster.paths, cause, { level, began, ended: Date.now() });
+  }
+}
+
+interface Written {
+  readonly version: { readonly index: number };
+  readonly acks: readonly string[];
+  readonly via: string;
+}
+
+/** Formats the result of a write: `ok`, `failed` or `unknown`. */
+export async function shownWrite<Result extends Written>(
+  write: { readonly key: string; readonly flags: DataFlags },
+  operation: (db: Db, options: CallOptions) => Promise<Result>,
+): Promise<Shown> {
+  const { key, flags } = write;
+  const facts = { key, consistency: flags.consistency };
+  try {
+    const measured = await operate(flags, operation);
+    const { durationMs } = measured;
+    const result = Object.fromEntries(Object.entries(measured.result));
+    return {
+      json: { outcome: 'ok', ...facts, ...result, durationMs },
+      text: () => [writtenLine(facts, measured)],
+      names: [key],
+    };
+  } catch (cause) {
+    const failure = asDsysError(cause);
+    if (failure.code === 'internal' || failure.exitCode === exitCodes.notFound) throw failure;
+    // The write is committed, but not applied by every replica yet.
+    const outcome = failure.code === 'not-at-all' ? 'ok' : failure.outcome;
+    const json = { outcome, ...facts, ...knownOf(failure), via: null, durationMs: null };
+    return { json, text: () => [], names: [], failure };
+  }
+}
+
+/**
+ * The version is known if the write was committed without reaching the requested consistency level.
+ */
+function knownOf({ details }: DsysError): { readonly version: unknown; readonly acks: unknown } {
+  const { committed, version, acks } = details;
+  return committed === true ? { version, acks: acks ?? [] } : { version: null, acks: [] };
+}
+
+/** For example `3 ms via node2`. */
+export function evidence(durationMs: number, via: string): string {
+  return `${Math.max(1, Math.round(durationMs))} ms via ${via}`;
+}
+
+/**
+ * For example `OK user:1001 version 118 quorum acks 2/3 (node1,node2) 3 ms via node2`. etcd does not say who
+ * has acknowledged a write.
+ */
+function writtenLine(
+  { key, consistency }: { readonly key: string; readonly consistency: string },
+  { result, durationMs, replicas }: Measured<Written>,
+): string {
+  const { version, acks, via } = result;
+  const acked = acks.length === 0 ? '' : ` acks ${acks.length}/${replicas} (${acks.join(',')})`;
+  const line = `OK ${printable(key)} version ${version.index} ${consistency}${acked}`;
+  return `${line} ${evidence(durationMs, via)}`;
+}
+
+/** UTF-8 values become strings, others base64. */
+export function jsonValue(
+  value: Uint8Array | null,
+  text: string | null,
+): { readonly value: string | null; readonly encoding?: 'base64' } {
+  if (value === null || text !== null) return { value: text };
+  return { value: Buffer.from(value).toString('base64'), encoding: 'base64' };
+}
+
+export function keyNotFound(key: string): DsysError {
+  return new DsysError({
+    code: 'key-not-found',
+    message: `key ${JSON.stringify(key)} does not exist`,
+    hint: advice`write it: ${dsys`put ${key} VALUE`}`,
+    details: { key },
+  });
+}
+
+/**
+ * Reads VALUE from the argument, from stdin (`-`, or a pipe or file), or interactively. Without any of
+ * these the command fails instead of writing an empty value.
+ */
+export async function readValue(argument: string | undefined, key: string): Promise<Uint8Array> {
+  if (argument !== undefined && argument !== '-') return new TextEncoder().encode(argument);
+  if (argument === '-' || isFed()) return readStandardInput();
+  const { askText, canAsk } = await import('../terminal/prompts.ts');
+  if (!canAsk()) throw missingValue(key);
+  return new TextEncoder().encode(await askText(`value of ${key}`));
+}
+
+/** True if stdin is a pipe, file or socket, not a terminal or /dev/null. */
+export function isFed(): boolean {
+  const stdin = fstatSync(0);
+  return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
+}
+
+export async function readStandardInput(): Promise<Uint8Array> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of process.stdin) {
+    chunks.push(chunk as Buffer);
+    bytes += (chunk as Buffer).length;
+    if (bytes > inputBytesMax) throw tooMuchInput();
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Stops endless input. The client checks the actual limit. */
+const inputBytesMax = 16 << 20;
+
+function tooMuchInput(): DsysError {
+  return new DsysError({
+    code: 'invalid-argument',
+    message: 'the value on stdin is larger than 1 MiB',
+    hint: 'store large objects elsewhere, and a reference to them here',
+  });
+}
+
+function missingValue(key: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `missing value for ${key}: stdin is empty`,
+    hint: advice`use ${dsys`put ${key} VALUE`}, or echo VALUE | ${dsys`put ${key}`}`,
+  });
+}

@@ -1,0 +1,182 @@
+// Shared by the commands that start faults in a running cluster.
+
+import type { LiveEffect } from '../../database/faults/fault.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { parseDuration } from '../../foundation/home/settings.ts';
+import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
+import { type DrawnNodes, linksOf } from '../../lab/cluster/faults/target.ts';
+import { Args, DsysCommand, Flags, type Input } from './command.ts';
+import { clusterFlag, durationFlag } from './flags.ts';
+import type { Shown } from './output.ts';
+
+export const faultFlags = {
+  ...clusterFlag,
+  for: durationFlag({ description: 'end the fault after this time (default: dsys heal)' }),
+  seed: Flags.string({ description: 'seed for random targets' }),
+};
+
+export const oneWayFlag = {
+  'one-way': Flags.boolean({
+    default: false,
+    description: 'only what the first nodes send to the others',
+  }),
+};
+
+export const nodesArgument = Args.string({
+  name: 'NODE',
+  required: true,
+  multiple: true,
+  ignoreStdin: true,
+  description: 'node2, 2, leader, followers, one, minority, majority, all, random',
+});
+
+/** `node1`: all its links. `node1 node3`: the links between the two. */
+export const linkArgument = Args.string({
+  name: 'LINK',
+  required: true,
+  multiple: true,
+  ignoreStdin: true,
+  description: 'a node for all its links, or two for those between them; then the amount',
+});
+
+export interface FaultInput {
+  readonly flags: {
+    readonly name: string | undefined;
+    readonly for: number | undefined;
+    readonly seed: string | undefined;
+  };
+  /** Each word is resolved to nodes. */
+  readonly words: readonly string[];
+  /** An example of what may follow the nodes, such as `100ms`. */
+  readonly amount?: string;
+  /** `redis` is a node, too. */
+  readonly acceptsGateway?: boolean;
+  readonly effects: (drawn: DrawnNodes, cluster: Cluster) => readonly LiveEffect[];
+  /** Additional lines of the output. */
+  readonly notes?: (effects: readonly LiveEffect[], cluster: Cluster) => readonly string[];
+}
+
+export async function runFault({
+  flags,
+  words,
+  amount,
+  acceptsGateway,
+  effects,
+  notes,
+}: FaultInput): Promise<Shown> {
+  const cluster = await openCluster(flags.name);
+  const { drawNodes } = await import('../../lab/cluster/faults/target.ts');
+  const { startFaults } = await import('../../lab/cluster/faults/faults.ts');
+  const { gatewayOf } = await import('../../lab/cluster/processes/redis-gateway.ts');
+  const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
+  const drawn = await drawNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
+    throw amount === undefined ? cause : withAmount(cause, words, amount);
+  });
+  const wanted = effects(drawn, cluster);
+  const result = await startFaults(cluster, wanted, flags.for ?? null);
+  const { faultReport } = await import('../../lab/cluster/faults/faults.ts');
+  const { faultLine } = await import('../terminal/status-view.ts');
+  const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
+  const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
+  return {
+    json: {
+      cluster: { name: cluster.paths.name },
+      faults: started,
+      replaced: replaced.map(({ id }) => id),
+      seed: drawn.seed,
+    },
+    text: () => [
+      ...(drawn.seed === null ? [] : [`selected at random (seed ${drawn.seed})`]),
+      ...started.map(faultLine),
+      ...replaced.map((fault) => `ended ${faultLine(fault)}`),
+      ...(notes?.(wanted, cluster) ?? []),
+    ],
+    names: started.map(({ id }) => id),
+    warnings: faultWarnings(cluster).filter(
+      ({ faults }) => faults.length === 0 || started.some(({ id }) => faults.includes(id)),
+    ),
+  };
+}
+
+/** The last word may have been meant as an amount. */
+function withAmount(cause: unknown, words: readonly string[], amount: string): unknown {
+  const word = words.at(-1);
+  const isLast = cause instanceof DsysError && cause.details.node === word && words.length > 1;
+  if (!isLast || cause.code !== 'node-not-found') return cause;
+  const message = `"${word}" is neither a node nor an amount such as ${amount}`;
+  const { code, details } = cause;
+  return new DsysError({
+    code,
+    message,
+    hint: `for example: ${words[0]} ${amount}`,
+    details,
+    cause,
+  });
+}
+
+/** Separates the amount at the end from the nodes: `node1 100ms` or `node1 node3 30%`. */
+function splitAmount(
+  words: readonly string[],
+  isAmount: RegExp,
+): { readonly words: readonly string[]; readonly amount: string | null } {
+  const last = words.at(-1);
+  if (last === undefined || !isAmount.test(last)) return { words, amount: null };
+  return { words: words.slice(0, -1), amount: last };
+}
+
+const delayMsDefault = 100;
+
+/** `node1 100ms` */
+export function withDelay(words: readonly string[]): {
+  readonly words: readonly string[];
+  readonly delayMs: number;
+} {
+  const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?(ms|s|m|h)$/);
+  return { words: nodes, delayMs: amount === null ? delayMsDefault : parseDuration(amount) };
+}
+
+const shareDefault = 0.2;
+
+/** `node1 30%` */
+export function withShare(words: readonly string[]): {
+  readonly words: readonly string[];
+  readonly share: number;
+} {
+  const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?%$/);
+  const share = amount === null ? shareDefault : Number(amount.slice(0, -1)) / 100;
+  if (share > 0 && share <= 1) return { words: nodes, share };
+  throw new DsysError({
+    code: 'usage',
+    message: `${amount} is not a valid share`,
+    hint: 'use more than 0% and at most 100%',
+  });
+}
+
+/** One or two sets of nodes. */
+export function expectLink(words: readonly string[]): readonly string[] {
+  if (words.length === 1 || words.length === 2) return words;
+  throw new DsysError({
+    code: 'usage',
+    message: `expected one or two nodes, found ${words.length === 0 ? 'none' : words.join(' ')}`,
+    hint: 'use node1 for all its links, or node1 node3 for the links between them',
+  });
+}
+
+/** `dsys flaky LINK…` and `dsys dup LINK…`: something happens to some of the messages. */
+export abstract class ShareCommand extends DsysCommand<typeof ShareCommand> {
+  static override group = 'break';
+  static override args = { link: linkArgument };
+  static override flags = { ...faultFlags, ...oneWayFlag };
+  abstract readonly kind: 'flaky' | 'dup';
+
+  async execute({ args, flags }: Input<typeof ShareCommand>): Promise<Shown> {
+    const { words, share } = withShare([args.link].flat());
+    const { kind } = this;
+    return runFault({
+      flags,
+      words: expectLink(words),
+      amount: '30%',
+      effects: ({ sets }) => [{ kind, ...linksOf(sets, flags['one-way']), share }],
+    });
+  }
+}

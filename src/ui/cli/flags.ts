@@ -1,0 +1,108 @@
+// Flags and arguments shared by several commands. `ignoreStdin` stops oclif from reading arguments
+// from stdin, which belongs to VALUE.
+
+import type { Fence } from '../../database/client/api.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { parseDuration, parseWhole, parseZone } from '../../foundation/home/settings.ts';
+import { Args, Flags } from './command.ts';
+
+export const clusterFlag = {
+  name: Flags.string({
+    description: 'cluster (default: DSYS_CLUSTER, ./dsys.yaml, dsys use)',
+    helpValue: 'NAME',
+  }),
+};
+
+/** For commands whose `-q` prints something else than names. */
+export const quietFlag = (description: string) => ({
+  quiet: Flags.boolean({ char: 'q', description, helpGroup: 'GLOBAL' }),
+});
+
+export const durationFlag = Flags.custom<number>({
+  parse: async (text) => parseDuration(text),
+  helpValue: 'TIME',
+});
+
+export const numberFlag = (options: {
+  readonly description: string;
+  readonly min: number;
+  readonly max: number;
+}) =>
+  Flags.custom<number>({
+    description: options.description,
+    helpValue: 'N',
+    parse: async (text) => parseWhole(text, options),
+  });
+
+export const consistencyFlag = Flags.option({
+  options: ['one', 'quorum', 'all'] as const,
+  default: 'quorum' as const,
+  description: 'consistency level',
+});
+
+export const ifVersionFlag = {
+  'if-version': numberFlag({
+    description: 'only if the key has this version (0: the key must not exist)',
+    min: 0,
+    max: Number.MAX_SAFE_INTEGER,
+  })(),
+};
+
+export const fenceFlag = {
+  fence: Flags.custom<Fence>({
+    description: 'a lock that you hold; fails if another client has held it since',
+    helpValue: 'NAME:TOKEN',
+    parse: async (text) => parseFence(text),
+  })(),
+};
+
+/** The name of a lock may contain colons. */
+function parseFence(text: string): Fence {
+  const [, name = '', token = ''] = /^(.+):(\d+)$/s.exec(text) ?? [];
+  if (name !== '' && Number(token) >= 1 && Number.isSafeInteger(Number(token)))
+    return { name, token: Number(token) };
+  throw new DsysError({
+    code: 'usage',
+    message: `${JSON.stringify(text)} is not a fence`,
+    hint: advice`use NAME:TOKEN, as printed by ${dsys`lock`}, such as jobs:118`,
+  });
+}
+
+/** Flags of all commands that read or write data. */
+export const dataFlags = {
+  ...clusterFlag,
+  consistency: consistencyFlag(),
+  via: Flags.string({ description: 'send the request to this node', helpValue: 'NODE' }),
+  timeout: durationFlag({ description: 'time limit (default: 1s for reads, 2s for writes)' }),
+};
+
+export const keyArgument = Args.string({
+  name: 'KEY',
+  required: true,
+  ignoreStdin: true,
+  description: 'at most 4 KiB of UTF-8',
+});
+
+export const targetArgument = Args.string({
+  required: true,
+  multiple: true,
+  ignoreStdin: true,
+  description: 'node2, 2, leader, followers, one, minority, majority, all, random',
+});
+
+export const targetFlags = {
+  ...clusterFlag,
+  seed: Flags.string({
+    description: 'seed for random targets',
+  }),
+};
+
+/** Parses `zone=a`; zone is the only supported label. */
+export function zoneOfLabel(text: string): string {
+  if (text.startsWith('zone=')) return parseZone(text.slice('zone='.length));
+  throw new DsysError({
+    code: 'usage',
+    message: `${JSON.stringify(text)} is not a valid label`,
+    hint: 'use zone=NAME, such as zone=a',
+  });
+}

@@ -1,0 +1,61 @@
+// Shared by `dsys lock` and `dsys elect`: takes a lock, runs a command or waits for Ctrl-C, and releases it.
+
+import type { Lock, Office } from '../../database/client/api.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { openCluster } from '../../lab/cluster/cluster.ts';
+import { withConnection } from '../../lab/cluster/connection.ts';
+import { interruptible, untilAborted } from './interrupt.ts';
+import { nothing, type Output, type Shown } from './output.ts';
+
+export interface HoldRequest {
+  readonly lock: string;
+  /** null: a lock, not an election. */
+  readonly candidate: string | null;
+  readonly command: readonly string[];
+  readonly flags: {
+    readonly name: string | undefined;
+    readonly ttl: number | undefined;
+    readonly timeout: number | undefined;
+  };
+  readonly output: Output;
+}
+
+export async function hold(request: HoldRequest): Promise<Shown> {
+  const { lock: name, candidate, flags } = request;
+  const cluster = await openCluster(flags.name);
+  return interruptible((signal) =>
+    withConnection(cluster, async (db) => {
+      const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
+      const wait = flags.timeout === undefined ? {} : { waitMs: flags.timeout };
+      const options = { signal, ...ttl, ...wait };
+      const lock: Lock | Office =
+        candidate === null
+          ? await db.lock(name, options)
+          : await db.elect(name, candidate, options);
+      return useLock(request, lock, signal);
+    }),
+  );
+}
+
+async function useLock(request: HoldRequest, lock: Lock, signal: AbortSignal): Promise<Shown> {
+  const { command, output, candidate } = request;
+  const { name, token, lease, holder } = lock;
+  const value = candidate === null ? {} : { value: candidate };
+  const json = { outcome: 'ok', name, token, lease, holder, ...value };
+  await using _release = lock;
+  if (command.length === 0) {
+    const until = 'Ctrl-C releases it';
+    output.item(json, output.quiet ? name : `${name} is yours (token ${token}); ${until}`);
+    await untilAborted(signal, lock.lost);
+    if (lock.lost.aborted) throw lock.lost.reason;
+    throw new DsysError({ code: 'interrupted', message: `released ${name}` });
+  }
+  const { runGuarded } = await import('../../lab/cluster/processes/run-with-lock.ts');
+  const stdoutToStderr = output.json;
+  const exitCode = await runGuarded({ lock, command, signal, stdoutToStderr });
+  if (!output.json) {
+    process.exitCode = exitCode;
+    return nothing;
+  }
+  return { json: { ...json, exitCode }, text: () => [], names: [], exitCode };
+}

@@ -1,0 +1,52 @@
+// Handles Ctrl-C and other signals that end a command. By default the process exits immediately with code
+// 130; work that must clean up receives an AbortSignal instead, whose reason is the name of the signal.
+
+import type { Limit, WaitProgress } from '../../lab/cluster/wait-until.ts';
+import type { Output } from './output.ts';
+
+const controller = new AbortController();
+let cleaningUp = 0;
+
+/** Runs work that watches `signal` and cleans up when it aborts. */
+export async function interruptible<Result>(
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  cleaningUp++;
+  try {
+    return await work(controller.signal);
+  } finally {
+    cleaningUp--;
+  }
+}
+
+/** Returns true if running work cleans up and then exits. */
+export function interrupt(signal: NodeJS.Signals): boolean {
+  const first = !controller.signal.aborted;
+  controller.abort(signal);
+  return first && cleaningUp > 0;
+}
+
+/** Work that can be interrupted and shows its progress. */
+export async function withProgress<Result>(
+  output: Output,
+  timeoutMs: number,
+  work: (limit: Limit, progress: WaitProgress) => Promise<Result>,
+): Promise<Result> {
+  return interruptible(async (signal) => {
+    const phases = await output.phases();
+    try {
+      return await work({ timeoutMs, signal }, phases);
+    } finally {
+      phases.stop();
+    }
+  });
+}
+
+export function untilAborted(...signals: readonly AbortSignal[]): Promise<void> {
+  return new Promise((resolve) => {
+    for (const signal of signals) {
+      if (signal.aborted) resolve();
+      signal.addEventListener('abort', () => resolve(), { once: true });
+    }
+  });
+}

@@ -1,0 +1,154 @@
+// The parts of `dsys learn` that ask nothing: the list of lessons, and the check, solution and end of a task.
+
+import type { CheckedPassage, Passage, TaskPassage } from '../../../database/timeline/passage.ts';
+import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
+import { runnable, runnableByProgram } from '../../../foundation/invocation.ts';
+import { templateNames } from '../../../foundation/package.ts';
+import { recordPassage } from '../../../lab/cluster/status/timelines.ts';
+import { readLesson } from '../../../lab/lessons/lesson.ts';
+import {
+  checkTask,
+  closeLesson,
+  type OpenTask,
+  openTask,
+} from '../../../lab/lessons/live-lesson.ts';
+import { type Attempt, attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
+import { columns } from '../../terminal/columns.ts';
+import { passagePrinter } from '../../terminal/passage-view.ts';
+import { oneLine, paletteFor } from '../../terminal/text.ts';
+import type { Shown } from '../output.ts';
+
+interface Listed extends Attempt {
+  /** null: the lesson is a file of the user. */
+  readonly number: number | null;
+  readonly name: string;
+  readonly title: string;
+  readonly state: 'new' | 'begun' | 'task' | 'finished';
+}
+
+export async function shownLessons(): Promise<Shown> {
+  const names = [...new Set([...templateNames('lesson'), ...Object.keys(readProgress().lessons)])];
+  const lessons = await Promise.all(names.map(listed));
+  const next = nextLesson();
+  const table = () =>
+    columns(lessons, [
+      { title: '', align: 'right', cell: ({ number }) => String(number ?? '') },
+      { title: 'LESSON', cell: ({ name }) => oneLine(name) },
+      { title: 'ABOUT', cell: ({ title }) => title, dropOrder: 1 },
+      { title: 'STATE', cell: stateText },
+    ]);
+  return {
+    json: { lessons, next },
+    text: async () => [...(await table()), '', ...waysOn(lessons, next)],
+    names,
+  };
+}
+
+async function listed(name: string): Promise<Listed> {
+  const number = templateNames('lesson').indexOf(name) + 1 || null;
+  const title = number === null ? '' : (await readLesson(name)).name;
+  const attempt = attemptAt(name);
+  const { open } = readProgress();
+  const facts = { number, name, title, ...attempt };
+  if (open?.lesson === name && open.names !== null) return { ...facts, state: 'task' };
+  if (attempt.finishedAt !== null) return { ...facts, state: 'finished' };
+  return { ...facts, state: attempt.answers.length > 0 ? 'begun' : 'new' };
+}
+
+function stateText({ state, answers }: Listed): string {
+  const score = `, ${answers.filter(({ right }) => right).length}/${answers.length} right`;
+  const finished = `finished${answers.length === 0 ? '' : score}`;
+  return { new: '', begun: 'begun', task: 'task is open', finished }[state];
+}
+
+function waysOn(lessons: readonly Listed[], next: string | null): readonly string[] {
+  if (lessons.some(({ state }) => state === 'task'))
+    return [
+      runnable(advice`check your task     ${dsys`learn --check`}`),
+      runnable(advice`leave it for later  ${dsys`learn --quit`}`),
+    ];
+  if (next === null) return [runnable(advice`break a cluster of your own: ${dsys`up`}`)];
+  return [
+    runnable(advice`next lesson     ${dsys`learn ${next}`}`),
+    runnable(advice`in the browser  ${dsys`learn ${next} --ui --open`}`),
+  ];
+}
+
+/** The first one after this that is not finished; null: all are. */
+export function nextLesson(after = ''): string | null {
+  const names = templateNames('lesson');
+  const inOrder = [...names.slice(names.indexOf(after) + 1), ...names];
+  return inOrder.find((name) => attemptAt(name).finishedAt === null) ?? null;
+}
+
+export function taskPassage({ text, tools }: OpenTask): TaskPassage {
+  return { kind: 'task', text, tools: tools.map(runnable), check: runnable(dsys`learn --check`) };
+}
+
+export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassage {
+  const next = nextLesson(lesson);
+  const way =
+    next === null ? 'That was the last lesson. Now break your own cluster' : 'The next lesson';
+  const learn = (name: string) =>
+    isInBrowser ? dsys`learn ${name} --ui --open` : dsys`learn ${name}`;
+  const command = runnable(next === null ? dsys`up` : learn(next));
+  return { kind: 'checked', isSolved: true, text: `The cluster is removed. ${way}:`, command };
+}
+
+export async function shownCheck(word: string | undefined): Promise<Shown> {
+  const task = await taskOf(word);
+  const { id } = task.lesson;
+  const missing = await checkTask(task);
+  const json = { lesson: id, solved: missing === null, missing, ...attemptAt(id) };
+  if (missing === null) {
+    const text = () => printed([solvedPassage(id)]);
+    return { json: { ...json, next: nextLesson(id) }, text, names: [id] };
+  }
+  const text = `${missing} If you are stuck:`;
+  const command = runnable(dsys`learn --solution`);
+  const checked = { kind: 'checked', isSolved: false, text, command } as const;
+  recordPassage(task.cluster.paths, checked);
+  const lines = () => printed([taskPassage(task), checked]);
+  return { json, text: lines, names: [], exitCode: exitCodes.failed };
+}
+
+export async function shownSolution(word: string | undefined): Promise<Shown> {
+  const { lesson, solution } = await taskOf(word);
+  const lines = solution.map((command) => oneLine(runnable(command)));
+  return {
+    json: { lesson: lesson.id, solution: solution.map(runnableByProgram) },
+    text: () => [
+      ...['One solution:', ...lines.map((line) => `  ${line}`)],
+      ...['To begin again with a new cluster:', `  ${runnable(dsys`learn ${lesson.id}`)}`],
+    ],
+    names: lines,
+  };
+}
+
+export async function shownQuit(): Promise<Shown> {
+  const lesson = (await closeLesson())?.lesson ?? null;
+  const line =
+    lesson === null
+      ? 'no lesson is open'
+      : advice`removed the cluster; go on later: ${dsys`learn ${lesson}`}`;
+  return { json: { lesson }, text: () => [runnable(line)], names: lesson === null ? [] : [lesson] };
+}
+
+/** `word`: the lesson that the user believes to be open. */
+async function taskOf(word: string | undefined): Promise<OpenTask> {
+  const meant = word === undefined ? null : (await readLesson(word)).id;
+  const task = await openTask();
+  if (meant === null || meant === task.lesson.id) return task;
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `the open task is that of ${task.lesson.id}, not of ${meant}`,
+    hint: advice`begin the other lesson: ${dsys`learn ${meant}`}`,
+  });
+}
+
+function printed(passages: readonly Passage[]): readonly string[] {
+  const lines: string[] = [];
+  const print = passagePrinter((line) => lines.push(line), paletteFor(process.stdout));
+  for (const passage of passages) print(passage);
+  return lines;
+}

@@ -1,0 +1,231 @@
+// `dsys learn LESSON`: the learner sits at a terminal or in front of the page, or is a script.
+
+import type { TimelineEvent } from '../../../database/timeline/event.ts';
+import type { QuestionPassage, Tell } from '../../../database/timeline/passage.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { runnable, runnableByProgram } from '../../../foundation/invocation.ts';
+import type { Cluster } from '../../../lab/cluster/cluster.ts';
+import { runDsys } from '../../../lab/cluster/processes/workers.ts';
+import {
+  Film,
+  followTimeline,
+  monotonicMs,
+  recordPassage,
+} from '../../../lab/cluster/status/timelines.ts';
+import { assertNotInterrupted, waitUntil } from '../../../lab/cluster/wait-until.ts';
+import { type Lesson, readLesson } from '../../../lab/lessons/lesson.ts';
+import { closeLesson, holdLesson, openTask } from '../../../lab/lessons/live-lesson.ts';
+import { attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
+import { type Learner, scriptedLearner } from '../../../lab/lessons/teach.ts';
+import { passagePrinter } from '../../terminal/passage-view.ts';
+import { askText, canAsk } from '../../terminal/prompts.ts';
+import { count, paletteFor } from '../../terminal/text.ts';
+import type { Viewer, ViewerSource } from '../../viewer/server.ts';
+import { interruptible, untilAborted } from '../interrupt.ts';
+import { nothing, type Output, type Shown } from '../output.ts';
+import { pageLines, showViewer, type ViewerFlags, writePage } from '../viewer.ts';
+import { shownCheck, solvedPassage, taskPassage } from './course.ts';
+
+interface SittingFlags extends ViewerFlags {
+  readonly again: boolean;
+  readonly answers: string | undefined;
+  readonly seed: string | undefined;
+  readonly html: string | undefined;
+}
+
+/** The same for everybody. */
+const seedDefault = '1';
+const timeoutMs = 60_000;
+
+export async function inTerminal(
+  word: string,
+  flags: SittingFlags,
+  output: Output,
+): Promise<Shown> {
+  const lesson = await readLesson(word);
+  const { seed = seedDefault, html } = flags;
+  const script = flags.answers === undefined ? null : answersIn(flags.answers, lesson);
+  const print = printerOf(output, script === null && canAsk());
+  await using film = new Film();
+  const tell: Tell = (passage) => {
+    print(passage);
+    return film.catchUp();
+  };
+  await interruptible((signal) => {
+    const learnerAt = async (cluster: Cluster): Promise<Learner> => {
+      if (html !== undefined) await film.begin(cluster);
+      if (script !== null) return scriptedLearner(tell, script);
+      return canAsk() ? person(tell, signal) : piped(tell, lesson, signal);
+    };
+    const again = flags.again || html !== undefined || script !== null;
+    const note = (text: string): void => output.note(text);
+    return holdLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
+    // An open pipe would keep the process alive.
+  }).finally(() => process.stdin.destroy());
+  const task = await openTask();
+  const { paths } = task.cluster;
+  recordPassage(paths, taskPassage(task));
+  print(taskPassage(task));
+  if (html !== undefined) await writePage(html, lesson.name, film.events);
+  const { answers } = attemptAt(lesson.id);
+  const todo = { text: task.text, tools: task.tools.map(runnableByProgram) };
+  return {
+    json: {
+      lesson: lesson.id,
+      title: lesson.name,
+      seed,
+      cluster: paths.name,
+      answers,
+      task: todo,
+      html,
+    },
+    text: () => [
+      `Until then, commands work on the cluster of the lesson, ${paths.name}.`,
+      runnable(advice`To remove it without solving the task: ${dsys`learn --quit`}`),
+      ...pageLines(html),
+    ],
+    names: [paths.name],
+  };
+}
+
+/** A person must see the questions, also if stdout is for a program. */
+function printerOf(output: Output, isAsked: boolean): ReturnType<typeof passagePrinter> {
+  const stream = isAsked ? process.stderr : process.stdout;
+  if (!isAsked && (output.json || output.quiet)) return () => undefined;
+  return passagePrinter((line) => stream.write(`${line}\n`), paletteFor(stream));
+}
+
+function answersIn(text: string, lesson: Lesson): readonly number[] {
+  return wordsIn(text).map((word, at) => choiceOf(word, at, lesson));
+}
+
+/** Of a script, which cannot be asked again. `at`: the question, from 0. */
+function choiceOf(word: string, at: number, { questions }: Lesson): number {
+  const question = questions[at];
+  const problem = question
+    ? problemOf(word, question)
+    : `the lesson has ${count(questions.length, 'question')}`;
+  if (problem === null) return Number(word);
+  throw new DsysError({
+    code: 'usage',
+    message: `answer ${at + 1}: ${problem}`,
+    hint: `give one number for each question: --answers ${questions.map(() => 1)}`,
+  });
+}
+
+/** Takes an answer from stdin when a question is shown. After the end of stdin, it only watches. */
+function piped(tell: Tell, lesson: Lesson, signal: AbortSignal): Learner {
+  const words = wordsOfStdin();
+  return {
+    ...scriptedLearner(tell),
+    async choose(_, at) {
+      const next = await Promise.race([words.next(), untilAborted(signal)]);
+      return next?.value === undefined ? null : choiceOf(next.value, at, lesson);
+    },
+  };
+}
+
+async function* wordsOfStdin(): AsyncGenerator<string, undefined> {
+  for await (const text of process.stdin) yield* wordsIn(String(text));
+}
+
+function wordsIn(text: string): readonly string[] {
+  return text.match(/[^\s,]+/g) ?? [];
+}
+
+function problemOf(word: string, { choices }: Pick<QuestionPassage, 'choices'>): string | null {
+  if (choices[Number(word) - 1] !== undefined) return null;
+  return `${JSON.stringify(word.slice(0, 20))} is not a choice; use 1 to ${choices.length}`;
+}
+
+function person(tell: Tell, signal: AbortSignal): Learner {
+  return {
+    tell,
+    async choose(question) {
+      for (;;) {
+        const word = await askText(`Your answer (1 to ${question.choices.length}):`, signal);
+        const problem = problemOf(word, question);
+        if (problem === null) return Number(word);
+        process.stderr.write(`  ${problem}\n`);
+      }
+    },
+    proceed: async () => void (await askText('Enter: go on', signal)),
+  };
+}
+
+/** Serves the page until Ctrl-C, which also removes the cluster. */
+export async function inBrowser(word: string, flags: SittingFlags, output: Output): Promise<Shown> {
+  const lesson = await readLesson(word);
+  const { seed = seedDefault, again } = flags;
+  return interruptible(async (signal) => {
+    let viewer = null as Viewer | null;
+    const learnerAt = async (cluster: Cluster): Promise<Learner> => {
+      const page = new LessonPage(lesson, cluster, signal);
+      viewer = await showViewer(page, flags, output);
+      return page;
+    };
+    const note = (text: string): void => output.note(text);
+    try {
+      await holdLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
+      const task = await openTask();
+      recordPassage(task.cluster.paths, taskPassage(task));
+      await untilAborted(signal);
+      if (readProgress().open?.cluster === task.cluster.paths.name) await closeLesson();
+      return nothing;
+    } finally {
+      await viewer?.close();
+    }
+  });
+}
+
+/** The page reads the lesson from the timeline of the cluster, and sends back what the learner clicks. */
+class LessonPage implements Learner, ViewerSource {
+  readonly #lesson: Lesson;
+  readonly #cluster: Cluster;
+  readonly #signal: AbortSignal;
+  #clicked: unknown = null;
+
+  constructor(lesson: Lesson, cluster: Cluster, signal: AbortSignal) {
+    this.#lesson = lesson;
+    this.#cluster = cluster;
+    this.#signal = signal;
+  }
+
+  async *events(signal: AbortSignal): AsyncIterable<readonly TimelineEvent[]> {
+    const { id } = this.#lesson;
+    const before = attemptAt(id).finishedAt;
+    yield* followTimeline(this.#cluster, signal);
+    // The timeline of the cluster cannot say it: solving the task removes the cluster.
+    if (attemptAt(id).finishedAt !== before)
+      yield [{ t: monotonicMs(), kind: 'passage', passage: solvedPassage(id, true) }];
+  }
+
+  readonly run = (words: readonly string[]) =>
+    runDsys([...words, '--name', this.#cluster.paths.name]);
+
+  readonly reply = async (clicked: unknown): Promise<void> => {
+    if (clicked === 'check') await shownCheck(this.#lesson.id);
+    else this.#clicked = clicked;
+  };
+
+  /** A click counts only for the latest passage. */
+  readonly tell = (): void => {
+    this.#clicked = null;
+  };
+
+  async choose({ choices }: QuestionPassage): Promise<number> {
+    return Number(await this.#click(choices.map((_, at) => at + 1)));
+  }
+
+  async proceed(): Promise<void> {
+    await this.#click(['proceed']);
+  }
+
+  async #click(buttons: readonly unknown[]): Promise<unknown> {
+    const limit = { timeoutMs: Number.POSITIVE_INFINITY, signal: this.#signal };
+    const ask = () => (buttons.includes(this.#clicked) ? this.#clicked : null);
+    const clicked = await waitUntil({ ...limit, ask, everyMs: 50 });
+    assertNotInterrupted(limit);
+    return clicked;
+  }
+}

@@ -1,0 +1,129 @@
+// Shared by kill, stop, start, restart, pause and resume.
+
+import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
+import { type Cluster, consensusOf, openCluster } from '../../lab/cluster/cluster.ts';
+import type {
+  ActionResult,
+  NodeAction,
+  NodeOutcome,
+} from '../../lab/cluster/processes/node-actions.ts';
+import type { SignalName } from '../../lab/cluster/processes/node-process.ts';
+import { removedLine } from '../terminal/status-view.ts';
+import { DsysCommand, type Input } from './command.ts';
+import { durationFlag, targetArgument, targetFlags } from './flags.ts';
+import type { Output, Shown } from './output.ts';
+
+export interface ActionFlags {
+  readonly name: string | undefined;
+  readonly seed: string | undefined;
+  readonly timeout?: number | undefined;
+}
+
+/** `dsys pause TARGET…`, and the others that do one thing to some nodes. */
+export abstract class NodeCommand extends DsysCommand<typeof NodeCommand> {
+  static override group = 'break';
+  static override args = { target: targetArgument };
+  static override flags = targetFlags;
+  abstract readonly action: NodeAction;
+
+  async execute({ args, flags, output }: Input<typeof NodeCommand>): Promise<Shown> {
+    return runAction({ action: this.action, words: [args.target].flat(), flags, output });
+  }
+}
+
+export const waitingFlags = {
+  ...targetFlags,
+  timeout: durationFlag({ description: 'time limit (default 10s)' }),
+};
+
+const defaultTimeoutMs = 10_000;
+const doneWords: Readonly<Record<NodeAction, string>> = {
+  kill: 'killed',
+  stop: 'stopped',
+  start: 'started',
+  restart: 'restarted',
+  pause: 'paused',
+  resume: 'resumed',
+};
+
+export async function runAction(options: {
+  readonly action: NodeAction;
+  readonly words: readonly string[];
+  readonly flags: ActionFlags;
+  readonly output: Output;
+  readonly signal?: SignalName;
+  readonly losesUnsynced?: boolean;
+}): Promise<Shown> {
+  const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
+  const cluster = await openCluster(flags.name);
+  const { actOnNodes } = await import('../../lab/cluster/processes/node-actions.ts');
+  const timeoutMs = flags.timeout ?? defaultTimeoutMs;
+  const result = await actOnNodes(cluster, {
+    action,
+    words,
+    seed: flags.seed,
+    signal,
+    losesUnsynced,
+    timeoutMs,
+    warn: (text) => output.note(text),
+  });
+  if (action === 'pause') {
+    const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
+    const warnings = faultWarnings(cluster).filter(({ kind }) => kind === 'not-paused');
+    return { ...shownAction({ cluster, result, words, signal: null, done: action }), warnings };
+  }
+  if (action !== 'kill') return shownAction({ cluster, result, words, signal: null, done: action });
+  const { effectOf } = await import('../../lab/cluster/processes/node-process.ts');
+  return shownAction({ cluster, result, words, signal, done: effectOf(signal) });
+}
+
+function shownAction(options: {
+  readonly cluster: Cluster;
+  readonly result: ActionResult;
+  readonly words: readonly string[];
+  readonly signal: SignalName | null;
+  /** What has happened to the nodes. */
+  readonly done: NodeAction | 'none';
+}): Shown {
+  const { result, words, signal } = options;
+  const { action, nodes, seed, removed } = result;
+  const names = nodes.map((node) => node.name);
+  const selected =
+    seed === null ? [] : [`${words.join(' ')}: selected ${names.join(', ')} (seed ${seed})`];
+  const { leader: leading } = vocabularyOf(consensusOf(options.cluster));
+  const done = nodes.map((node) => {
+    const facts = [...(signal === null ? [] : [signal as string]), `pid ${node.pid}`];
+    return outcomeLine(
+      node,
+      options.done,
+      result.leader === node.name ? [...facts, leading] : facts,
+    );
+  });
+  return {
+    json: {
+      cluster: { name: options.cluster.paths.name },
+      action,
+      signal,
+      targets: words,
+      seed,
+      nodes,
+      removed,
+    },
+    text: () => [
+      ...selected,
+      ...(done.length === 0 ? [`nothing to ${action}`] : done),
+      ...removed.map(removedLine),
+    ],
+    names,
+  };
+}
+
+function outcomeLine(
+  { name, changed }: NodeOutcome,
+  action: NodeAction | 'none',
+  facts: readonly string[],
+): string {
+  if (action === 'none') return `${name} continues to run (${facts.join(', ')})`;
+  if (changed) return `${doneWords[action]} ${name} (${facts.join(', ')})`;
+  return `${name} is already ${action === 'resume' ? 'running' : doneWords[action]}`;
+}

@@ -1,0 +1,100 @@
+// Prints results: data on stdout, progress and warnings on stderr. With --json, stdout has one JSON
+// value, or one per line for streams; with -q only names.
+
+import type { FaultWarning } from '../../database/faults/warning.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { failureJson, failureText, warningText } from '../terminal/error-text.ts';
+import type { Phases } from '../terminal/phases.ts';
+
+/** The result of a command in all output formats. */
+export interface Shown {
+  /** `schema` is added when it is printed. */
+  readonly json: Readonly<Record<string, unknown>>;
+  /** Lines for stdout; bytes are written unchanged. */
+  readonly text: () => Promise<readonly string[] | Uint8Array> | readonly string[] | Uint8Array;
+  /** Output with -q. */
+  readonly names: readonly string[] | Uint8Array;
+  /** Printed on stderr in every format, and added to the JSON value as `warnings`. */
+  readonly warnings?: readonly FaultWarning[];
+  /** Default 0. */
+  readonly exitCode?: number;
+  /** Set if the command failed but has a result to print as well. */
+  readonly failure?: DsysError;
+}
+
+export interface Output {
+  readonly json: boolean;
+  readonly quiet: boolean;
+  /** Progress on stderr; silent with --json and -q. */
+  phases(): Promise<Phases>;
+  /** A message on stderr; silent with --json and -q. */
+  note(line: string): void;
+  /** A line on stdout. */
+  line(text: string): void;
+  /** One item of a stream, as text or as a line of JSON. */
+  item(json: Readonly<Record<string, unknown>>, text: string): void;
+  finish(shown: Shown): Promise<void>;
+}
+
+export const verdictCodes = { valid: 0, invalid: 1, unknown: 2 } as const;
+
+/** Returned by commands that have already printed everything. */
+export const nothing: Shown = { json: {}, text: () => [], names: [] };
+
+export function standardOutput(flags: { readonly json: boolean; readonly quiet: boolean }): Output {
+  return new StandardOutput(flags);
+}
+
+class StandardOutput implements Output {
+  readonly json: boolean;
+  readonly quiet: boolean;
+
+  constructor(flags: { readonly json: boolean; readonly quiet: boolean }) {
+    this.json = flags.json;
+    this.quiet = flags.quiet;
+  }
+
+  async phases(): Promise<Phases> {
+    const { phases } = await import('../terminal/phases.ts');
+    return phases({ silent: this.json || this.quiet });
+  }
+
+  note(line: string): void {
+    if (!this.json && !this.quiet) process.stderr.write(`${line}\n`);
+  }
+
+  line(text: string): void {
+    process.stdout.write(`${text}\n`);
+  }
+
+  item(json: Readonly<Record<string, unknown>>, text: string): void {
+    process.stdout.write(this.json ? `${JSON.stringify({ schema: 1, ...json })}\n` : `${text}\n`);
+  }
+
+  async finish(shown: Shown): Promise<void> {
+    if (shown === nothing) return;
+    if (shown.exitCode !== undefined) process.exitCode = shown.exitCode;
+    if (shown.failure !== undefined) return this.#finishFailed(shown.json, shown.failure);
+    const { warnings } = shown;
+    if (this.json)
+      writeLines([JSON.stringify({ schema: 1, ...shown.json, ...(warnings && { warnings }) })]);
+    else writeData(this.quiet ? shown.names : await shown.text());
+    for (const warning of warnings ?? [])
+      process.stderr.write(`warning: ${warningText(warning)}\n`);
+  }
+
+  #finishFailed(json: Readonly<Record<string, unknown>>, failure: DsysError): void {
+    process.exitCode = failure.exitCode;
+    if (!this.json) return void process.stderr.write(failureText(failure));
+    writeLines([JSON.stringify({ schema: 1, ...json, error: failureJson(failure).error })]);
+  }
+}
+
+function writeData(data: readonly string[] | Uint8Array): void {
+  if (data instanceof Uint8Array) process.stdout.write(data);
+  else writeLines(data);
+}
+
+function writeLines(lines: readonly string[]): void {
+  if (lines.length > 0) process.stdout.write(`${lines.join('\n')}\n`);
+}

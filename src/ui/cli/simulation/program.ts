@@ -1,0 +1,161 @@
+// A user's program in the simulator: `dsys test --simulate`, and `dsys replay` for its failures and those of
+// `dsys/sim`.
+
+import { advice, dsys } from '../../../foundation/errors.ts';
+import { runnable } from '../../../foundation/invocation.ts';
+import type { AmbushPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
+import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
+import {
+  recordPlan,
+  searchTrials,
+  type TrialFinding,
+} from '../../../lab/maelstrom/simulated/search.ts';
+import { type TrialPlan, trialResult } from '../../../lab/maelstrom/test-run.ts';
+import { historyOf } from '../../../lab/runs/history-file.ts';
+import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
+import type { Run } from '../../../lab/runs/runs.ts';
+import { replayInTest } from '../../../simulation/api/test-runner.ts';
+import { type Case, type Replayed, saveCase } from '../../../simulation/search/replay-file.ts';
+import { hashOf } from '../../../simulation/search/search.ts';
+import { evidenceLines } from '../../../verification/checkers/evidence.ts';
+import { folded, terminalWidth } from '../../terminal/columns.ts';
+import { RunProgress } from '../../terminal/phases.ts';
+import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import { interruptible } from '../interrupt.ts';
+import { type Output, type Shown, verdictCodes } from '../output.ts';
+import { shownResult } from '../test-run.ts';
+import { type PageFlags, withPage } from '../viewer.ts';
+import { seedsFrom } from './request.ts';
+
+export async function shownSearch(
+  wanted: TrialPlan,
+  total: number,
+  flags: PageFlags,
+  output: Output,
+): Promise<Shown> {
+  const seeds = seedsFrom(wanted.seed, total);
+  const phases = await output.phases();
+  const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
+  const { found, run } = await interruptible(async (signal) => {
+    const found = await searchTrials(wanted, seeds, signal, {
+      onSeed({ verdict }) {
+        if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
+        else progress.advance(null);
+      },
+      onSlowRun: (seed, messages) =>
+        progress.remark(`seed ${seed} is still running, with ${messages} messages so far`),
+    });
+    return { found, ...(await recordPlan(found.plan, signal, null)) };
+  }).finally(() => progress.end());
+  return withPage(shownFinding(wanted, found, run), () => eventsOf(run), flags, output);
+}
+
+function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
+  const { plan, seeds, undecided, traceHash } = found;
+  const { verdict, why, story, judged } = found.run;
+  const { json, failure, ...live } = shownResult(plan.trial, trialResult(judged, run), undefined);
+  const evidence = { ...found.evidence, run: run.name };
+  const failures =
+    verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];
+  const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
+  const { nodes, clients, latency, rate } = plan.trial;
+  const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
+  const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
+  const text = () => [
+    `WORKLOAD  ${wanted.workload}, ${count(nodes, 'node')}, simulated`,
+    `FAULTS    ${wanted.faults.join(', ').replace('partition', 'split') || 'none'}`,
+    `SEEDS     ${seeds} from ${wanted.seed}${open}, trace ${traceHash}`,
+    `LOGS      ${run.directory}`,
+    '',
+    verdict === 'valid'
+      ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
+      : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
+    ...(verdict === 'valid' ? [] : storyLines(story, why)),
+    ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
+    ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(runnable),
+  ];
+  return {
+    ...live,
+    json: { ...json, firstSeed: wanted.seed, seeds, undecided, traceHash, failures, evidence },
+    text,
+    ...(failure && {
+      failure: failure.with({
+        message: [`seed ${plan.seed}:`, ...story.slice(0, -1), failure.message].join('\n'),
+        hint: advice`${failure.advice}; repeat it: ${dsys`replay ${failures[0]?.replay ?? ''}`}`,
+      }),
+    }),
+  };
+}
+
+/**
+ * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
+ * debugger.
+ */
+export async function replayCase(
+  { caller, plan, directory }: Case,
+  command: readonly string[],
+  port: number | null,
+): Promise<Replayed> {
+  return interruptible(async (signal) => {
+    if (caller !== null)
+      return replayInTest({ caller, plan, port }, { command, directory, signal });
+    const { run, played } = await recordPlan(
+      withCommand(plan as AmbushPlan, command),
+      signal,
+      port,
+    );
+    return { ...played, events: eventsOf(run) };
+  });
+}
+
+function withCommand(plan: AmbushPlan, given: readonly string[]): AmbushPlan {
+  const command = scriptIn(given.length > 0 ? given : ['node', ...plan.trial.command]);
+  return { ...plan, trial: { ...plan.trial, command } };
+}
+
+export function shownCase(file: string, before: Case, run: Replayed): Shown {
+  const { why, story, symptom, evidence } = run;
+  const { seed } = before.plan;
+  const traceHash = hashOf(run);
+  // Older files may have one of these two symptoms, which stand for many violations.
+  const isAlike = [symptom, 'invalid', 'error'].includes(before.symptom);
+  const failing = isAlike ? 'fails-as-before' : 'fails-otherwise';
+  const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[
+    run.verdict
+  ];
+  const words = {
+    passes: 'no longer fails',
+    'fails-as-before': 'still fails in the same way',
+    'fails-otherwise': 'fails differently',
+    undecided: 'proves nothing',
+  };
+  const failure = run.verdict === 'valid' ? null : { seed, message: why, story };
+  const isSame = traceHash === before.traceHash;
+  return {
+    json: { file, seed, verdict, failure, before: { message: before.why }, traceHash, evidence },
+    text: () => [
+      ...storyLines(story, before.caller === null ? why : ''),
+      '',
+      `${verdictText(run.verdict)}  seed ${seed} ${words[verdict]}`,
+      ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
+      `trace ${traceHash}, ${isSame ? 'as before' : 'which is another one: try all seeds again'}`,
+    ],
+    names: [verdict],
+    exitCode: verdictCodes[run.verdict],
+  };
+}
+
+function eventsOf(run: Run): Replayed['events'] {
+  return recordedTimeline(historyOf(run)).events;
+}
+
+function wrapped(line: string, indent: number): string {
+  return folded(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
+}
+
+function storyLines(story: readonly string[], why: string): readonly string[] {
+  return [
+    ...story.map((line) => wrapped(line, 18)),
+    ...(why === '' ? [] : [wrapped(oneLine(why), 4)]),
+  ];
+}

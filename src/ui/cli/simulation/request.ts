@@ -1,0 +1,109 @@
+// Parses the flags of `dsys sim`.
+
+import { isPbftSize } from '../../../core/model/configuration.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { freshSeed } from '../../../lab/cluster/faults/target.ts';
+import { machineWorkers } from '../../../lab/cluster/processes/workers.ts';
+import type { DrawOptions, MembersDrawn } from '../../../simulation/cluster/plans/generate-plan.ts';
+import { isSeed } from '../../../simulation/cluster/plans/plan-file.ts';
+
+export interface SimFlags {
+  readonly seed?: string | undefined;
+  readonly seeds?: number | undefined;
+  readonly nodes?: number | undefined;
+  readonly ticks?: number | undefined;
+  readonly members?: MembersDrawn | undefined;
+  readonly consensus?: 'raft' | 'pbft' | undefined;
+  readonly trace?: string | undefined;
+  readonly workers?: number | undefined;
+  readonly shrink: number;
+  readonly out: string;
+}
+
+export interface SimRequest {
+  /** At least one. */
+  readonly seeds: readonly string[];
+  /** True if the first seed was chosen at random. */
+  readonly isFresh: boolean;
+  readonly draw: DrawOptions;
+  readonly workers: number;
+  /** File for the transcript of a single run. */
+  readonly trace: string | null;
+  readonly shrinkRuns: number;
+  /** Directory for the plans of failed seeds. */
+  readonly out: string;
+}
+
+/** Throws if flags cannot be combined. */
+export function requestOf(flags: SimFlags): SimRequest {
+  const { seed, seeds = 1, trace, workers = machineWorkers(), shrink, out } = flags;
+  if (trace !== undefined && seeds > 1) throw oneTraceOnly(seeds);
+  return {
+    seeds: seedsFrom(seed ?? String(freshSeed()), seeds),
+    isFresh: seed === undefined,
+    draw: drawOf(flags),
+    workers: Math.min(workers, seeds),
+    trace: trace ?? null,
+    shrinkRuns: shrink,
+    out,
+  };
+}
+
+export function drawOf({
+  nodes,
+  ticks,
+  members,
+  consensus,
+}: Pick<SimFlags, 'nodes' | 'ticks' | 'members' | 'consensus'>): DrawOptions {
+  if (consensus === 'pbft' && nodes !== undefined && !isPbftSize(nodes)) throw wrongSize(nodes);
+  return {
+    ...(consensus === 'pbft' ? { consensus } : {}),
+    ...(nodes === undefined ? {} : { nodes }),
+    ...(ticks === undefined ? {} : { ticks }),
+    ...(members === undefined || members === 'drawn' ? {} : { members }),
+  };
+}
+
+/** Flags that make a worker process generate the same plans. */
+export function drawFlags({ nodes, ticks, members, consensus }: DrawOptions): readonly string[] {
+  return [
+    ...(consensus === undefined ? [] : ['--consensus', consensus]),
+    ...(nodes === undefined ? [] : ['--nodes', String(nodes)]),
+    ...(ticks === undefined ? [] : ['--ticks', String(ticks)]),
+    ...(members === undefined ? [] : ['--members', members]),
+  ];
+}
+
+export function seedsFrom(first: string, count: number): readonly string[] {
+  if (!isSeed(first)) throw wrongSeed('1 to 200 characters', first);
+  if (count === 1) return [first];
+  const start = Number(first);
+  if (!/^\d+$/.test(first) || !Number.isSafeInteger(start + count)) {
+    throw wrongSeed(`a whole number with --seeds ${count}`, first);
+  }
+  return Array.from({ length: count }, (_, at) => String(start + at));
+}
+
+function wrongSize(nodes: number): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `a PBFT cluster has 4 or 7 nodes, not ${nodes}`,
+    hint: 'use --nodes 4',
+  });
+}
+
+function wrongSeed(expected: string, found: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `--seed must be ${expected}, not ${JSON.stringify(found.slice(0, 80))}`,
+    hint: 'use --seed 1, or omit it for a random seed',
+  });
+}
+
+function oneTraceOnly(seeds: number): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `--trace works with one seed, not with --seeds ${seeds}`,
+    hint: 'trace a single seed: --seed S --trace FILE',
+  });
+}

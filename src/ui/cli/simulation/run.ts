@@ -1,0 +1,129 @@
+// Runs simulations, a single one in this process, several in worker processes.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import { LineFile } from '../../../lab/cluster/processes/logs.ts';
+import {
+  compileSparingly,
+  runWorkers,
+  workerInput,
+} from '../../../lab/cluster/processes/workers.ts';
+import { breathe } from '../../../lab/cluster/wait-until.ts';
+import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
+import type { Outcome } from '../../../simulation/cluster/outcome.ts';
+import { type DrawOptions, drawAnyPlan } from '../../../simulation/cluster/plans/generate-plan.ts';
+import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
+import { type RunReport, reportOf, summaryOf } from '../../../simulation/cluster/run-totals.ts';
+import { simulate } from '../../../simulation/cluster/simulator.ts';
+import { RunProgress } from '../../terminal/phases.ts';
+import { planLines } from '../../terminal/simulation-view.ts';
+import { paletteFor } from '../../terminal/text.ts';
+import type { Output } from '../output.ts';
+import { drawFlags, type SimRequest } from './request.ts';
+
+/** Runs one plan; `trace` is the file for its transcript. */
+export async function runPlan(
+  plan: Plan,
+  options: { readonly trace?: string | null; readonly observers?: readonly Observer[] } = {},
+): Promise<Outcome> {
+  const { trace = null, observers = [] } = options;
+  if (trace === null) return simulate(plan, { breathe, observers });
+  const file = openTrace(trace);
+  try {
+    return await simulate(plan, { breathe, observers, trace: (line) => file.write(line) });
+  } finally {
+    file.close();
+  }
+}
+
+/** Stops a run whose result is no longer needed. */
+class Cancelled extends Error {
+  override readonly name = 'Cancelled';
+}
+
+/** Reports are in the order of the seeds. */
+export async function runSeeds(request: SimRequest, output: Output): Promise<readonly RunReport[]> {
+  compileSparingly();
+  const { seeds, isFresh } = request;
+  if (seeds.length === 1) return [await runAlone(request, output)];
+  if (isFresh) output.note(`first seed ${seeds[0]}`);
+  const phases = await output.phases();
+  const progress = new RunProgress(seeds.length, { phases, note: (line) => output.note(line) });
+  try {
+    return await runMany(request, (report) => progress.advance(failureWords(report)));
+  } finally {
+    progress.end();
+  }
+}
+
+/** Runs in a worker process: reads one seed per line and writes one report per line. */
+export async function serveWorker(draw: DrawOptions, output: Output): Promise<void> {
+  compileSparingly();
+  const input = workerInput();
+  const whileWanted = async (): Promise<void> => {
+    await breathe();
+    if (input.isClosed) throw new Cancelled();
+  };
+  for await (const seed of input.jobs) {
+    const plan = drawAnyPlan(seed, draw);
+    const outcome = await simulate(plan, { breathe: whileWanted });
+    if (input.isClosed) return;
+    output.line(JSON.stringify(reportOf(plan, outcome)));
+  }
+}
+
+/** Prints the plan before running it. */
+async function runAlone({ seeds, draw, trace }: SimRequest, output: Output): Promise<RunReport> {
+  const [seed = ''] = seeds;
+  if (!output.json && !output.quiet) {
+    const facts = summaryOf(drawAnyPlan(seed, draw));
+    for (const line of planLines(facts, paletteFor(process.stdout))) output.line(line);
+    output.line('');
+  }
+  return runSeed(seed, { draw, trace });
+}
+
+async function runMany(
+  { seeds, draw, workers }: SimRequest,
+  onReport: (report: RunReport) => void,
+): Promise<readonly RunReport[]> {
+  const reports = new Map<string, RunReport>();
+  const take = (report: RunReport): void => {
+    reports.set(report.seed, report);
+    onReport(report);
+  };
+  if (workers === 1) {
+    for (const seed of seeds) take(await runSeed(seed, { draw, trace: null }));
+  } else {
+    const args = ['sim', '--as-worker', ...drawFlags(draw)];
+    const onAnswer = (answer: unknown): void => take(answer as RunReport);
+    await runWorkers({ args, workers, jobs: seeds, onAnswer });
+  }
+  return seeds.flatMap((seed) => reports.get(seed) ?? []);
+}
+
+async function runSeed(
+  seed: string,
+  { draw, trace }: Pick<SimRequest, 'draw' | 'trace'>,
+): Promise<RunReport> {
+  const plan = drawAnyPlan(seed, draw);
+  return reportOf(plan, await runPlan(plan, { trace }));
+}
+
+function failureWords({ seed, failure }: RunReport): string | null {
+  if (failure === null) return null;
+  return `✖ seed ${seed}: ${failure.kind}, ${failure.invariant}: ${failure.message.split('\n')[0]}`;
+}
+
+function openTrace(path: string): LineFile {
+  try {
+    return new LineFile(path);
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message : String(cause);
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: `--trace: cannot write the file: ${why}`,
+      hint: 'use a file in a writable directory',
+      cause,
+    });
+  }
+}

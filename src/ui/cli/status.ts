@@ -1,0 +1,119 @@
+// Output of `dsys status`: the report as JSON, or one of the text views.
+
+import { expectAbility } from '../../database/client/capabilities.ts';
+import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
+import type { ClusterReport } from '../../lab/cluster/status/report.ts';
+import type { Palette } from '../terminal/text.ts';
+import { nothing, type Output, type Shown } from './output.ts';
+
+export const views = ['nodes', 'raft', 'ring', 'links', 'beliefs'] as const;
+type View = (typeof views)[number];
+
+interface StatusRequest {
+  /** Show only this node. */
+  readonly node?: string | undefined;
+  readonly view?: View;
+  /** Add the raft and links views. */
+  readonly verbose?: boolean;
+  readonly exitCode?: boolean;
+}
+
+export async function shownStatus(cluster: Cluster, request: StatusRequest): Promise<Shown> {
+  expectView(cluster, request);
+  const { probeOnce } = await import('../../lab/cluster/status/probe.ts');
+  return shownReport(await probeOnce(cluster), request);
+}
+
+function expectView(cluster: Cluster, { view = 'nodes', verbose }: StatusRequest): void {
+  if (view !== 'nodes' || verbose) expectAbility(kindOf(cluster), 'store');
+}
+
+async function shownReport(report: ClusterReport, request: StatusRequest): Promise<Shown> {
+  const shown = await onlyNode(report, request.node);
+  const { paletteFor } = await import('../terminal/text.ts');
+  const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
+  return {
+    json: { ...shown },
+    text: () => chosenLines(shown, request, paletteFor(process.stdout)),
+    names: shown.nodes.map((node) => node.name),
+    exitCode: request.exitCode && degraded ? 1 : 0,
+  };
+}
+
+async function chosenLines(
+  report: ClusterReport,
+  { view = 'nodes', verbose = false }: StatusRequest,
+  palette: Palette,
+): Promise<string[]> {
+  const chosen = verbose ? [view, 'raft' as const, 'links' as const] : [view];
+  const blocks = await Promise.all(chosen.map((one) => viewLines(report, one, palette)));
+  return blocks.flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
+}
+
+async function viewLines(report: ClusterReport, view: View, palette: Palette): Promise<string[]> {
+  const { statusLines } = await import('../terminal/status-view.ts');
+  if (view === 'nodes') return statusLines(report, palette);
+  const others = await import('../terminal/status-view.ts');
+  const lines = {
+    raft: others.raftLines,
+    ring: others.ringLines,
+    links: others.linksLines,
+    beliefs: others.beliefsLines,
+  }[view];
+  return lines(report, palette);
+}
+
+async function onlyNode(report: ClusterReport, word: string | undefined): Promise<ClusterReport> {
+  if (word === undefined) return report;
+  const { expectNode } = await import('../../lab/cluster/faults/target.ts');
+  const names = report.nodes.map((node) => node.name);
+  const name = expectNode(word, names);
+  return { ...report, nodes: report.nodes.filter((node) => node.name === name) };
+}
+
+const everyMs = 500;
+const clearScreen = '\u001B[H\u001B[2J';
+
+/** `dsys status --watch`: refreshes the screen, or prints one JSON line per update, until Ctrl-C. */
+export async function watchStatus(
+  cluster: Cluster,
+  options: {
+    readonly node: string | undefined;
+    readonly view: View;
+    readonly verbose: boolean;
+    readonly output: Output;
+  },
+): Promise<Shown> {
+  expectView(cluster, options);
+  const { connectIfStore } = await import('../../lab/cluster/connection.ts');
+  const { probeCluster } = await import('../../lab/cluster/status/probe.ts');
+  const { pause } = await import('../../lab/cluster/wait-until.ts');
+  const { output } = options;
+  const isScreen = process.stdout.isTTY;
+  const db = await connectIfStore(cluster);
+  try {
+    for (;;) {
+      const now = readCluster(cluster.paths);
+      const shown = await shownReport(await probeCluster(now, db), options);
+      await output.finish(isScreen && !output.json ? onScreen(shown) : shown);
+      await pause(everyMs);
+    }
+  } finally {
+    await db?.close();
+  }
+  return nothing;
+}
+
+/** Cuts the output to the height of the terminal. */
+function onScreen(shown: Shown): Shown {
+  const text = async (): Promise<readonly string[]> => {
+    const lines = await shown.text();
+    if (lines instanceof Uint8Array) return [];
+    const room = Math.max(2, process.stdout.rows - 1);
+    const [first = '', ...rest] = lines.length <= room ? lines : lines.slice(0, room - 1);
+    const hidden = lines.length - rest.length - 1;
+    const more = hidden > 0 ? [`… ${hidden} more lines; enlarge the terminal`] : [];
+    return [`${clearScreen}${first}`, ...rest, ...more];
+  };
+  return { ...shown, text };
+}

@@ -1,0 +1,131 @@
+// Runs the test of a program for `dsys test`, and says what came of it.
+
+import { advice, dsys } from '../../foundation/errors.ts';
+import { runnable } from '../../foundation/invocation.ts';
+import { Tail } from '../../lab/cluster/processes/logs.ts';
+import { nodeNames } from '../../lab/maelstrom/program-system.ts';
+import {
+  failureOf,
+  logOf,
+  nodeOfClient,
+  runTrial,
+  type TrialPlan,
+  type TrialResult,
+} from '../../lab/maelstrom/test-run.ts';
+import { historyOf } from '../../lab/runs/history-file.ts';
+import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
+import type { Run } from '../../lab/runs/runs.ts';
+import { countsText } from '../../verification/checkers/evidence.ts';
+import { resultJson, resultLines } from '../../verification/checkers/report.ts';
+import { folded, terminalWidth } from '../terminal/columns.ts';
+import { count, oneLine, verdictText } from '../terminal/text.ts';
+import type { Viewer } from '../viewer/server.ts';
+import { interruptible, untilAborted } from './interrupt.ts';
+import { nothing, type Output, type Shown, verdictCodes } from './output.ts';
+import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
+
+const logEveryMs = 100;
+
+export function shownTrial(
+  plan: TrialPlan,
+  flags: PageFlags & { readonly 'log-stderr': boolean },
+  output: Output,
+): Promise<Shown> {
+  return interruptible(async (signal) => {
+    const progress = await output.phases();
+    let viewer = null as Viewer | null;
+    let endLogs = (): void => undefined;
+    const onBegin = async (run: Run): Promise<void> => {
+      if (flags['log-stderr']) endLogs = printLogs(plan, run);
+      if (flags.ui)
+        viewer = await showViewer(
+          { run: null, events: (end) => followRun(run, end) },
+          flags,
+          output,
+        );
+    };
+    try {
+      const result = await runTrial(plan, { signal, progress, onBegin }).finally(() => {
+        progress.stop();
+        endLogs();
+      });
+      const { html } = flags;
+      const { name } = result.run;
+      if (html !== undefined)
+        await writePage(html, name, recordedTimeline(historyOf(result.run)).events);
+      await output.finish(shownResult(plan, result, html));
+      if (flags.ui) await untilAborted(signal);
+      return nothing;
+    } finally {
+      await viewer?.close();
+    }
+  });
+}
+
+/** Prints what the nodes log, until the result is called. */
+function printLogs(plan: TrialPlan, run: Run): () => void {
+  const logs = nodeNames(plan).map((name) => new Tail({ name, path: logOf(run, name) }));
+  const print = (): void => {
+    for (const { name, line } of logs.flatMap((log) => [...log.newLines()]))
+      process.stderr.write(`${name}  ${oneLine(line)}\n`);
+  };
+  const timer = setInterval(print, logEveryMs);
+  return () => {
+    clearInterval(timer);
+    print();
+  };
+}
+
+export function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefined): Shown {
+  const { checked, misconduct, run, operations, failed, messages, latencyMs, faults } = result;
+  const { workload, seed } = plan;
+  const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
+  const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
+  const { median, max } = latencyMs;
+  const until = result.isSpread ? ', until every read has an element' : '';
+  const text = () => [
+    `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
+    `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without an answer`,
+    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
+    `MESSAGES  ${messages} between nodes, ${messagesPerOperation} per operation`,
+    ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),
+    `LOGS      ${run.directory}`,
+    '',
+    ...verdictLines(plan, result),
+    ...pageLines(html),
+  ];
+  return {
+    json: {
+      workload,
+      ...resultJson(checked),
+      ...figures,
+      seed,
+      run: run.name,
+      directory: run.directory,
+      html,
+    },
+    text,
+    names: [checked.verdict],
+    exitCode: verdictCodes[checked.verdict],
+    ...(misconduct !== null && { failure: failureOf(misconduct, run) }),
+  };
+}
+
+function verdictLines(plan: TrialPlan, { checked, run }: TrialResult): readonly string[] {
+  const { verdict, witness = [] } = checked;
+  const withNodes = witness.map((each) => ({
+    ...each,
+    client: `${each.client} at ${nodeOfClient(Number(each.client), plan)}`,
+  }));
+  const wrapped = (line: string) =>
+    folded(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
+  const last = witness.at(-1);
+  return [
+    `${verdictText(verdict)}  run ${run.name}`,
+    ...resultLines({ ...checked, witness: withNodes }).map(wrapped),
+    runnable(advice`  every message  ${dsys`ui ${run.name} --open`}`),
+    ...(last === undefined
+      ? []
+      : [runnable(advice`  one request    ${dsys`explain ${run.name}:${last.line}`}`)]),
+  ];
+}

@@ -1,0 +1,117 @@
+// Shared by the commands that show the page: serves it until Ctrl-C, or writes it to a file.
+
+import { spawn } from 'node:child_process';
+import { existsSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { writeGivenFile } from '../../foundation/atomic-files.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { Viewer, ViewerSource } from '../viewer/server.ts';
+import { Flags } from './command.ts';
+import { numberFlag } from './flags.ts';
+import { interruptible, untilAborted } from './interrupt.ts';
+import { nothing, type Output, type Shown } from './output.ts';
+
+/** `dependsOn`: the flag that opens the page, if the command does not always do it. */
+export const viewerFlags = (dependsOn: string[] = []) => ({
+  open: Flags.boolean({ description: 'open the page in the browser', dependsOn }),
+  port: numberFlag({
+    description: 'port of the page (default: a free one)',
+    min: 1,
+    max: 65_535,
+  })({ dependsOn }),
+});
+
+export interface ViewerFlags {
+  readonly open: boolean;
+  readonly port: number | undefined;
+}
+
+export interface PageFlags extends ViewerFlags {
+  readonly ui: boolean;
+  readonly html: string | undefined;
+}
+
+/** Prints the result of a run that is over, and writes or serves its page if that is wanted. */
+export async function withPage(
+  shown: Shown,
+  events: () => readonly TimelineEvent[] | Promise<readonly TimelineEvent[]>,
+  flags: PageFlags,
+  output: Output,
+): Promise<Shown> {
+  const { html, ui } = flags;
+  if (html !== undefined) await writePage(html, 'dsys', await events());
+  await output.finish({ ...shown, json: { ...shown.json, html } });
+  for (const line of pageLines(html)) output.note(line);
+  return ui ? serveViewer(finishedSource(await events()), flags, output) : nothing;
+}
+
+export async function serveViewer(
+  source: ViewerSource,
+  flags: ViewerFlags,
+  output: Output,
+): Promise<Shown> {
+  const viewer = await showViewer(source, flags, output);
+  await interruptible(untilAborted);
+  await viewer.close();
+  return nothing;
+}
+
+export async function showViewer(
+  source: ViewerSource,
+  { open, port }: ViewerFlags,
+  output: Output,
+): Promise<Viewer> {
+  const { openViewer } = await import('../viewer/server.ts');
+  const viewer = await openViewer({ source, port: port ?? null });
+  const { address: url } = viewer;
+  output.item({ url }, output.quiet ? url : `${url}\n  Ctrl-C ends it`);
+  if (open) openBrowser(url, output);
+  return viewer;
+}
+
+export function finishedSource(events: readonly TimelineEvent[]): ViewerSource {
+  return {
+    run: null,
+    async *events() {
+      yield events;
+    },
+  };
+}
+
+/** A place that cannot be written is refused before the work begins. */
+export const pageFlag = Flags.custom<string>({
+  description: 'write a page that a browser can open offline',
+  helpValue: 'FILE',
+  parse: async (path) => {
+    const isDirectory = (each: string) => existsSync(each) && statSync(each).isDirectory();
+    if (path !== '' && isDirectory(dirname(path)) && !isDirectory(path)) return path;
+    const hint = 'use a file in a directory that exists, such as page.html';
+    throw new DsysError({ code: 'usage', message: `cannot write ${JSON.stringify(path)}`, hint });
+  },
+});
+
+export async function writePage(
+  path: string,
+  title: string,
+  events: readonly TimelineEvent[],
+): Promise<void> {
+  const { offlinePage } = await import('../viewer/offline-page.ts');
+  writeGivenFile(path, offlinePage({ title, events }));
+}
+
+export function pageLines(path: string | undefined): readonly string[] {
+  return path === undefined ? [] : [`PAGE    ${path}`];
+}
+
+/** The browser must not end with dsys. */
+function openBrowser(url: string, output: Output): void {
+  const openers: Partial<Record<NodeJS.Platform, readonly string[]>> = {
+    darwin: ['open', url],
+    win32: ['cmd', '/c', 'start', '', url],
+  };
+  const [program = '', ...args] = openers[process.platform] ?? ['xdg-open', url];
+  const browser = spawn(program, args, { detached: true, stdio: 'ignore' });
+  browser.once('error', () => output.note(`! cannot open a browser: ${program} is missing`));
+  browser.unref();
+}

@@ -1,0 +1,124 @@
+// Describes the offers of `dsys serve` in OpenAPI 3.1.
+
+import { errorCodes, exitCodes } from '../../foundation/errors.ts';
+import { type Field, type Offer, streams } from './endpoints.ts';
+
+/** The HTTP status for each exit code, and its meaning. */
+export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {
+  [exitCodes.done]: [200, 'Done. The body is what the command prints with --json.'],
+  [exitCodes.failed]: [422, 'It has certainly failed, or a check has found a violation.'],
+  [exitCodes.unknown]: [504, 'The outcome is unknown: it may still take effect.'],
+  [exitCodes.unavailable]: [503, 'The cluster is not available.'],
+  [exitCodes.notFound]: [404, 'There is no such cluster, node or key.'],
+  [exitCodes.conflict]: [409, 'It conflicts with the state of the cluster.'],
+  [exitCodes.usage]: [400, 'The request is invalid.'],
+  [exitCodes.bug]: [500, 'A bug in dsys, or the command was interrupted.'],
+};
+
+const text = { type: 'string' };
+
+const answer = {
+  type: 'object',
+  required: ['schema'],
+  additionalProperties: true,
+  properties: {
+    schema: { type: 'integer', const: 1 },
+    error: {
+      type: 'object',
+      required: ['code', 'message', 'hint', 'retryable', 'details'],
+      properties: {
+        code: { ...text, enum: Object.keys(errorCodes) },
+        message: text,
+        hint: text,
+        retryable: { type: 'boolean' },
+        details: { type: 'object' },
+      },
+    },
+  },
+};
+
+const content = { schema: { $ref: '#/components/schemas/Answer' } };
+const allStatuses = [
+  ...Object.values(statuses),
+  [401, 'The token is missing or wrong.'],
+  [403, 'Host or Origin is foreign.'],
+  [405, 'The command does not take this method. The header Allow lists those that it takes.'],
+];
+const headers = {
+  'dsys-exit-code': {
+    description: 'The exit code of the command. Absent from streams.',
+    schema: { type: 'integer' },
+  },
+};
+
+export function openApiOf(offers: readonly Offer[], version: string, url: string): object {
+  const responses = allStatuses.map(([status, description]) => [
+    status,
+    { description, headers, content: { 'application/json': content } },
+  ]);
+  return {
+    openapi: '3.1.0',
+    info: { title: 'dsys', version, description: 'The commands for one cluster.' },
+    servers: [{ url }],
+    security: [{ token: [] }],
+    paths: Object.fromEntries(offers.map((offer) => [`/v1/${offer.verb}`, pathOf(offer)])),
+    components: {
+      securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+      schemas: { Answer: answer },
+      responses: Object.fromEntries(responses),
+    },
+  };
+}
+
+function pathOf({ verb, summary, fields, isRead }: Offer): object {
+  const stream = {
+    description:
+      'One JSON value on each line, until the caller hangs up. An error is the last line.',
+    content: { 'application/x-ndjson': content },
+  };
+  const answerOrStream = {
+    description: `One JSON value. With follow: ${stream.description}`,
+    headers,
+    content: { 'application/json': content, ...stream.content },
+  };
+  const responses = {
+    ...Object.fromEntries(
+      allStatuses.map(([status]) => [status, { $ref: `#/components/responses/${status}` }]),
+    ),
+    ...(fields.some(({ name }) => name === 'follow') && { 200: answerOrStream }),
+    ...(streams.includes(verb) && { 200: stream }),
+  };
+  const schema = {
+    type: 'object',
+    additionalProperties: false,
+    required: fields.filter(({ required }) => required).map(({ name }) => name),
+    properties: Object.fromEntries(fields.map((field) => [field.name, bodySchemaOf(field)])),
+  };
+  const requestBody = {
+    required: schema.required.length > 0,
+    content: { 'application/json': { schema } },
+  };
+  const parameters = fields.map((field) => ({
+    name: field.name,
+    in: 'query',
+    required: field.required ?? false,
+    schema: schemaOf(field),
+  }));
+  return {
+    post: { operationId: verb, summary, requestBody, responses },
+    ...(isRead && { get: { operationId: `${verb}-by-query`, summary, parameters, responses } }),
+  };
+}
+
+/** In a query, everything is text, and a list repeats the name. */
+function schemaOf({ type, multiple, options, description }: Field): object {
+  const item = type === 'boolean' ? { type } : { ...text, enum: options };
+  return { ...(multiple ? { type: 'array', items: item } : item), description };
+}
+
+/** A number stands for its text, and a single value for a list of one. */
+function bodySchemaOf({ type, multiple, options, description }: Field): object {
+  const word = options === undefined ? { type: ['string', 'number'] } : { ...text, enum: options };
+  const item = type === 'boolean' ? { type } : word;
+  return { ...(multiple ? { anyOf: [item, { type: 'array', items: item }] } : item), description };
+}

@@ -1,0 +1,166 @@
+// `dsys serve`: the commands over HTTP, for tests in any language. Each request runs the command line
+// once, so it has the same checks, locks and JSON as a command that is typed beside it.
+//
+//   POST /v1/kill {"target":"leader"} ─► endpoints.ts ─► a process ─► its JSON; its exit code is the status
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import { parse } from 'node:querystring';
+import { buffer } from 'node:stream/consumers';
+import { DsysError, exitCodes } from '../../foundation/errors.ts';
+import { keepDefaultVariable } from '../../foundation/home/home.ts';
+import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
+import { newGuard } from '../../lab/cluster/lifecycle/temporary-cluster.ts';
+import { asDsysError, failureJson } from '../terminal/error-text.ts';
+import {
+  isLocal,
+  isToken,
+  type LocalServer,
+  listenLocally,
+  readJson,
+} from '../viewer/local-server.ts';
+import { type CommandLine, commandLineOf, readOffers, unknown, usage } from './endpoints.ts';
+import { openApiOf, statuses } from './open-api.ts';
+
+/** The longest value, with six bytes of JSON for each of its own. */
+const bodyBytesMax = 8 << 20;
+const commandsMax = 64;
+
+export async function serveCommands(
+  cluster: string,
+  token: string,
+  port: number | null,
+): Promise<LocalServer> {
+  const remote = new Remote(cluster, token);
+  const server = await listenLocally(port, (request, response) => {
+    remote.answer(request, response).catch((cause) => refuse(response, asDsysError(cause)));
+  });
+  return { url: server.url, close: () => server.close().then(() => remote.close()) };
+}
+
+class Remote {
+  readonly #cluster: string;
+  readonly #token: string;
+  readonly #menu = readOffers();
+  /** Ends the streams if this process is killed. One of them may hold a lock. */
+  readonly #guard = newGuard();
+  /** Each with its end. */
+  readonly #running = new Map<ChildProcess, Promise<unknown>>();
+
+  constructor(cluster: string, token: string) {
+    this.#cluster = cluster;
+    this.#token = token;
+  }
+
+  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { offers, version } = this.#menu;
+    const { method, headers } = request;
+    const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/s);
+    if (!isLocal(request))
+      return refuse(
+        response,
+        denied('Host or Origin is foreign', 'use the address that dsys has printed'),
+        403,
+      );
+    if (method === 'GET' && path === '/openapi.json')
+      return send(
+        response,
+        200,
+        JSON.stringify(openApiOf(offers, version, `http://${headers.host}`)),
+      );
+    if (!isToken(this.#token, /^bearer +(.+)$/i.exec(headers.authorization ?? '')?.[1] ?? null)) {
+      const error = denied(
+        'the token is missing or wrong',
+        'send the header Authorization: Bearer TOKEN',
+      );
+      return refuse(response.setHeader('www-authenticate', 'Bearer'), error, 401);
+    }
+    const paths = offers.map(({ verb }) => `/v1/${verb}`);
+    const offer = offers[paths.indexOf(path)];
+    if (offer === undefined)
+      return refuse(response, unknown('nothing is served at', path, paths), 404);
+    const methods = offer.isRead ? ['GET', 'POST'] : ['POST'];
+    if (!methods.includes(method ?? ''))
+      return refuse(
+        response.setHeader('allow', methods),
+        usage(`${path} needs ${methods.join(' or ')}`),
+        405,
+      );
+    const body = await readJson(request, bodyBytesMax);
+    if (body !== undefined && query !== '')
+      throw usage('the request has both a query and a body', 'use one of them');
+    await this.#run(commandLineOf(offer, body ?? parse(query, '&', '=', { maxKeys: 0 })), response);
+  }
+
+  /** Commands that still run clean up as after Ctrl-C. */
+  async close(): Promise<void> {
+    for (const child of this.#running.keys()) if (!child.killed) child.kill();
+    await Promise.allSettled(this.#running.values());
+    await this.#guard.end();
+  }
+
+  async #run({ words, input, isStream }: CommandLine, response: ServerResponse): Promise<void> {
+    if (this.#running.size >= commandsMax)
+      throw new DsysError({
+        code: 'overloaded',
+        message: `${commandsMax} commands are running`,
+        hint: 'try again when one has ended',
+      });
+    if (isStream && response.destroyed) return;
+    const child = spawn(process.execPath, [join(packageRoot(), 'bin/dsys.js'), ...words], {
+      env: { ...ownEnvironment(), DSYS_CLUSTER: this.#cluster, [keepDefaultVariable]: '1' },
+      stdio: ['pipe', 'pipe', 'ignore'],
+      detached: true,
+    });
+    const ended = once(child, 'close').finally(() => this.#running.delete(child));
+    this.#running.set(child, ended);
+    // Its answer says more than a broken pipe.
+    child.stdin.on('error', () => undefined).end(input);
+    if (isStream && child.pid !== undefined) {
+      response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders();
+      child.stdout.pipe(response).once('close', () => {
+        child.stdout.resume();
+        if (!child.killed) child.kill();
+      });
+      await ended.finally(this.#guard.watchGroup(child.pid));
+      return;
+    }
+    // It runs to its end even if the caller hangs up: half a change is worse than one that nobody hears of.
+    const [json, [code]] = await Promise.all([buffer(child.stdout), ended]);
+    if (json.length === 0)
+      throw new DsysError({
+        code: 'outcome-unknown',
+        outcome: 'unknown',
+        message: 'the command has ended without an answer',
+      });
+    send(response.setHeader('dsys-exit-code', code ?? exitCodes.bug), statusOf(code), json);
+  }
+}
+
+function statusOf(exitCode: number): number {
+  return statuses[exitCode]?.[0] ?? 500;
+}
+
+function denied(message: string, hint: string): DsysError {
+  return new DsysError({ code: 'unauthorized', message, hint });
+}
+
+function refuse(
+  response: ServerResponse,
+  error: DsysError,
+  status = statusOf(error.exitCode),
+): void {
+  if (response.headersSent) response.destroy();
+  else
+    send(
+      response.setHeader('dsys-exit-code', error.exitCode),
+      status,
+      `${JSON.stringify(failureJson(error))}\n`,
+    );
+}
+
+function send(response: ServerResponse, status: number, json: string | Buffer): void {
+  response.writeHead(status, { 'content-type': 'application/json' }).end(json);
+}

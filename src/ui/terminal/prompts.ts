@@ -1,0 +1,62 @@
+// Interactive questions. The only file that imports `inquirer`, which is loaded on first use.
+
+import { advice, type Command, DsysError } from '../../foundation/errors.ts';
+
+/** True if stdin and stderr are terminals. */
+export function canAsk(): boolean {
+  return process.stdin.isTTY === true && process.stderr.isTTY === true;
+}
+
+/** Rejects with `interrupted` after Ctrl-C, or when `signal` aborts. */
+export async function askText(message: string, signal?: AbortSignal): Promise<string> {
+  return ask(async (inquirer) => {
+    const answers = await inquirer.prompt([{ type: 'input', name: 'text', message }]);
+    return String(answers.text);
+  }, signal);
+}
+
+/** The default answer is no. */
+export async function askYes(message: string): Promise<boolean> {
+  return ask(async (inquirer) => {
+    const question = { type: 'confirm', name: 'yes', message, default: false } as const;
+    const answers = await inquirer.prompt([question]);
+    return answers.yes === true;
+  });
+}
+
+type Inquirer = typeof import('inquirer').default;
+type PromptOnly = Pick<ReturnType<Inquirer['createPromptModule']>, never> & {
+  prompt: ReturnType<Inquirer['createPromptModule']>;
+};
+
+async function ask<Answer>(
+  question: (inquirer: PromptOnly) => Promise<Answer>,
+  signal?: AbortSignal,
+): Promise<Answer> {
+  const { default: inquirer } = await import('inquirer');
+  try {
+    const context = { output: process.stderr, ...(signal && { signal }) };
+    return await question({ prompt: inquirer.createPromptModule(context) });
+  } catch (cause) {
+    if (cause instanceof Error && ['ExitPromptError', 'AbortPromptError'].includes(cause.name))
+      throw interrupted();
+    throw cause;
+  }
+}
+
+function interrupted(): DsysError {
+  return new DsysError({ code: 'interrupted', message: 'interrupted; nothing was changed' });
+}
+
+/** Asks for confirmation before irreversible operations. Rejects unless the user answers yes. */
+export async function confirmOrRefuse(question: string, command: Command): Promise<void> {
+  if (!canAsk()) {
+    throw new DsysError({
+      code: 'usage',
+      message: `cannot ask for confirmation: this is not a terminal`,
+      hint: advice`confirm in the command: ${command}`,
+    });
+  }
+  if (await askYes(question)) return;
+  throw new DsysError({ code: 'declined', message: 'nothing was deleted' });
+}

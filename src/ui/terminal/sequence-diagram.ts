@@ -1,0 +1,83 @@
+// Draws the path of an operation as a sequence diagram. Each line is one step:
+//
+//             client  node2   node1
+//    0.0 ms      ├─────►│       │     put user:1001 quorum
+//    0.4 ms      │      ●       │     logs 118
+
+import type { Explanation } from '../../database/timeline/explain/explain.ts';
+import { clientLane, type Step } from '../../database/timeline/explain/steps.ts';
+
+const timeColumns = 11;
+const laneColumnsMin = 6;
+const textColumnsMin = 24;
+
+export function sequenceLines(
+  { steps, began }: Pick<Explanation, 'steps' | 'began'>,
+  columns: number,
+): readonly string[] {
+  if (began === null || steps.length === 0) return [];
+  const lanes = lanesOf(steps);
+  const widest = Math.max(...lanes.map((lane) => nameOf(lane).length)) + 2;
+  const room = Math.floor((columns - timeColumns - textColumnsMin) / lanes.length);
+  const width = Math.max(laneColumnsMin, Math.min(widest, room));
+  const header = lanes.map((lane) => centered(nameOf(lane).slice(0, width - 1), width)).join('');
+  const textMax = columns - timeColumns - width * lanes.length - 1;
+  return [
+    `${' '.repeat(timeColumns)}${header}`.trimEnd(),
+    ...steps.map((step) => {
+      const time = `${(step.t - began).toFixed(1)} ms`.padStart(timeColumns - 1);
+      return `${time} ${drawn(step, lanes, width)} ${shortened(step.text, textMax)}`;
+    }),
+  ];
+}
+
+/** The client first, then the nodes in the order in which they take part. */
+function lanesOf(steps: readonly Step[]): readonly string[] {
+  const named = steps.flatMap(({ from, to }) => (to === null ? [from] : [from, to]));
+  const nodes = [...new Set(named)].filter((lane) => lane !== clientLane);
+  return named.includes(clientLane) ? [clientLane, ...nodes] : nodes;
+}
+
+function nameOf(lane: string): string {
+  return lane === clientLane ? 'client' : lane;
+}
+
+function centered(text: string, width: number): string {
+  const left = Math.max(0, Math.floor((width - text.length) / 2));
+  return `${' '.repeat(left)}${text}`.padEnd(width);
+}
+
+function drawn({ from, to }: Step, lanes: readonly string[], width: number): string {
+  const positionOf = (lane: string): number =>
+    lanes.indexOf(lane) * width + Math.floor((width - 1) / 2);
+  const line = Array.from({ length: lanes.length * width }, () => ' ');
+  for (const lane of lanes) line[positionOf(lane)] = '│';
+  const start = positionOf(from);
+  if (to === null) {
+    line[start] = '●';
+    return line.join('');
+  }
+  const end = positionOf(to);
+  const [left, right] = [Math.min(start, end), Math.max(start, end)];
+  for (let at = left + 1; at < right; at++) line[at] = line[at] === '│' ? '┼' : '─';
+  line[start] = start < end ? '├' : '┤';
+  line[start < end ? end - 1 : end + 1] = start < end ? '►' : '◄';
+  return line.join('');
+}
+
+function shortened(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, Math.max(0, max - 1))}…`;
+}
+
+/** The same as a Mermaid diagram, for documents. */
+export function mermaidLines({ steps }: Pick<Explanation, 'steps'>): readonly string[] {
+  return [
+    'sequenceDiagram',
+    ...steps.map(({ from, to, text }) => {
+      const words = text.replaceAll(/[#;:\n]/g, ' ');
+      return to === null
+        ? `  Note over ${nameOf(from)}: ${words}`
+        : `  ${nameOf(from)}->>${nameOf(to)}: ${words}`;
+    }),
+  ];
+}

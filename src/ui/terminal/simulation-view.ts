@@ -1,0 +1,139 @@
+// Text output of `dsys sim` and `dsys replay`: the plan, the result, the events before a failure,
+// and the coverage.
+
+import type { Command } from '../../foundation/errors.ts';
+import { runnable } from '../../foundation/invocation.ts';
+import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
+import { count, durationText, type Palette } from './text.ts';
+
+export interface TimeFacts {
+  readonly ticks: number;
+  readonly simulatedMs: number;
+  readonly elapsedMs: number;
+}
+
+export interface FailureFacts {
+  readonly seed: string;
+  readonly kind: string;
+  readonly invariant: string;
+  readonly message: string;
+  readonly tick: number;
+  readonly story: readonly string[];
+  /** How much the plan was reduced; null if that was not attempted. */
+  readonly shrunk: string | null;
+  /** Commands that reproduce the failure. */
+  readonly commands: readonly Command[];
+}
+
+/** Settings and faults, printed before a run. */
+export function planLines(plan: PlanSummary, { bold }: Palette): string[] {
+  const { nodes, partitions, replicationFactor, ticks, operations, clients, network } = plan;
+  const shares = [
+    `loss ${percent(network.loss)}`,
+    `duplicated ${percent(network.dup)}`,
+    `reordered ${percent(network.reorder)}`,
+  ];
+  const facts = [
+    count(nodes, 'node'),
+    count(partitions, 'partition'),
+    `RF ${replicationFactor}`,
+    count(ticks, 'tick'),
+    `${count(operations, 'operation')} of ${count(clients, 'client')}`,
+  ];
+  return [
+    `${bold('SEED')} ${plan.seed}  ${facts.join('  ')}`,
+    `${bold('NETWORK')} ${rangeOf(network)}  ${shares.join('  ')}`,
+    `${bold('DISK')} ${rangeOf(plan.disk)}  ${bold('PACE')} lazy ${percent(plan.pace.lazy)}`,
+    ...wrapped(bold('FAULTS'), namedCounts(plan.faults)),
+    ...wrapped(bold('BOUNDS'), namedCounts(plan.limits)),
+  ];
+}
+
+/** `3,080 ticks: 30.8 s of simulated time in 600 ms (51 × real time)`. */
+export function timeLine({ ticks, simulatedMs, elapsedMs }: TimeFacts): string {
+  const factor = Math.round(simulatedMs / Math.max(1, elapsedMs));
+  const simulated = durationText(simulatedMs);
+  const real = durationText(elapsedMs);
+  return `${counted(ticks)} ticks: ${simulated} of simulated time in ${real} (${factor} × real time)`;
+}
+
+const messageLinesMax = 12;
+
+export function failureLines(failure: FailureFacts, { bold, red }: Palette): string[] {
+  const { seed, kind, invariant, message, tick, story, shrunk, commands } = failure;
+  const heading = shrunk === null ? '(tick and event)' : '(of the reduced plan: tick and event)';
+  return [
+    `${red('✖')} seed ${bold(seed)}: ${red(kind)}, ${invariant}, at tick ${tick}`,
+    ...message
+      .split('\n')
+      .slice(0, messageLinesMax)
+      .map((line) => `    ${line}`),
+    ...(shrunk === null ? [] : [`  reduced  ${shrunk}`]),
+    // A single line would only repeat the heading.
+    ...(story.length <= 1 ? [] : [`  events   ${heading}`, ...story.map(indented)]),
+    ...commands.map((command, at) => `  ${at === 0 ? 'replay ' : '       '}  ${runnable(command)}`),
+  ];
+}
+
+export interface CoverageFacts {
+  readonly coverage: Readonly<Record<string, number>>;
+  /** Expected events that never happened. */
+  readonly uncovered: readonly string[];
+}
+
+/**
+ * Groups the counts by the first word of their names, and marks expected events that never
+ * happened.
+ */
+export function coverageLines(
+  { coverage, uncovered }: CoverageFacts,
+  { bold, yellow }: Palette,
+): string[] {
+  const families = new Map<string, string[]>();
+  for (const [name, times] of Object.entries(coverage)) {
+    const [family = '', ...rest] = name.split(' ');
+    const cell = `${rest.join(' ')} ${counted(times)}`;
+    const cells = families.get(family) ?? [];
+    families.set(family, cells);
+    cells.push(uncovered.includes(name) ? yellow(`${cell} !`) : cell);
+  }
+  return [...families].flatMap(([family, cells]) => wrapped(bold(family.toUpperCase()), cells));
+}
+
+const width = 100;
+const indent = '  ';
+
+/** A heading, followed by its items in wrapped lines. */
+function wrapped(heading: string, items: readonly string[]): string[] {
+  const lines: string[] = [];
+  let line = '';
+  for (const item of items) {
+    if (line !== '' && indent.length + line.length + 3 + item.length > width) {
+      lines.push(`${indent}${line}`);
+      line = '';
+    }
+    line += line === '' ? item : ` · ${item}`;
+  }
+  return [heading, ...lines, `${indent}${line === '' ? 'none' : line}`];
+}
+
+function namedCounts(counts: Readonly<Record<string, number>>): string[] {
+  return Object.entries(counts).map(([name, count]) => `${name} ${counted(count)}`);
+}
+
+/** Adds thousands separators, independent of the locale. */
+export function counted(number: number): string {
+  return String(number).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
+function percent(share: number): string {
+  return `${Math.round(share * 100)} %`;
+}
+
+function rangeOf({ delayMin, delayMax }: { delayMin: number; delayMax: number }): string {
+  return delayMin === delayMax ? `${delayMin} ticks` : `${delayMin}–${delayMax} ticks`;
+}
+
+function indented(line: string): string {
+  return `  ${line}`;
+}

@@ -1,0 +1,471 @@
+// Text output of `dsys status` with its additional views: raft (all groups), ring (distribution of replicas,
+// leaders and keys), links (connections between nodes) and beliefs (results of the failure detectors).
+
+import type { LockInfo } from '../../database/client/api.ts';
+import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
+import { advice, dsys } from '../../foundation/errors.ts';
+import { exactDuration } from '../../foundation/home/settings.ts';
+import { runnable } from '../../foundation/invocation.ts';
+import type { FaultReport } from '../../lab/cluster/faults/faults.ts';
+import type {
+  ClusterReport,
+  ControlNodeReport,
+  Matrix,
+  NodeReport,
+} from '../../lab/cluster/status/report.ts';
+import { type Column, columns, folded, terminalWidth } from './columns.ts';
+import { warningText } from './error-text.ts';
+import {
+  bar,
+  count,
+  durationText,
+  oneLine,
+  type Paint,
+  type Palette,
+  printable,
+  uptimeText,
+} from './text.ts';
+
+type Row = NodeReport & { readonly control: ControlNodeReport | undefined };
+
+export async function statusLines(report: ClusterReport, palette: Palette): Promise<string[]> {
+  if (report.cluster.command !== undefined) return serverLines(report, palette);
+  const control = new Map(report.consensus.control.nodes.map((node) => [node.name, node]));
+  const rows = report.nodes.map((node) => ({ ...node, control: control.get(node.name) }));
+  return [
+    headLine(report, palette),
+    ...(await columns(rows, nodeColumns(report, palette))),
+    ...cutOffLines(report, palette),
+    ...dataLines(report),
+    ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
+    ...coordinationLines(report),
+    ...gatewayLines(report, palette),
+    ...(report.aheadMs === 0
+      ? []
+      : [`TIME   ${exactDuration(report.aheadMs)} ahead of this machine`]),
+    ...membershipLines(report),
+    ...faultLines(report, palette),
+    ...report.nodes.flatMap((node) => crashLines(node, palette)),
+  ];
+}
+
+/** Of the servers of `dsys run`, only the processes and the network are known. */
+async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
+  const { name, nodes, command = [] } = report.cluster;
+  return [
+    `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  program ${command[0]}`,
+    ...(await columns(report.nodes, [
+      { title: 'NODE', cell: (row) => row.name },
+      { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
+      { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') },
+      {
+        title: 'NETWORK',
+        cell: (row) =>
+          row.disturbances || (row.pid === null || report.faultsProblem !== null ? '-' : 'ok'),
+      },
+      { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
+      { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
+    ])),
+    ...faultLines(report, palette),
+    ...report.nodes.flatMap((node) => crashLines(node, palette)),
+  ];
+}
+
+/** For example `CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3`. */
+function headLine(report: ClusterReport, palette: Palette): string {
+  const { bold, red } = palette;
+  const words = vocabularyOf(report.consensus.algorithm);
+  const { leader, term } = report.consensus.control;
+  const leading =
+    leader === null
+      ? red(`no ${words.leader}`)
+      : `${words.leader} ${leader} (${words.term} ${term})`;
+  return [
+    `CLUSTER ${bold(report.cluster.name)}`,
+    count(report.cluster.nodes, 'node'),
+    ...(report.consensus.algorithm === 'pbft' ? ['PBFT'] : []),
+    leading,
+    quorumText(report, palette),
+    ...(report.faults.length === 0 ? [] : [`faults ${report.faults.length}`]),
+    ...(report.cluster.bug === null ? [] : [red(`bug ${report.cluster.bug}`)]),
+  ].join('  ');
+}
+
+/** If running nodes do not answer, the state of the quorum may be unknown. */
+function quorumText(
+  { cluster, consensus, data, nodes }: ClusterReport,
+  { green, red, yellow }: Palette,
+): string {
+  const { quorum, control } = consensus;
+  const { voters, cutOff, nodes: states } = control;
+  const isLive = ({ role, name }: ControlNodeReport) => role !== null && !cutOff.includes(name);
+  const live = states.filter((node) => isLive(node) && voters.includes(node.name)).length;
+  const silent = nodes.filter(
+    ({ name, state }) => voters.includes(name) && ['unreachable', 'starting'].includes(state),
+  ).length;
+  const share = `${live}/${voters.length}`;
+  if (live >= quorum) return green(`quorum OK ${share}`);
+  // Etcd may work although this machine reaches only some of its members.
+  if (cluster.endpoints !== undefined && data.unavailable === 0)
+    return `${green('quorum OK')}, ${count(silent, 'node')} not reachable from here`;
+  if (live + silent < quorum) return red(`quorum LOST ${share}`);
+  return yellow(`quorum UNKNOWN ${share}, ${count(silent, 'node')} not answering`);
+}
+
+function nodeColumns(report: ClusterReport, palette: Palette): Column<Row>[] {
+  const right = 'right' as const;
+  const words = vocabularyOf(report.consensus.algorithm);
+  const roleOf = (role: string) => (role in words ? words[role as keyof typeof words] : role);
+  return [
+    { title: 'NODE', cell: (row) => row.name },
+    { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
+    { title: 'ROLE', cell: (row) => roleOf(row.control?.role ?? '-') },
+    { title: words.term.toUpperCase(), align: right, cell: (row) => cell(row.control?.term) },
+    { title: 'COMMIT', align: right, dropOrder: 2, cell: (row) => cell(row.control?.commitIndex) },
+    {
+      title: 'APPLIED',
+      align: right,
+      dropOrder: 3,
+      cell: (row) => cell(row.control?.appliedIndex),
+    },
+    { title: 'LAG', align: right, cell: (row) => cell(row.control?.lag) },
+    { title: 'LEADS', align: right, cell: (row) => cell(row.leads) },
+    { title: 'KEYS', align: right, cell: (row) => cell(row.keys) },
+    { title: 'NETWORK', cell: networkCell },
+    { title: 'PID', align: right, dropOrder: 1, cell: (row) => cell(row.pid) },
+    { title: 'UPTIME', align: right, cell: (row) => uptimeText(row.uptimeMs) },
+  ];
+}
+
+function networkCell(row: Row): string {
+  if (row.disturbances !== '') return row.disturbances;
+  if (row.keys === null) return '-';
+  return row.silentPeers.length === 0 ? 'ok' : `lost ${row.silentPeers.join(',')}`;
+}
+
+function cutOffLines({ consensus }: ClusterReport, { yellow }: Palette): string[] {
+  const { cutOff, leader } = consensus.control;
+  const { leader: role } = vocabularyOf(consensus.algorithm);
+  if (cutOff.length === 0) return [];
+  return [yellow(`CUT OFF from the ${role} ${leader}: ${cutOff.join(' ')}`)];
+}
+
+function dataLines(report: ClusterReport): string[] {
+  const { data, cluster } = report;
+  const { pbft, algorithm } = report.consensus;
+  const known = report.consensus.control.nodes.some((node) => node.role !== null);
+  const keys = report.nodes.some((node) => node.keys !== null)
+    ? count(data.keys, 'key')
+    : 'keys unknown';
+  if (pbft !== null) {
+    const { executed, checkpoint, tolerates } = pbft;
+    const lies = `${tolerates} of ${cluster.nodes} nodes may lie`;
+    return [`DATA   ${keys}  checkpoint after ${checkpoint} of ${executed} batches  ${lies}`];
+  }
+  if (algorithm === 'pbft') return [`DATA   ${keys}`];
+  const facts = [
+    `DATA   ${count(cluster.partitions, 'partition')}`,
+    `RF ${cluster.replicationFactor}`,
+    keys,
+    `under-replicated ${data.underReplicated}`,
+    `unavailable ${data.unavailable}`,
+    `pending one-writes ${known ? data.pendingOneWrites : 'unknown'}`,
+    ...(data.conflicts > 0 ? [`conflicts ${data.conflicts}`] : []),
+  ];
+  return folded(facts, { width: terminalWidth(), indent: '       ', between: '  ' }).split('\n');
+}
+
+/**
+ * Shown only while replicas move or members change, for example `MOVES 3 of 192 replicas, node4
+ * joining`.
+ */
+function membershipLines({ data, membership }: ClusterReport): string[] {
+  const { joining, departures, unlisted, removed } = membership;
+  const { moving, replicas } = data;
+  const going = departures.map(
+    ({ node, how, groups }) => `${node} ${how} (${count(groups, 'group')} remaining)`,
+  );
+  const isMoving = (moving ?? 0) > 0 || joining.length > 0 || going.length > 0;
+  const words = [
+    `MOVES  ${moving} of ${replicas} replicas`,
+    ...joining.map(({ node }) => `${node} joining`),
+    ...going,
+  ];
+  return [
+    ...(isMoving ? [words.join(', ')] : []),
+    ...unlisted.map((node) =>
+      runnable(advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`),
+    ),
+    ...removed.map(removedLine),
+  ];
+}
+
+export function removedLine(node: string): string {
+  return runnable([
+    advice`${node} was removed from the cluster; `,
+    advice`run ${dsys`replace ${node}`} or ${dsys`leave ${node}`}`,
+  ]);
+}
+
+function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {
+  if (redis === null) return [];
+  const { name, address, state, pid } = redis;
+  const process = pid === null ? name : `${name} (pid ${pid})`;
+  return [`REDIS  ${address}  ${statePaint(state, palette)(state)}  ${process}`];
+}
+
+function faultLines(
+  { faults, faultsProblem, warnings }: ClusterReport,
+  { yellow }: Palette,
+): string[] {
+  const problem = faultsProblem === null ? [] : [yellow(`FAULTS unknown: ${faultsProblem}`)];
+  return [
+    ...problem,
+    ...faults.map((fault, at) => `${at === 0 ? 'FAULTS ' : '       '}${faultLine(fault)}`),
+    ...warnings.map((warning) => yellow(`WARNING ${warningText(warning)}`)),
+  ];
+}
+
+export function crashLines(
+  { name, crash }: Pick<NodeReport, 'name' | 'crash'>,
+  { red, dim }: Palette,
+): string[] {
+  if (crash === null) return [];
+  return [
+    red(`${name} crashed: ${crash.message}`),
+    ...(crash.hint === '' ? [] : [`  ${dim('→')} ${crash.hint}`]),
+    ...crash.lastLines.map((line) => `  ${dim('│')} ${line}`),
+    `  log: ${crash.log}`,
+  ];
+}
+
+function statePaint(state: string, { green, yellow, red }: Palette): Paint {
+  if (state === 'up') return green;
+  return ['starting', 'paused', 'suspect', 'stopped'].includes(state) ? yellow : red;
+}
+
+function cell(number: number | null | undefined): string {
+  return number === null || number === undefined ? '-' : String(number);
+}
+
+type View = (report: ClusterReport, palette: Palette) => Promise<string[]>;
+
+/** One line per group. */
+export const raftLines: View = async (report, palette) => {
+  const { control, partitions } = report.consensus;
+  const controlRow = {
+    ...control,
+    id: 0,
+    replicas: control.voters,
+    available: control.leader !== null,
+  };
+  const rows = [controlRow, ...partitions];
+  const words = vocabularyOf(report.consensus.algorithm);
+  // The first view is 0.
+  const hasViews = report.consensus.pbft !== null;
+  return [
+    headLine(report, palette),
+    ...(await columns(rows, [
+      { title: 'GROUP', cell: (row) => (row.id === 0 ? 'control' : `p${row.id}`) },
+      { title: words.leader.toUpperCase(), cell: (row) => row.leader ?? palette.red('none') },
+      {
+        title: words.term.toUpperCase(),
+        align: 'right',
+        cell: (row) => (hasViews ? String(row.term) : knownCount(row.term)),
+      },
+      { title: 'COMMIT', align: 'right', cell: (row) => knownCount(row.commitIndex) },
+      { title: 'REPLICAS', cell: (row) => row.replicas.join(' ') },
+      { title: 'AVAILABLE', cell: (row) => (row.available ? 'yes' : palette.red('no')) },
+    ])),
+  ];
+};
+
+/** Terms and indexes start at 1; 0 means unknown. */
+function knownCount(number: number): string {
+  return number === 0 ? '-' : String(number);
+}
+
+/**
+ * One line per node with its share of replicas, leaders and keys. A full bar is the largest share.
+ */
+export const ringLines: View = async (report, palette) => {
+  const { partitions } = report.consensus;
+  const { shares, balance } = report.data;
+  const shown = new Set(report.nodes.map(({ name }) => name));
+  const rows = shares.filter(({ name }) => shown.has(name));
+  const ratios = (['replicas', 'leads', 'keys'] as const).map((what) => {
+    return `${what} ${balance[what].toFixed(2)}`;
+  });
+  const led = (name: string): number[] =>
+    partitions.filter(({ leader }) => leader === name).map(({ id }) => id);
+  return [
+    headLine(report, palette),
+    ...(await columns(rows, [
+      { title: 'NODE', cell: (row) => row.name },
+      ...zoneColumns(report),
+      ...shareColumns(shares, 'HOLDS', ({ replicas }) => replicas),
+      ...shareColumns(shares, 'LEADS', ({ leads }) => leads),
+      ...shareColumns(shares, 'KEYS', ({ keys }) => keys),
+      { title: 'LEADS PARTITIONS', cell: (row) => ranges(led(row.name)) || '-', wraps: true },
+    ])),
+    `BALANCE  max/mean: ${ratios.join('  ')}`,
+  ];
+};
+
+type Share = ClusterReport['data']['shares'][number];
+
+const barWidth = 8;
+
+/** No column if no node has a zone. */
+function zoneColumns({ nodes }: ClusterReport): Column<Share>[] {
+  const zones = new Map(nodes.map(({ name, zone }) => [name, zone]));
+  if ([...zones.values()].every((zone) => zone === '')) return [];
+  return [{ title: 'ZONE', cell: ({ name }) => oneLine(zones.get(name) || '-') }];
+}
+
+function shareColumns(
+  shares: readonly Share[],
+  title: string,
+  of: (share: Share) => number,
+): Column<Share>[] {
+  const most = Math.max(...shares.map(of));
+  // No node has reported any replica, so the numbers are unknown.
+  if (shares.every(({ replicas }) => replicas === 0)) return [{ title, cell: () => '-' }];
+  return [
+    { title, align: 'right', cell: (row) => String(of(row)) },
+    { title: '', cell: (row) => bar(of(row), most, barWidth) },
+  ];
+}
+
+/** A matrix that shows whether the row's node is connected to the column's node. */
+export const linksLines: View = async (report, palette) => {
+  const { links } = report.membership;
+  const cell = (observer: string, peer: string): string => {
+    const link = cellOf(links, observer, peer) ?? '-';
+    return link === 'silent' ? palette.red(link) : link;
+  };
+  return [headLine(report, palette), ...(await matrix(report, (peer) => peer, cell))];
+};
+
+/**
+ * A matrix with the state of the column's node according to the row's node, and the suspicion level
+ * phi. Disagreements and slow observers are listed below it.
+ */
+export const beliefsLines: View = async (report, palette) => {
+  const { beliefs, phi, disputed } = report.membership;
+  const cell = (observer: string, peer: string): string => {
+    const belief = cellOf(beliefs, observer, peer);
+    if (belief === undefined) return '-';
+    const text = `${belief} ${phiText(cellOf(phi, observer, peer) ?? 0)}`;
+    return belief === 'up' ? text : palette.red(text);
+  };
+  const title = (peer: string): string => (disputed.includes(peer) ? `${peer} ≠` : peer);
+  return [
+    headLine(report, palette),
+    ...(await matrix(report, title, cell)),
+    ...disputed.map((peer) => palette.yellow(disputeLine(report, peer))),
+    ...doubtLines(report).map(palette.yellow),
+    palette.dim('number after the state: phi, the suspicion level of the failure detector'),
+  ];
+};
+
+/** Node names may collide with properties of Object, such as `constructor`. */
+function cellOf<Value>(values: Matrix<Value>, observer: string, peer: string): Value | undefined {
+  const row = Object.hasOwn(values, observer) ? values[observer] : undefined;
+  return row !== undefined && Object.hasOwn(row, peer) ? row[peer] : undefined;
+}
+
+/** Larger values are not informative. */
+const phiShownMax = 99;
+
+function phiText(phi: number): string {
+  return phi > phiShownMax ? `>${phiShownMax}` : phi.toFixed(1);
+}
+
+/** `≠ node3: up says node1; dead say node2 node4` */
+function disputeLine({ membership }: ClusterReport, peer: string): string {
+  const observers = new Map<string, string[]>();
+  for (const observer of Object.keys(membership.beliefs)) {
+    const belief = cellOf(membership.beliefs, observer, peer);
+    if (belief !== undefined) observers.set(belief, [...(observers.get(belief) ?? []), observer]);
+  }
+  const sides = [...observers].sort().map(([belief, names]) => {
+    return `${belief} according to ${names.join(', ')}`;
+  });
+  return `≠ ${peer}: ${sides.join('; ')}`;
+}
+
+function doubtLines({ membership }: ClusterReport): string[] {
+  return Object.entries(membership.localHealth)
+    .filter(([, doubt]) => doubt > 0)
+    .map(
+      ([name, doubt]) => `${name} is running slowly (${doubt} of 8), so its suspicions count less`,
+    );
+}
+
+async function matrix(
+  { nodes }: ClusterReport,
+  title: (peer: string) => string,
+  cell: (observer: string, peer: string) => string,
+): Promise<string[]> {
+  const names = nodes.map((node) => node.name);
+  return columns(names, [
+    { title: 'FROM \\ TO', cell: (name: string) => name },
+    ...names.map((peer) => ({ title: title(peer), cell: (name: string) => cell(name, peer) })),
+  ]);
+}
+
+/** `1-4 7 9-10`. Takes ascending numbers. */
+function ranges(numbers: readonly number[]): string {
+  const parts: [number, number][] = [];
+  for (const number of numbers) {
+    const last = parts.at(-1);
+    if (last !== undefined && last[1] === number - 1) last[1] = number;
+    else parts.push([number, number]);
+  }
+  return parts.map(([from, to]) => (from === to ? `${from}` : `${from}-${to}`)).join(' ');
+}
+
+/** For example `f3 slow node1 100 ms  ends in 12s`. */
+export function faultLine({ id, summary, expires, lost }: FaultReport): string {
+  const end =
+    expires === null
+      ? ''
+      : `  ends in ${uptimeText(Math.max(0, Date.parse(expires) - Date.now()))}`;
+  return `${id} ${summary}${lost === undefined ? '' : `  lost ${lost}`}${end}`;
+}
+
+/** Text output of `dsys locks`. */
+export async function lockLines(locks: readonly LockInfo[]): Promise<string[]> {
+  if (locks.length === 0) return ['no locks'];
+  return columns(locks, [
+    { title: 'LOCK', cell: ({ name }) => printable(name) },
+    { title: 'HOLDER', cell: holderText },
+    { title: 'TOKEN', align: 'right', cell: ({ token }) => String(token ?? '-') },
+    { title: 'AGE', align: 'right', cell: ({ ageMs }) => uptimeText(ageMs) },
+    { title: 'WAITING', align: 'right', cell: ({ waiting }) => String(waiting) },
+  ]);
+}
+
+/** For example `LOCKS  backup held by dsys/7f… for 2m10s, 1 waiting`. Nothing if there are none. */
+function coordinationLines({ locks, transactions }: ClusterReport): string[] {
+  const oldest = Math.max(0, ...transactions.map(({ ageMs }) => ageMs));
+  const open = `${count(transactions.length, 'transaction')}, the oldest for ${durationText(oldest)}`;
+  return [
+    ...(transactions.length === 0 ? [] : [`OPEN   ${open}`]),
+    ...locks.map((lock, at) => `${at === 0 ? 'LOCKS ' : '      '} ${lockText(lock)}`),
+  ];
+}
+
+function lockText(lock: LockInfo): string {
+  const { name, holder, ageMs, waiting } = lock;
+  const queue = waiting === 0 ? '' : `, ${waiting} waiting`;
+  if (holder === null) return `${printable(name)} is free again in a moment${queue}`;
+  return `${printable(name)} held by ${holderText(lock)} for ${uptimeText(ageMs)}${queue}`;
+}
+
+/** The value of a candidate says more than the id of its client. */
+function holderText({ holder }: LockInfo): string {
+  if (holder === null) return '-';
+  return holder.value === '' ? holder.client : oneLine(holder.value);
+}

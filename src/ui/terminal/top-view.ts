@@ -1,0 +1,157 @@
+// The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
+
+import { type NodePicture, Picture } from '../../database/timeline/cluster-state.ts';
+import type { RateEvent, Role, TimelineEvent } from '../../database/timeline/event.ts';
+import { type Line, Narrator } from '../../database/timeline/format-event.ts';
+import { count, type Palette, sparkline } from './text.ts';
+
+export interface Screen {
+  readonly columns: number;
+  readonly rows: number;
+  /** On the clock of the timeline. */
+  readonly now: number;
+  readonly palette: Palette;
+}
+
+export interface NodeSummary {
+  readonly name: string;
+  readonly state: string;
+  readonly role: Role | null;
+  readonly term: number | null;
+  /** Number of partitions. */
+  readonly leads: number;
+  readonly operationsPerSecond: number;
+  readonly failedPerSecond: number;
+  readonly p99Ms: number | null;
+}
+
+const keptLines = 100;
+const keptMs = 120_000;
+const secondMs = 1000;
+/** Rates are measured in parts of a second, so the last full second is shown. */
+const delayMs = 500;
+const faultsShown = 3;
+
+export class TopView {
+  readonly #picture = new Picture();
+  readonly #narrator = new Narrator();
+  #lines: Line[] = [];
+  #rates: RateEvent[] = [];
+
+  apply(events: readonly TimelineEvent[]): void {
+    for (const event of events) {
+      const line = this.#narrator.tell(event, this.#picture);
+      if (line !== null) this.#lines.push(line);
+      if (event.kind === 'rate') this.#rates.push(event);
+      this.#picture.apply(event);
+    }
+    this.#lines = this.#lines.slice(-keptLines);
+    this.#rates = this.#rates.filter(({ t }) => t >= this.#picture.t - keptMs);
+  }
+
+  nodes(now: number): readonly NodeSummary[] {
+    return this.#picture.sortedNodes.map((node) => this.#summaryOf(node, now));
+  }
+
+  /** At most `rows` lines of at most `columns` characters. */
+  draw(screen: Screen): readonly string[] {
+    const { rows, columns, palette } = screen;
+    const faults = [...this.#picture.faults.values()].map(({ id, text }) => `${id} ${text}`);
+    const more = faults.length - faultsShown;
+    const shown = more > 0 ? [...faults.slice(0, faultsShown - 1), `… ${more + 1} more`] : faults;
+    const above = [
+      this.#headLine(palette),
+      ...this.#nodeLines(screen),
+      ...this.#gatewayLines(),
+      ...shown.map((text, at) => `${at === 0 ? 'FAULTS' : '      '} ${text}`.slice(0, columns)),
+      '',
+    ].slice(0, rows - 1);
+    const room = rows - above.length - 1;
+    const latest = room > 0 ? this.#lines.slice(-room) : [];
+    return [
+      ...above,
+      ...latest.map(({ t, text }) => `${this.#timeOf(t)}  ${text}`.slice(0, columns)),
+      palette.dim('q ends it'),
+    ];
+  }
+
+  #headLine({ bold, red }: Palette): string {
+    const { opening, nodes, words } = this.#picture;
+    const leader = this.#picture.leaderOf(0);
+    const leading =
+      leader === null
+        ? red(`no ${words.leader}`)
+        : `${words.leader} ${leader.node} (${words.term} ${leader.term})`;
+    return `${bold(opening?.cluster ?? '')}  ${count(nodes.size, 'node')}  ${leading}`;
+  }
+
+  #nodeLines({ now, columns, rows, palette }: Screen): readonly string[] {
+    const others = 8 + this.#gatewayLines().length;
+    const nodes = this.nodes(now).slice(0, Math.max(1, rows - others));
+    const hidden = this.#picture.nodes.size - nodes.length;
+    const name = Math.max(4, ...nodes.map((node) => node.name.length)) + 2;
+    const seconds = Math.max(0, Math.min(60, columns - name - 56));
+    const histories = nodes.map((node) => this.#history(node.name, seconds, now));
+    const max = Math.max(...histories.flat(), 1);
+    const { words } = this.#picture;
+    const term = words.term.toUpperCase();
+    return [
+      `${'NODE'.padEnd(name)}STATE        ROLE       ${term}  LEADS   OPS/S  P99 MS`,
+      ...nodes.map((node, at) => {
+        const { state, term, leads, operationsPerSecond, p99Ms } = node;
+        const role = node.role === null ? '-' : words[node.role];
+        const paint = state === 'up' ? palette.green : palette.red;
+        const facts = [
+          node.name.padEnd(name) + paint(state.padEnd(13)) + role.padEnd(9),
+          String(term ?? '-').padStart(6),
+          String(leads).padStart(7),
+          Math.round(operationsPerSecond).toLocaleString('en').padStart(8),
+          (p99Ms === null ? '-' : p99Ms.toFixed(1)).padStart(8),
+        ];
+        return `${facts.join('')}  ${sparkline(histories[at] ?? [], max)}`.trimEnd();
+      }),
+      ...(hidden > 0 ? [`… ${count(hidden, 'more node')}`] : []),
+    ];
+  }
+
+  #gatewayLines(): readonly string[] {
+    const { gateway } = this.#picture;
+    return gateway === null ? [] : [`REDIS  ${gateway.address}  ${gateway.condition}`];
+  }
+
+  #summaryOf({ name, condition, replicas }: NodePicture, now: number): NodeSummary {
+    const control = replicas.get(0);
+    const recent = this.#ratesOf(name, now - delayMs - secondMs, now - delayMs);
+    const sum = (value: (rate: RateEvent) => number): number =>
+      recent.reduce((total, rate) => total + value(rate), 0);
+    return {
+      name,
+      state: condition,
+      role: control?.role ?? null,
+      term: control?.term ?? null,
+      leads: [...replicas].filter(([group, { role }]) => group > 0 && role === 'leader').length,
+      operationsPerSecond: sum(({ done }) => done),
+      failedPerSecond: sum(({ failed }) => failed),
+      p99Ms: recent.length === 0 ? null : Math.max(...recent.map(({ p99 }) => p99 ?? 0)),
+    };
+  }
+
+  #ratesOf(node: string, from: number, until: number): readonly RateEvent[] {
+    return this.#rates.filter((rate) => rate.node === node && rate.t > from && rate.t <= until);
+  }
+
+  /** Operations in each of the last seconds, the latest last. */
+  #history(node: string, seconds: number, now: number): readonly number[] {
+    const counts = new Array<number>(seconds).fill(0);
+    for (const { t, done } of this.#ratesOf(node, now - seconds * secondMs, now)) {
+      const at = seconds - 1 - Math.floor((now - t) / secondMs);
+      counts[at] = (counts[at] ?? 0) + done;
+    }
+    return counts;
+  }
+
+  #timeOf(t: number): string {
+    const date = new Date((this.#picture.opening?.epochMs ?? 0) + t);
+    return date.toTimeString().slice(0, 8);
+  }
+}

@@ -1,0 +1,93 @@
+// The events of a timeline as text, in numbered chunks. Every browser reads at its own pace, so a slow one
+// costs no memory. Old chunks are dropped; the state of the cluster before the oldest one is kept.
+
+import { eventsOfPicture, Picture } from '../../database/timeline/cluster-state.ts';
+import { formatEvents, parseEvents, type TimelineEvent } from '../../database/timeline/event.ts';
+
+export interface Chunk {
+  readonly id: number;
+  readonly text: string;
+}
+
+const chunkEvents = 2000;
+const bytesMaxDefault = 64 << 20;
+
+export class History {
+  readonly #bytesMax: number;
+  #chunks: Chunk[] = [];
+  #bytes = 0;
+  /** The cluster before the oldest chunk. */
+  readonly #before = new Picture();
+  #isComplete = false;
+  #next = 1;
+  #waiting: (() => void)[] = [];
+
+  constructor(bytesMax = bytesMaxDefault) {
+    this.#bytesMax = bytesMax;
+  }
+
+  add(events: readonly TimelineEvent[]): void {
+    for (let at = 0; at < events.length; at += chunkEvents) {
+      const text = formatEvents(events.slice(at, at + chunkEvents));
+      this.#chunks.push({ id: this.#next, text });
+      this.#next += 1;
+      this.#bytes += text.length;
+    }
+    while (this.#bytes > this.#bytesMax && this.#chunks.length > 1) this.#dropOldest();
+    this.#wake();
+  }
+
+  /** No more events will come. */
+  complete(): void {
+    this.#isComplete = true;
+    this.#wake();
+  }
+
+  get isComplete(): boolean {
+    return this.#isComplete;
+  }
+
+  /** The chunk after this one; null: there is none yet, or it was dropped. */
+  after(id: number): Chunk | null {
+    return this.#chunks[id + 1 - this.#oldest] ?? null;
+  }
+
+  /** True if a reader that has seen this chunk can continue. */
+  continuesFrom(id: number): boolean {
+    return id >= this.#oldest - 1 && id < this.#next;
+  }
+
+  /** Where a new reader begins: the state before the oldest chunk. */
+  get start(): Chunk {
+    return { id: this.#oldest - 1, text: formatEvents(eventsOfPicture(this.#before)) };
+  }
+
+  /** Resolves when something was added, or the signal aborts. */
+  changed(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal.aborted) return resolve();
+      const wake = (): void => {
+        signal.removeEventListener('abort', wake);
+        this.#waiting = this.#waiting.filter((each) => each !== wake);
+        resolve();
+      };
+      signal.addEventListener('abort', wake);
+      this.#waiting.push(wake);
+    });
+  }
+
+  get #oldest(): number {
+    return this.#chunks[0]?.id ?? this.#next;
+  }
+
+  #dropOldest(): void {
+    const chunk = this.#chunks.shift();
+    if (chunk === undefined) return;
+    this.#bytes -= chunk.text.length;
+    for (const event of parseEvents(chunk.text)) this.#before.apply(event);
+  }
+
+  #wake(): void {
+    for (const wake of this.#waiting) wake();
+  }
+}

@@ -1,0 +1,91 @@
+// An HTTP server on 127.0.0.1 for the page and for `dsys serve`. Other web pages in the same browser can send
+// requests to local ports, too: they do not know the token, and the browser adds their name as Origin or
+// Host.
+
+import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { DsysError } from '../../foundation/errors.ts';
+import { parseExactJson } from '../../foundation/input/exact-json.ts';
+
+export interface LocalServer {
+  /** Such as `http://127.0.0.1:7399`. */
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+/** Resolves when it listens. Without a port it takes a free one. */
+export async function listenLocally(
+  port: number | null,
+  answer: RequestListener,
+): Promise<LocalServer> {
+  const server = createServer((request, response) => {
+    response.setHeader('cache-control', 'no-store');
+    response.setHeader('x-content-type-options', 'nosniff');
+    answer(request, response);
+  });
+  server.listen({ port: port ?? 0, host: '127.0.0.1' });
+  await once(server, 'listening').catch((cause) => {
+    throw portBusy(port, cause);
+  });
+  return {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    async close() {
+      const isClosed = once(server, 'close');
+      server.close();
+      server.closeAllConnections();
+      await isClosed;
+    },
+  };
+}
+
+/**
+ * Another name in Host means that a foreign name was made to lead to this machine (DNS rebinding). The port
+ * may differ, because it can be forwarded.
+ */
+export function isLocal({ headers }: IncomingMessage): boolean {
+  const [host, origin] = [headers.host?.toLowerCase() ?? '', headers.origin?.toLowerCase()];
+  if (!/^(127\.0\.0\.1|\[::1\]|localhost)(:\d+)?$/.test(host)) return false;
+  return origin === undefined || origin === `http://${host}`;
+}
+
+export function newToken(): string {
+  return randomBytes(16).toString('hex');
+}
+
+export function isToken(token: string, given: string | null): boolean {
+  const [expected, found] = [Buffer.from(token), Buffer.from(given ?? '')];
+  return expected.length === found.length && timingSafeEqual(expected, found);
+}
+
+/**
+ * undefined: the body is empty. One that is too long is read to its end, so that the refusal arrives.
+ * Integers beyond 2^53 become strings of their digits.
+ */
+export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
+  const parts: Buffer[] = [];
+  let bytes = 0;
+  for await (const part of request as AsyncIterable<Buffer>) {
+    bytes += part.length;
+    if (bytes <= bytesMax) parts.push(part);
+  }
+  if (bytes > bytesMax)
+    throw new DsysError({ code: 'usage', message: `the request has more than ${bytesMax} bytes` });
+  try {
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(parts));
+    return text.trim() === '' ? undefined : parseExactJson(text, String);
+  } catch (cause) {
+    throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });
+  }
+}
+
+function portBusy(port: number | null, cause: unknown): DsysError {
+  const isBusy = cause instanceof Error && 'code' in cause && cause.code === 'EADDRINUSE';
+  return new DsysError({
+    code: isBusy ? 'port-busy' : 'invalid-argument',
+    message: isBusy ? `port ${port} is in use` : `cannot listen at port ${port}: ${cause}`,
+    hint: 'use another port, or omit --port for a free one',
+    cause,
+  });
+}

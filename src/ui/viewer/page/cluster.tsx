@@ -1,0 +1,344 @@
+// The cluster as a picture: nodes, links, messages, and the sides of a split.
+
+import type { NodePicture, Picture } from '../../../database/timeline/cluster-state.ts';
+import type { MessageEvent } from '../../../database/timeline/event.ts';
+import { describeNode, sideWords, standingOf } from './descriptions.ts';
+import type { Chronicle } from './event-store.ts';
+import {
+  crowd,
+  type Layout,
+  type LinkState,
+  type LinkStates,
+  linkStates,
+  type Point,
+  type Side,
+  type Size,
+  signShare,
+} from './layout.ts';
+
+export interface ClusterProps {
+  readonly picture: Picture;
+  readonly layout: Layout;
+  /** Where the nodes are now, on their way to their places in the layout. */
+  readonly places: ReadonlyMap<string, Point>;
+  readonly size: Size;
+  /** Pixels for each unit of `size` and `places`. */
+  readonly scale: number;
+  readonly traffic: Traffic;
+  readonly selected: string | null;
+  readonly onSelect: (name: string) => void;
+}
+
+export function Cluster(props: ClusterProps) {
+  const { picture, layout, places, size, scale, traffic, selected, onSelect } = props;
+  const stateOf = linkStates(picture);
+  return (
+    <>
+      <svg
+        viewBox={`0 0 ${size.width} ${size.height}`}
+        width={size.width * scale}
+        height={size.height * scale}
+        aria-hidden="true"
+      >
+        {layout.sides.length > 1 &&
+          layout.sides.map(({ nodes, box }) => <SideArea key={nodes[0]} {...box} />)}
+        <Links stateOf={stateOf} layout={{ ...layout, places }} traffic={traffic} />
+        <Dots
+          dots={traffic.dots.filter(({ from, to }) => stateOf(from, to) !== 'cut')}
+          places={places}
+        />
+        {picture.sortedNodes.map((node) => {
+          const place = places.get(node.name);
+          const shown = { node, picture, selected };
+          return place === undefined ? null : <NodeMark key={node.name} place={place} {...shown} />;
+        })}
+      </svg>
+      <Sides sides={layout.sides} picture={picture} scale={scale} />
+      <Choices
+        scale={scale}
+        picture={picture}
+        places={places}
+        selected={selected}
+        onSelect={onSelect}
+      />
+    </>
+  );
+}
+
+const gap = 8;
+
+function SideArea({ x, y, width, height }: Point & Size) {
+  const inner = { width: Math.max(0, width - 2 * gap), height: Math.max(0, height - 2 * gap) };
+  return <rect class="side" x={x + gap} y={y + gap} rx={14} {...inner} />;
+}
+
+/** One sentence for each side of a split. */
+function Sides(
+  props: Pick<ClusterProps, 'picture' | 'scale'> & { readonly sides: readonly Side[] },
+) {
+  const { sides, picture, scale } = props;
+  if (sides.length < 2) return null;
+  return (
+    <ul class="sides">
+      {sides.map(({ nodes, box }) => (
+        <li
+          key={nodes[0]}
+          style={{
+            left: `${(box.x + gap) * scale}px`,
+            top: `${(box.y + gap) * scale}px`,
+            width: `${(box.width - 2 * gap) * scale}px`,
+          }}
+        >
+          <span>{sideWords(nodes, picture)}</span>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Buttons over the nodes, for the mouse, the keyboard and screen readers. */
+function Choices(
+  props: Pick<ClusterProps, 'picture' | 'places' | 'scale' | 'selected' | 'onSelect'>,
+) {
+  const { picture, places, scale, selected, onSelect } = props;
+  return (
+    <ul class="choices" aria-label="Nodes">
+      {picture.sortedNodes.map((node) => {
+        const { x, y } = places.get(node.name) ?? { x: 0, y: 0 };
+        return (
+          <li key={node.name} style={{ transform: `scale(${scale}) translate(${x}px, ${y}px)` }}>
+            <button
+              type="button"
+              aria-label={describeNode(node, picture)}
+              aria-pressed={selected === node.name}
+              onClick={() => onSelect(node.name)}
+            />
+          </li>
+        );
+      })}
+    </ul>
+  );
+}
+
+function Dots(props: {
+  readonly dots: readonly Dot[];
+  readonly places: ReadonlyMap<string, Point>;
+}) {
+  return (
+    <g class="dots">
+      {props.dots.map(({ from, to, progress }, index) => {
+        const [a, b] = [props.places.get(from), props.places.get(to)];
+        if (a === undefined || b === undefined) return null;
+        const [x, y] = [a.x + (b.x - a.x) * progress, a.y + (b.y - a.y) * progress];
+        return <circle key={`${from} ${to} ${index}`} cx={x} cy={y} r={3} />;
+      })}
+    </g>
+  );
+}
+
+interface LinkProps {
+  readonly a: Point;
+  readonly b: Point;
+  readonly state: LinkState;
+  readonly messages: number;
+  /** Where the cross is, if the link is cut. */
+  readonly signAt: number;
+}
+
+/** Where a link touches the ring around a node. */
+const ringRadius = 34;
+
+/** The connections between nodes. A cut link has a cross, a disturbed one is a wave. */
+function Links(props: {
+  readonly stateOf: LinkStates;
+  /** With the present places of the nodes. */
+  readonly layout: Layout;
+  readonly traffic: Traffic;
+}) {
+  const { stateOf, layout, traffic } = props;
+  const { places } = layout;
+  const names = [...places.keys()];
+  return (
+    <g class="links">
+      {names.flatMap((from, index) =>
+        names.slice(index + 1).map((to) => {
+          const [a, b, key] = [places.get(from), places.get(to), linkKey(from, to)];
+          if (a === undefined || b === undefined) return null;
+          const messages = traffic.counts.get(key) ?? 0;
+          if (messages === 0 && names.length > crowd) return null;
+          const shown = { a, b, state: stateOf(from, to), messages };
+          return <LinkLine key={key} {...shown} signAt={signShare([from, to], layout)} />;
+        }),
+      )}
+    </g>
+  );
+}
+
+function LinkLine({ a, b, state, messages, signAt }: LinkProps) {
+  const length = Math.hypot(b.x - a.x, b.y - a.y);
+  if (length < 2 * ringRadius) return null;
+  const [x, y] = [(b.x - a.x) / length, (b.y - a.y) / length];
+  const start = { x: a.x + x * ringRadius, y: a.y + y * ringRadius };
+  const rest = length - 2 * ringRadius;
+  const width = state === 'open' ? 1 + Math.min(3, Math.log2(1 + messages) * 0.5) : undefined;
+  const isCut = state === 'cut' || state === 'one-way';
+  const sign = length * signAt - ringRadius;
+  const degrees = (Math.atan2(y, x) * 180) / Math.PI;
+  return (
+    <g transform={`translate(${start.x} ${start.y}) rotate(${degrees})`} class={`link ${state}`}>
+      <path
+        d={state === 'disturbed' ? wave(rest) : `M0 0H${rest}`}
+        {...(width === undefined ? {} : { 'stroke-width': width.toFixed(1) })}
+      />
+      {isCut && <path class="break" d={`M${sign - 4} -5l8 10m0 -10l-8 10`} />}
+    </g>
+  );
+}
+
+function wave(length: number): string {
+  const waves = Math.max(2, Math.round(length / 14));
+  const step = length / waves;
+  return `M0 0${`q${step / 4} -5 ${step / 2} 0t${step / 2} 0`.repeat(waves)}`;
+}
+
+const ring = 30;
+const around = 2 * Math.PI * ring;
+
+/** One node in the picture: its term, its role, and how many partitions it leads. */
+function NodeMark(props: {
+  readonly node: NodePicture;
+  readonly picture: Picture;
+  readonly place: Point;
+  readonly selected: string | null;
+}) {
+  const { node, picture, place, selected } = props;
+  const { name, condition } = node;
+  const { role, term, leads, words, isDown } = standingOf(node, picture);
+  const partitions = picture.opening?.partitions ?? 0;
+  const share = partitions === 0 ? 0 : leads / partitions;
+  const texts = [
+    words,
+    picture.isCorrupt(name) ? 'corrupt' : '',
+    leads === 0 || picture.isPbft ? '' : `leads ${leads}`,
+  ].filter(Boolean);
+  const isSelected = selected === name;
+  return (
+    <g transform={`translate(${place.x} ${place.y})`} class={`node ${role} ${condition}`}>
+      {isSelected && <circle class="selection" r={ring + 7} />}
+      <circle class="track" r={ring} />
+      <circle
+        class="share"
+        r={ring}
+        transform="rotate(-90)"
+        stroke-dasharray={`${(share * around).toFixed(1)} ${around.toFixed(1)}`}
+      />
+      <circle class="disc" r={25} />
+      <NodeFace condition={condition} isDown={isDown} unit={picture.words.term} term={term} />
+      <text class="name" y={ring + 19}>
+        {name}
+      </text>
+      <text class="role" y={ring + 34}>
+        {texts.join(' · ')}
+      </text>
+      <Belief observer={selected} peer={name} picture={picture} />
+    </g>
+  );
+}
+
+function NodeFace(props: {
+  readonly condition: string;
+  readonly isDown: boolean;
+  readonly unit: string;
+  readonly term: number | null;
+}) {
+  const { condition, isDown, unit, term } = props;
+  if (isDown) return <path class="sign" d="M-7 -7L7 7M7 -7L-7 7" />;
+  if (condition === 'paused') return <path class="sign" d="M-5 -8V8M5 -8V8" />;
+  if (term === null) return null;
+  return (
+    <>
+      <text class="unit" y={-7}>
+        {unit}
+      </text>
+      <text class="term" y={11}>
+        {term}
+      </text>
+    </>
+  );
+}
+
+const beliefSigns: Readonly<Record<string, string>> = {
+  suspect: '? may have failed',
+  dead: '✕ dead',
+  left: '– has left',
+  alive: '✓ alive',
+};
+
+/** What the selected node believes about this one. */
+function Belief(props: {
+  readonly observer: string | null;
+  readonly peer: string;
+  readonly picture: Picture;
+}) {
+  const { observer, peer, picture } = props;
+  const node = observer === null ? undefined : picture.nodes.get(observer);
+  if (node === undefined || observer === peer || standingOf(node, picture).isDown) return null;
+  if (picture.isForeign) return null;
+  const belief = node.beliefs.get(peer) ?? 'alive';
+  return (
+    <text class={`belief ${belief}`} y={-ring - 10}>
+      {beliefSigns[belief] ?? belief}
+    </text>
+  );
+}
+
+interface Dot {
+  readonly from: string;
+  readonly to: string;
+  /** 0 at the sender, 1 at the receiver. */
+  readonly progress: number;
+}
+
+/**
+ * Messages between nodes around one moment: a few as moving dots, and all of them as the width of the
+ * links.
+ */
+interface Traffic {
+  readonly dots: readonly Dot[];
+  /** Messages by link, in both directions; the key is `linkKey`. */
+  readonly counts: ReadonlyMap<string, number>;
+}
+
+const dotsMax = 40;
+/** How long a dot takes, on the screen. */
+const flightMs = 420;
+
+function linkKey(a: string, b: string): string {
+  return a < b ? `${a} ${b}` : `${b} ${a}`;
+}
+
+/** A message is recorded when it arrives, so the dots show messages that arrive soon. */
+export function trafficAt(chronicle: Chronicle, t: number, speed: number): Traffic {
+  const window = flightMs * speed;
+  const found: MessageEvent[] = [];
+  const counts = new Map<string, number>();
+  for (const event of chronicle.between(t, t + window)) {
+    if (event.kind !== 'message' || event.program?.isLost) continue;
+    // Clients are not in the picture.
+    if (event.program?.request !== undefined) continue;
+    const key = linkKey(event.from, event.node);
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+    found.push(event);
+  }
+  const every = Math.ceil(found.length / dotsMax);
+  const dots = found
+    // The choice depends on the message only, so that a dot does not vanish on its way.
+    .filter((event) => hashOf(event) % every === 0)
+    .slice(0, dotsMax)
+    .map(({ from, node: to, t: arrival }) => ({ from, to, progress: 1 - (arrival - t) / window }));
+  return { dots, counts };
+}
+
+function hashOf({ t }: MessageEvent): number {
+  return Math.imul(Math.floor(t * 1000), 0x9e3779b1) >>> 16;
+}

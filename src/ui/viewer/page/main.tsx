@@ -1,0 +1,147 @@
+// Starts the page: reads the events, moves the time, and draws.
+
+import { type PageFacts, unpackEvents } from '../packed-events.ts';
+import { App, showPanel } from './app.tsx';
+import { commandOf, type Result, type Run, send } from './commands.tsx';
+import { crowd, layoutOf, Motion, type Size } from './layout.ts';
+import type { Reply } from './lesson.tsx';
+import { render } from './preact.ts';
+import { State } from './shown-state.ts';
+import './style.css';
+import { parseEvents } from '../../../database/timeline/event.ts';
+import { trafficAt } from './cluster.tsx';
+
+const root = document.getElementById('app') ?? document.body;
+const facts = JSON.parse(document.getElementById('facts')?.textContent ?? '') as PageFacts;
+const token = location.hash.slice(1);
+const prefersStillness = matchMedia('(prefers-reduced-motion: reduce)');
+const state = new State({ now: Date.now, autoplay: !prefersStillness.matches });
+const motion = new Motion();
+let result: Result | null = null;
+
+const run: Run = async (words) => {
+  result = { command: commandOf(words), isDone: false, isFailed: false, text: '' };
+  showPanel();
+  result = await send(`/run?token=${token}`, words, commandOf(words));
+  wake();
+};
+
+/** What comes of it is in the timeline, so only errors stay in view. */
+const reply: Reply = async (clicked) => {
+  const command = commandOf(clicked === 'check' ? ['learn', '--check'] : ['learn']);
+  if (clicked === 'check') result = { command, isDone: false, isFailed: false, text: '' };
+  state.playhead.follow();
+  const sent = await send(`/reply?token=${token}`, clicked, command);
+  result = sent.isFailed ? sent : null;
+  wake();
+};
+
+const slowMs = 250;
+let slow = { version: -1, window: state.window };
+let slowAt = 0;
+let before = performance.now();
+
+/** The place for the picture, before the first drawing. */
+let size: Size = { width: 600, height: 400 };
+
+/** The page is drawn until this time, even if nothing moves. */
+let awakeUntil = 0;
+
+function wake(): void {
+  awakeUntil = performance.now() + 2 * slowMs;
+}
+
+function onFrame(now: number): void {
+  const elapsed = Math.min(250, now - before);
+  before = now;
+  const hasMoved = state.playhead.advance(elapsed, state.range);
+  if (state.version !== slow.version) wake();
+  if (hasMoved || now < awakeUntil) draw(now, elapsed);
+  requestAnimationFrame(onFrame);
+}
+
+function draw(now: number, elapsed: number): void {
+  if (now > slowAt + slowMs) {
+    slowAt = now;
+    slow = { version: state.version, window: state.window };
+  }
+  const { picture, playhead, chronicle } = state;
+  const names = picture.sortedNodes.map(({ name }) => name);
+  const cuts = [...picture.faults.values()].flatMap((fault) => fault.cuts);
+  const scale = Math.min(1, (crowd / Math.max(1, names.length)) ** 0.7);
+  const room = { width: size.width / scale, height: size.height / scale };
+  const layout = layoutOf(names, cuts, room);
+  if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
+  const traffic = trafficAt(chronicle, playhead.t, playhead.speed);
+  const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
+  const cluster = { picture, layout, places: motion.places, size: room, scale, traffic: shown };
+  const canRun = facts.canRun && !state.isAsking ? run : null;
+  const canReply = facts.canReply && state.isLive ? reply : null;
+  render(<App {...{ state, facts, cluster, slow, result }} run={canRun} reply={canReply} />, root);
+}
+
+const resized = new ResizeObserver(([entry]) => {
+  if (entry !== undefined) size = entry.contentRect;
+  wake();
+});
+
+function onKey(event: KeyboardEvent): void {
+  const { target, key } = event;
+  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  const isTyping = target instanceof HTMLInputElement && target.type !== 'range';
+  const isControl = target instanceof HTMLButtonElement || target instanceof HTMLSelectElement;
+  if (isTyping || (isControl && key === ' ')) return;
+  // The arrow keys of tabs and lists are their own.
+  if (event.defaultPrevented || target instanceof HTMLSelectElement) return;
+  const action = {
+    ' ': () => state.playhead.toggle(state.range),
+    ',': () => state.step(-1),
+    '.': () => state.step(1),
+    ArrowLeft: () => state.step(-1),
+    ArrowRight: () => state.step(1),
+    l: () => state.isLive && state.playhead.follow(),
+  }[key];
+  if (action === undefined) return;
+  event.preventDefault();
+  action();
+}
+
+document.title = facts.title;
+document.addEventListener('keydown', onKey);
+for (const kind of ['click', 'input', 'change', 'keydown', 'pointerdown', 'pointermove'])
+  document.addEventListener(kind, wake, { capture: true, passive: true });
+draw(before, 0);
+requestAnimationFrame(onFrame);
+resized.observe(document.querySelector('.picture') ?? root);
+void readEvents(state, facts, token);
+
+/** Reads the events: from this file, if it is a report, otherwise from the server. */
+async function readEvents(state: State, { packed }: PageFacts, token: string): Promise<void> {
+  if (packed === null) return follow(state, token);
+  const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
+  const inflated = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate-raw'));
+  state.add(unpackEvents(await new Response(inflated).text()));
+  state.connection = 'complete';
+  state.version += 1;
+}
+
+/** The browser connects again by itself, and says which events it has. */
+function follow(state: State, token: string): void {
+  const stream = new EventSource(`/events?token=${token}`);
+  const become = (connection: State['connection']): void => {
+    state.connection = connection;
+    state.version += 1;
+  };
+  stream.onopen = () => become('open');
+  // Without a new attempt, the server has refused the token: it is another one now.
+  stream.onerror = () => become(stream.readyState === EventSource.CLOSED ? 'refused' : 'lost');
+  stream.addEventListener('restart', ({ data }) => {
+    state.restart();
+    state.add(parseEvents(data));
+  });
+  stream.addEventListener('events', ({ data }) => state.add(parseEvents(data)));
+  stream.addEventListener('end', () => {
+    stream.close();
+    become('complete');
+  });
+}

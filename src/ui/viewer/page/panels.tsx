@@ -1,0 +1,388 @@
+// The panels beside the picture: what happened, what the nodes believe, the way of a key, and the faults,
+// each with its commands.
+
+import type { NodePicture, Picture } from '../../../database/timeline/cluster-state.ts';
+import type {
+  EntryEvent,
+  Opening,
+  OperationEvent,
+  TimelineEvent,
+} from '../../../database/timeline/event.ts';
+import { activityOf, type Line } from '../../../database/timeline/format-event.ts';
+import { CommandRow, type Run } from './commands.tsx';
+import { standingOf, timeText } from './descriptions.ts';
+import type { Chronicle } from './event-store.ts';
+import { partitionOfKey } from './key-partition.ts';
+import { useEffect, useMemo, useRef, useState } from './preact.ts';
+
+const linesShown = 300;
+
+export function EventsPanel(props: {
+  readonly lines: readonly Line[];
+  readonly opening: Opening | null;
+  readonly t: number;
+  readonly onSeek: (t: number) => void;
+}) {
+  const { lines, opening, t, onSeek } = props;
+  const next = lines.findIndex((line) => line.t > t);
+  const current = (next === -1 ? lines.length : next) - 1;
+  const first = Math.max(0, Math.min(current - linesShown / 2, lines.length - linesShown));
+  const list = useRef<HTMLOListElement>(null);
+  useEffect(() => keepInView(list.current), [current, lines[current]?.t]);
+  if (lines.length === 0) return <p class="empty">Nothing has happened yet.</p>;
+  return (
+    <ol class="events" ref={list}>
+      {lines.slice(first, first + linesShown).map((line, index) => (
+        <li key={`${line.t} ${line.event.kind}`} class={first + index > current ? 'later' : ''}>
+          <button
+            type="button"
+            aria-current={first + index === current ? 'step' : undefined}
+            onClick={() => onSeek(line.t)}
+          >
+            <time>{timeText(line.t, opening)}</time>
+            <i class={toneOf(line.event, opening)} aria-hidden="true" />
+            <span>{line.text}</span>
+          </button>
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+/** Scrolls the list only, not the page. */
+function keepInView(list: HTMLElement | null): void {
+  const item = list?.querySelector<HTMLElement>('[aria-current]');
+  const frame = list?.parentElement;
+  if (!item || !frame || list?.contains(document.activeElement)) return;
+  frame.scrollTop = item.offsetTop - frame.clientHeight / 2;
+}
+
+function toneOf(event: TimelineEvent, opening: Opening | null): string {
+  if (event.kind === 'fault') return event.phase === 'start' ? 'bad' : 'good';
+  if (event.kind === 'condition') return event.condition === 'up' ? 'good' : 'bad';
+  if (event.kind === 'message' && event.program?.isLost) return 'bad';
+  if (event.kind === 'violation') return 'bad';
+  if (event.kind !== 'role') return 'plain';
+  // In a PBFT cluster, the first node that knows a new primary reports it.
+  const isNews = opening?.consensus === 'pbft' && event.role === 'follower';
+  return event.role === 'leader' || isNews ? 'leader' : 'plain';
+}
+
+/** What the nodes believe about each other, and the commands for the selected node. */
+export function NodesPanel(props: {
+  readonly picture: Picture;
+  readonly selected: string | null;
+  readonly run: Run | null;
+}) {
+  const { picture, selected, run } = props;
+  const node = selected === null ? undefined : picture.nodes.get(selected);
+  return (
+    <>
+      {node === undefined ? (
+        <p class="hint">Select a node in the picture to see more.</p>
+      ) : (
+        <NodeFacts node={node} picture={picture} run={run} />
+      )}
+      {!picture.isForeign && (
+        <>
+          <h3>Who believes what</h3>
+          <Beliefs picture={picture} selected={selected} />
+          <p class="legend">✓ alive · ? may have failed · ✕ dead · – has left</p>
+        </>
+      )}
+    </>
+  );
+}
+
+function NodeFacts(props: {
+  readonly node: NodePicture;
+  readonly picture: Picture;
+  readonly run: Run | null;
+}) {
+  const { node, picture, run } = props;
+  const { name, condition, replicas } = node;
+  const { words, term, leads, isDown } = standingOf(node, picture);
+  const control = replicas.get(0);
+  const partitions = [...replicas.keys()].filter((group) => group > 0).length;
+  const { isPbft, words: names } = picture;
+  const standing = `${words}, ${names.term} ${term}`;
+  const known = control?.leader ?? 'none';
+  const facts = [
+    ['State', condition],
+    ...(isPbft
+      ? [
+          ['Role', standing],
+          ['Primary that it knows', known],
+        ]
+      : [
+          ['Control group', term === null ? 'no replica' : standing],
+          ['Leader that it knows', known],
+          ['Partitions', `leads ${leads} of the ${partitions} that it has`],
+        ]),
+  ].slice(0, isDown || picture.isForeign ? 1 : undefined);
+  const verbs = isDown ? ['start'] : condition === 'paused' ? ['resume', 'kill'] : upVerbs;
+  return (
+    <>
+      <h3>{name}</h3>
+      {verbs.map((verb) => (
+        <CommandRow
+          key={verb}
+          label={labels[verb] ?? verb}
+          words={[verb, name, ...(verb === 'slow' ? ['200ms'] : [])]}
+          run={run}
+        />
+      ))}
+      <dl>
+        {facts.map(([label, text]) => (
+          <div key={label}>
+            <dt>{label}</dt>
+            <dd>{text}</dd>
+          </div>
+        ))}
+      </dl>
+    </>
+  );
+}
+
+const upVerbs = ['kill', 'pause', 'isolate', 'slow'];
+const labels: Readonly<Record<string, string>> = {
+  kill: 'Kill',
+  pause: 'Pause',
+  resume: 'Resume',
+  start: 'Start',
+  isolate: 'Isolate',
+  slow: 'Slow',
+};
+
+const signs = { alive: '✓', suspect: '?', dead: '✕', left: '–', unknown: '·' } as const;
+
+function Beliefs(props: { readonly picture: Picture; readonly selected: string | null }) {
+  const { picture, selected } = props;
+  const nodes = picture.sortedNodes;
+  return (
+    <div class="matrix">
+      <table>
+        <thead>
+          <tr>
+            <td />
+            {nodes.map(({ name }) => (
+              <th key={name} scope="col">
+                {shortName(name)}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {nodes.map((node) => (
+            <tr key={node.name} class={node.name === selected ? 'selected' : ''}>
+              <th scope="row">{node.name}</th>
+              {nodes.map(({ name: peer }) => {
+                const belief = beliefOf(node, peer, picture);
+                return (
+                  <td key={peer} class={belief ?? ''} title={titleOf(node.name, peer, belief)}>
+                    {belief === null ? '' : signs[belief]}
+                  </td>
+                );
+              })}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function shortName(name: string): string {
+  return /\d+$/.exec(name)?.[0] ?? name.slice(0, 3);
+}
+
+/** null: about itself, or the node is down and believes nothing. */
+function beliefOf(node: NodePicture, peer: string, picture: Picture): keyof typeof signs | null {
+  if (node.name === peer || standingOf(node, picture).isDown) return null;
+  return node.beliefs.get(peer) ?? 'alive';
+}
+
+function titleOf(name: string, peer: string, belief: string | null): string {
+  return belief === null ? '' : `${name} about ${peer}: ${belief}`;
+}
+
+const shownMax = 30;
+/** Enough for some minutes of a busy cluster. */
+const searchedMax = 200_000;
+
+/** The way of a key: its partition, the replicas, and what was done with it. */
+export function KeysPanel(props: {
+  readonly chronicle: Chronicle;
+  readonly picture: Picture;
+  /** Rounded, so that the search does not run in every frame. */
+  readonly t: number;
+  readonly keyText: string;
+  readonly onKey: (key: string) => void;
+  readonly onSeek: (t: number) => void;
+  readonly run: Run | null;
+}) {
+  const { chronicle, picture, t, keyText: key, onKey, onSeek, run } = props;
+  const [value, setValue] = useState('hello');
+  const used = useMemo(() => keysBefore(chronicle, t), [chronicle, t]);
+  const found = useMemo(() => activityBefore(chronicle, t, key), [chronicle, t, key]);
+  return (
+    <>
+      <label class="field">
+        <span>Key</span>
+        <input
+          value={key}
+          list="keys"
+          placeholder="user:1001"
+          autocomplete="off"
+          spellcheck={false}
+          onInput={({ currentTarget }) => onKey(currentTarget.value)}
+        />
+        <datalist id="keys">
+          {used.map((each) => (
+            <option key={each} value={each} />
+          ))}
+        </datalist>
+      </label>
+      {run !== null && (
+        <label class="field">
+          <span>Value</span>
+          <input value={value} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
+        </label>
+      )}
+      <CommandRow label="Write" words={['put', key, value]} run={run} isReady={key !== ''} />
+      <CommandRow label="Read" words={['get', key]} run={run} isReady={key !== ''} />
+      {key === '' ? (
+        <p class="hint">Enter a key to see where it is stored and what was done with it.</p>
+      ) : (
+        <Place picture={picture} keyText={key} />
+      )}
+      <ol class="events">
+        {found.map((event, index) => (
+          <li key={`${event.t} ${index}`}>
+            <button type="button" onClick={() => onSeek(event.t)}>
+              <time>{timeText(event.t, picture.opening)}</time>
+              <i class={event.kind === 'operation' ? event.outcome : 'plain'} aria-hidden="true" />
+              <span>{activityOf(event, picture)}</span>
+            </button>
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}
+
+/** key → partition → replicas, with the leader first. */
+function Place({ picture, keyText }: { readonly picture: Picture; readonly keyText: string }) {
+  const group = partitionOfKey(keyText, picture.opening?.partitions ?? 1);
+  const leader = picture.leaderOf(group)?.node;
+  const replicas = picture.sortedNodes.filter(({ replicas }) => replicas.has(group));
+  return (
+    <ol class="path">
+      <li>
+        <small>key</small>
+        {keyText}
+      </li>
+      {!picture.isPbft && (
+        <li>
+          <small>partition</small>
+          {group}
+        </li>
+      )}
+      <li>
+        <small>replicas</small>
+        <span>
+          {leader !== undefined && <b>{`${leader} (${picture.words.leader}) `}</b>}
+          {replicas
+            .map(({ name }) => name)
+            .filter((name) => name !== leader)
+            .join(' ')}
+        </span>
+      </li>
+    </ol>
+  );
+}
+
+type Activity = OperationEvent | EntryEvent;
+
+function* recent(chronicle: Chronicle, t: number): Generator<Activity> {
+  let searched = 0;
+  for (const event of chronicle.before(t)) {
+    searched += 1;
+    if (searched > searchedMax) return;
+    if (event.kind === 'operation' || event.kind === 'entry') yield event;
+  }
+}
+
+function activityBefore(chronicle: Chronicle, t: number, key: string): readonly Activity[] {
+  const found: Activity[] = [];
+  if (key === '') return found;
+  for (const event of recent(chronicle, t)) {
+    if (event.keys.includes(key)) found.push(event);
+    if (found.length === shownMax) break;
+  }
+  return found;
+}
+
+/** Suggestions for the input. */
+function keysBefore(chronicle: Chronicle, t: number): readonly string[] {
+  const keys = new Set<string>();
+  for (const event of recent(chronicle, t)) {
+    for (const key of event.keys) keys.add(key);
+    if (keys.size >= shownMax) break;
+  }
+  return [...keys].sort();
+}
+
+/** The faults that are active, and the commands that start and end them. */
+export function FaultsPanel(props: { readonly picture: Picture; readonly run: Run | null }) {
+  const { picture, run } = props;
+  const faults = [...picture.faults.values()];
+  return (
+    <>
+      <h3>Active faults</h3>
+      {faults.length === 0 && <p class="hint">None at this moment.</p>}
+      <ul class="faults">
+        {faults.map(({ id, text }) => (
+          <li key={id}>
+            <span>{text}</span>
+            <CommandRow label="End" words={['heal', id]} run={run} />
+          </li>
+        ))}
+      </ul>
+      {run !== null && (
+        <>
+          <CommandRow label="End all" words={['heal']} run={run} isReady={faults.length > 0} />
+          <h3>Split the network</h3>
+          <SplitForm picture={picture} run={run} />
+        </>
+      )}
+    </>
+  );
+}
+
+function SplitForm({ picture, run }: { readonly picture: Picture; readonly run: Run }) {
+  const [side, setSide] = useState<readonly string[]>([]);
+  const names = picture.sortedNodes.map(({ name }) => name);
+  const others = names.filter((name) => !side.includes(name));
+  const toggle = (name: string): void =>
+    setSide(side.includes(name) ? side.filter((each) => each !== name) : [...side, name]);
+  return (
+    <>
+      <fieldset class="side-choice">
+        <legend>Separate these nodes from the others</legend>
+        {names.map((name) => (
+          <label key={name}>
+            <input type="checkbox" checked={side.includes(name)} onChange={() => toggle(name)} />
+            {name}
+          </label>
+        ))}
+      </fieldset>
+      <CommandRow
+        label="Separate"
+        words={['split', side.join(',') || 'NODE']}
+        run={run}
+        isReady={side.length > 0 && others.length > 0}
+      />
+    </>
+  );
+}

@@ -1,0 +1,232 @@
+// The server of the page: one HTML file, the events of a timeline as a stream, and the commands that the page
+// may run.
+//
+//   source ──► History ──► one stream for each browser, at its own pace
+//   source.run ◄── POST /run
+//   source.reply ◄── POST /reply
+
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { type Chunk, History } from './history.ts';
+import { isLocal, isToken, listenLocally, newToken, readJson } from './local-server.ts';
+import { pageWith } from './offline-page.ts';
+
+export interface ViewerSource {
+  /**
+   * Batches of events: first all so far, then new ones as they happen. Ends when the timeline is
+   * complete.
+   */
+  events(signal: AbortSignal): AsyncIterable<readonly TimelineEvent[]>;
+  /**
+   * Runs a dsys command against the cluster, such as ['kill', 'node2']. null: a recorded or simulated
+   * run, which cannot be changed.
+   */
+  readonly run:
+    | ((args: readonly string[]) => Promise<{ readonly exitCode: number; readonly json: unknown }>)
+    | null;
+  /** Receives the buttons of a lesson that is taken in the page. */
+  readonly reply?: (clicked: unknown) => Promise<void>;
+}
+
+export interface Viewer {
+  /** Contains the token. */
+  readonly address: string;
+  close(): Promise<void>;
+}
+
+interface Context {
+  readonly source: ViewerSource;
+  readonly history: History;
+  readonly token: string;
+  /** Aborts when the viewer is closed. */
+  readonly signal: AbortSignal;
+}
+
+const bodyBytesMax = 64 << 10;
+
+/** Resolves when it listens. Without a port it takes a free one. */
+export async function openViewer(options: {
+  readonly source: ViewerSource;
+  readonly port: number | null;
+}): Promise<Viewer> {
+  const { source, port } = options;
+  const ending = new AbortController();
+  const token = newToken();
+  const context = { source, history: new History(), token, signal: ending.signal };
+  const server = await listenLocally(port, (request, response) => {
+    answer(request, response, context).catch((cause) => fail(response, cause));
+  });
+  void readSource(context);
+  return {
+    // Browsers do not send what follows the #, so the token appears in no log.
+    address: `${server.url}/#${token}`,
+    close: async () => {
+      ending.abort();
+      await server.close();
+    },
+  };
+}
+
+async function readSource({ source, history, signal }: Context): Promise<void> {
+  let t = 0;
+  try {
+    for await (const events of source.events(signal)) {
+      history.add(events);
+      t = events.at(-1)?.t ?? t;
+    }
+  } catch (cause) {
+    if (signal.aborted) return;
+    const why = cause instanceof Error ? cause.message : String(cause);
+    history.add([{ t, kind: 'note', node: null, text: `The timeline has ended: ${why}` }]);
+  }
+  history.complete();
+}
+
+async function answer(
+  request: IncomingMessage,
+  response: ServerResponse,
+  context: Context,
+): Promise<void> {
+  const { token, source, history, signal } = context;
+  const url = new URL(request.url ?? '/', 'http://localhost');
+  if (!isLocal(request)) return refuse(response, 403, 'open the address that dsys has printed');
+  if (request.method === 'GET' && url.pathname === '/') {
+    // The rest of the policy is in the page itself.
+    response.setHeader('content-security-policy', "frame-ancestors 'none'");
+    response.setHeader('referrer-policy', 'no-referrer');
+    response.setHeader('content-type', 'text/html; charset=utf-8');
+    const [canRun, canReply] = [source.run !== null, source.reply !== undefined];
+    response.end(pageWith({ title: 'dsys', canRun, canReply, packed: null }));
+    return;
+  }
+  if (!isToken(token, url.searchParams.get('token')))
+    return refuse(response, 403, 'the token is missing or wrong');
+  if (request.method === 'GET' && url.pathname === '/events')
+    return streamHistory({ request, response, history, signal });
+  if (request.method === 'POST' && url.pathname === '/run')
+    return runAction(request, response, source);
+  if (request.method === 'POST' && url.pathname === '/reply' && source.reply !== undefined) {
+    await source.reply(await readJson(request, bodyBytesMax));
+    return sendResult(response, { exitCode: 0, json: {} });
+  }
+  refuse(response, 404, 'not found');
+}
+
+async function runAction(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { run }: ViewerSource,
+): Promise<void> {
+  if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
+  sendResult(response, await run(expectAction(await readJson(request, bodyBytesMax))));
+}
+
+function sendResult(response: ServerResponse, result: object): void {
+  response.setHeader('content-type', 'application/json');
+  response.end(JSON.stringify(result));
+}
+
+function refuse(response: ServerResponse, status: number, message: string): void {
+  response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' });
+  response.end(`${message}\n`);
+}
+
+/** In the same form as the result of a command. */
+function fail(response: ServerResponse, cause: unknown): void {
+  if (response.headersSent) return void response.destroy();
+  const { message } = cause instanceof Error ? cause : new Error(String(cause));
+  const isUsage = cause instanceof DsysError;
+  const hint = isUsage ? cause.hint : '';
+  response.writeHead(isUsage ? 400 : 500, { 'content-type': 'application/json' });
+  response.end(JSON.stringify({ exitCode: 1, json: { error: { message, hint } } }));
+}
+
+/** How long the browser waits before it connects again. */
+const retryMs = 1000;
+
+/**
+ * Sends the history to one browser as server-sent events, never more than it takes. `restart` clears the
+ * page, `events` continues, and `end` says that no more will come.
+ */
+export async function streamHistory(options: {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly history: History;
+  readonly signal: AbortSignal;
+}): Promise<void> {
+  const { request, response, history } = options;
+  const closing = new AbortController();
+  response.once('close', () => closing.abort());
+  const signal = AbortSignal.any([options.signal, closing.signal]);
+  response.writeHead(200, { 'content-type': 'text/event-stream' });
+  response.write(`retry: ${retryMs}\n\n`);
+  const send = async (kind: string, { id, text }: Chunk): Promise<void> => {
+    const data = text.trimEnd().replaceAll('\n', '\ndata: ');
+    if (response.write(`event: ${kind}\nid: ${id}\ndata: ${data}\n\n`)) return;
+    // Rejects when the browser goes away.
+    await once(response, 'drain', { signal }).catch(() => closing.abort());
+  };
+  let seen = Number(request.headers['last-event-id'] ?? Number.NaN);
+  while (!signal.aborted) {
+    if (!history.continuesFrom(seen)) {
+      const { start } = history;
+      await send('restart', start);
+      seen = start.id;
+      continue;
+    }
+    const chunk = history.after(seen);
+    if (chunk !== null) {
+      await send('events', chunk);
+      seen = chunk.id;
+    } else if (history.isComplete) {
+      await send('end', { id: seen, text: '' });
+      return void response.end();
+    } else {
+      await history.changed(signal);
+    }
+  }
+  response.end();
+}
+
+/** Minimum and maximum number of arguments. Without them, `put` and `get` would ask for more. */
+const allowed: Readonly<Record<string, readonly [number, number]>> = {
+  kill: [1, 9],
+  pause: [1, 9],
+  resume: [1, 9],
+  start: [1, 9],
+  split: [1, 9],
+  isolate: [1, 1],
+  slow: [1, 3],
+  heal: [0, 1],
+  put: [2, 2],
+  get: [1, 1],
+};
+
+const wordLengthMax = 4096;
+
+/**
+ * Only commands without flags are allowed, so that a stolen token cannot do more than the buttons. Returns
+ * the words, or throws.
+ */
+function expectAction(words: unknown): readonly string[] {
+  if (!isTexts(words)) throw refused('expected a list of words');
+  const [verb = '', ...rest] = words;
+  const range = Object.hasOwn(allowed, verb) ? allowed[verb] : undefined;
+  if (range === undefined) throw refused(`the page cannot run ${JSON.stringify(verb)}`);
+  if (rest.length < range[0]) throw refused(`${verb}: an argument is missing`);
+  if (rest.length > range[1]) throw refused(`${verb}: too many arguments`);
+  const flag = rest.find((word) => word.startsWith('-') || word === '');
+  if (flag !== undefined) throw refused(`${verb}: the page cannot use ${JSON.stringify(flag)}`);
+  if (rest.some((word) => word.length > wordLengthMax)) throw refused(`${verb}: too long`);
+  return words;
+}
+
+function isTexts(words: unknown): words is readonly string[] {
+  return Array.isArray(words) && words.every((word) => typeof word === 'string');
+}
+
+function refused(message: string): DsysError {
+  return new DsysError({ code: 'usage', message, hint: 'use the command line for this' });
+}

@@ -1,0 +1,336 @@
+// Checks a history: detects its workload, unless a model is given, and runs the checker for that
+// workload. Only a history in which operations completed, and that was read as a whole, is valid.
+
+import { coverageOf } from './coverage.ts';
+import { type Evidence, noEvidence, omissionReasons, withNothingChecked } from './evidence.ts';
+import {
+  type History,
+  type HistoryText,
+  type Malformed,
+  malformed,
+  type Operation,
+  type OperationHistory,
+  type ReplicaReport,
+} from './history/history.ts';
+import type { Json } from './history/json.ts';
+import { findInexact } from './history/large-integers.ts';
+import { readHistory } from './history/read-history.ts';
+import { missingWrites } from './linearizability/etcd-inference.ts';
+import { etcdStore } from './linearizability/etcd-store.ts';
+import { byKey, checkLinearizability } from './linearizability/linearizability.ts';
+import { multiRegister, mutex, register } from './linearizability/register.ts';
+import { checkMessageLogs } from './message-logs.ts';
+import { functionsOf, modelNamed, promises, type Workload, workloadOf } from './models.ts';
+import {
+  type Anomaly,
+  type Budget,
+  type CheckerResult,
+  type HistoryResult,
+  resultOf,
+  unknownResult,
+  validResult,
+} from './result.ts';
+import { checkStore, needsStoreCheck, storeFunctions } from './store/store.ts';
+import { isolationNamed } from './transactions/anomalies.ts';
+import { checkTransactions } from './transactions/isolation.ts';
+import { findMisfit } from './transactions/steps.ts';
+import {
+  checkBank,
+  checkComments,
+  checkConvergingCounter,
+  checkConvergingSet,
+  checkCounter,
+  checkEchoes,
+  checkLongFork,
+  checkSet,
+  checkSetFull,
+  checkUniqueIds,
+} from './workload-checks.ts';
+
+export interface CheckOptions {
+  /** One of `modelNames`. Default: detected from the history. */
+  readonly model?: string;
+  /** Isolation level for transactions. Default: strict-serializable. */
+  readonly isolation?: string;
+  /** Initial value of every register. Default: depends on the format of the history. */
+  readonly initial?: Json;
+  /** Bank accounts may have a negative balance. */
+  readonly allowNegative?: boolean;
+  /** Reads may return values that the history never wrote. Default: only if it says that it is partial. */
+  readonly allowUnwritten?: boolean | undefined;
+  /** Values are pairs of a key and a value. Default: decided by the history. */
+  readonly isKeyed?: boolean;
+  readonly budget: Budget;
+}
+
+/** Checks the text of a file, or reports where it is not a valid history. */
+export function checkText(text: HistoryText, options: CheckOptions): HistoryResult | Malformed {
+  const { isKeyed } = options;
+  const history = readHistory(text, isKeyed === undefined ? {} : { isKeyed });
+  return history.kind === 'malformed' ? history : checkHistory(history, options);
+}
+
+export function checkHistory(history: History, options: CheckOptions): HistoryResult | Malformed {
+  if (history.kind === 'replicas') return checkReplicas(history.replicas);
+  const { operations, skipped = [] } = history;
+  const model = options.model === undefined ? null : modelNamed(options.model);
+  const isOfStore = history.format === 'dsys' && operations.some(needsStoreCheck);
+  const workload =
+    model?.workload ?? (isOfStore && model === null ? 'register' : workloadOf(operations));
+  const strongest = history.hasNoCalls ? 'serializable' : 'strict-serializable';
+  const isolation = options.isolation ?? model?.isolation ?? strongest;
+  const unchecked = (name: string, why: string): HistoryResult => ({
+    ...unknownResult({ model: name, operations: operations.length }, why),
+    evidence: withNothingChecked(coverageOf(history, null), omissionReasons.incomplete),
+    skipped,
+  });
+  if (operations.length === 0)
+    return unchecked(options.model ?? 'none', 'the history is empty, so there is nothing to check');
+  if (workload === null) return unknownWorkload(operations);
+  if (history.ambiguity !== undefined) return unchecked(workload, history.ambiguity);
+  const wrong =
+    foreignOperation(history, workload) ??
+    findMisfit(operations) ??
+    findInexact(operations, workload);
+  if (wrong !== null) return wrong;
+  const result = checkKeys({ history, workload, isolation, options });
+  const coverage = coverageOf(history, workload, result);
+  const isTimed = !isTransactional(workload) || isolationNamed(isolation)?.timeMasks.length !== 1;
+  return {
+    ...validOnlyWithEvidence(result, { history, isTimed, coverage }),
+    promise: promiseOf(workload, isolation, operations),
+    skipped,
+    evidence:
+      result.verdict === 'unknown'
+        ? withNothingChecked(coverage, omissionReasons.incomplete)
+        : coverage,
+  };
+}
+
+function checkReplicas(replicas: readonly ReplicaReport[]): HistoryResult {
+  const result = checkConvergence({ replicas, atTheEnd: false });
+  const { length } = replicas;
+  const all = { ...noEvidence, operations: length, answered: length, checked: length };
+  const evidence =
+    result.verdict === 'unknown' ? withNothingChecked(all, 'nothing to compare them with') : all;
+  return { ...result, promise: promises.convergence, evidence };
+}
+
+const isTransactional = (workload: Workload): boolean =>
+  workload === 'list-append' || workload === 'rw-register';
+
+function promiseOf(workload: Workload, isolation: string, all: readonly Operation[]): string {
+  if (workload === 'register' && all.some(({ f }) => f === 'txn'))
+    return `${promises.register}, and transactions are strict serializable`;
+  return isTransactional(workload)
+    ? `${promises[workload]} satisfy ${isolation}`
+    : promises[workload];
+}
+
+/** Without evidence, a history that no operation contradicts is not valid but unknown. */
+function validOnlyWithEvidence(
+  result: CheckerResult,
+  facts: {
+    readonly history: OperationHistory;
+    readonly isTimed: boolean;
+    readonly coverage: Evidence;
+  },
+): CheckerResult {
+  const { history, isTimed, coverage } = facts;
+  if (result.verdict !== 'valid') return result;
+  if (result.why !== undefined) return unknownResult(result, result.why);
+  if (history.operations.every(({ outcome }) => outcome !== 'ok'))
+    return unknownResult(result, 'no operation completed, so there is nothing to check');
+  if (coverage.checked === 0) return unknownResult(result, 'no result could be checked');
+  if (history.hasNoCalls && isTimed)
+    return unknownResult(result, 'the file has no calls (type invoke), only what they returned');
+  const strange = history.skipped?.find(({ isUnderstood }) => !isUnderstood);
+  if (strange === undefined) return result;
+  const { what, count, line } = strange;
+  const why = `${what} may belong to the history: ${count}, the first on line ${line}`;
+  return unknownResult(result, `${why}; without them it is valid`);
+}
+
+/** Finds the first operation that does not belong to the workload. */
+function foreignOperation(
+  { operations, format }: OperationHistory,
+  workload: Workload,
+): Malformed | null {
+  const isOfStore =
+    format === 'dsys' && workload === 'register' && operations.some(needsStoreCheck);
+  const known = isOfStore ? storeFunctions : functionsOf[workload];
+  const wrong = operations.find(({ f }) => !known.includes(f));
+  if (wrong === undefined) return null;
+  return malformed(wrong.line, `${known.join(', ')} (model ${workload})`, wrong.f);
+}
+
+function unknownWorkload(operations: readonly Operation[]): Malformed {
+  const names = [...new Set(operations.map(({ f }) => f))];
+  return malformed(
+    operations[0]?.line ?? 1,
+    'operations of a single known workload',
+    names.join(', '),
+  );
+}
+
+interface CheckCase {
+  readonly history: OperationHistory;
+  readonly workload: Workload;
+  readonly isolation: string;
+  readonly options: CheckOptions;
+}
+
+/** Checks each key on its own, unless the checker does that itself. */
+function checkKeys(whole: CheckCase): CheckerResult {
+  const { history, workload } = whole;
+  if (workload in objects) return check(whole);
+  const keys = byKey(history.operations);
+  if (keys.length < 2) return check(whole);
+  const results = keys.map(([key, operations]) => {
+    const result = check({ ...whole, history: { ...history, operations } });
+    return result.why === undefined ? result : { ...result, why: `key ${key}: ${result.why}` };
+  });
+  const worst =
+    results.find(({ verdict }) => verdict === 'invalid') ??
+    results.find(({ verdict }) => verdict === 'unknown') ??
+    results[0];
+  return { ...(worst ?? check(whole)), operations: history.operations.length };
+}
+
+const objects = {
+  register,
+  mutex,
+  'multi-register': multiRegister,
+  etcd: etcdStore,
+} as const;
+const withoutOptions = {
+  counter: checkCounter,
+  'converging-counter': checkConvergingCounter,
+  'converging-set': checkConvergingSet,
+  set: checkSet,
+  'set-full': checkSetFull,
+  'long-fork': checkLongFork,
+  comments: checkComments,
+  echo: checkEchoes,
+  'unique-ids': checkUniqueIds,
+  kafka: checkMessageLogs,
+} as const;
+const words = { 'list-append': 'append', 'rw-register': 'w' } as const;
+
+function check({ history, workload, isolation, options }: CheckCase): CheckerResult {
+  const { operations } = history;
+  const { budget, allowNegative = false, allowUnwritten = history.isPartial ?? false } = options;
+  switch (workload) {
+    case 'register':
+    case 'mutex':
+    case 'multi-register':
+    case 'etcd': {
+      const missing = workload === 'etcd' ? missingWrites(operations) : null;
+      if (missing !== null)
+        return unknownResult({ model: workload, operations: operations.length }, missing);
+      const { conventions } = history;
+      const initials = options.initial === undefined ? conventions.initials : [options.initial];
+      const kind = objects[workload];
+      const hasAppends = () => operations.some(({ f }) => f === 'append');
+      if (
+        kind === register &&
+        ((allowUnwritten && !hasAppends()) || operations.some(needsStoreCheck))
+      )
+        return checkStore(operations, {
+          conventions: { ...conventions, initials },
+          allowUnwritten,
+          budget,
+        });
+      return checkLinearizability({
+        kind,
+        operations,
+        conventions: { ...conventions, initials },
+        budget,
+      });
+    }
+    case 'list-append':
+    case 'rw-register': {
+      const level = isolationNamed(isolation);
+      if (level === null)
+        return unknownResult(
+          { model: isolation, operations: operations.length },
+          'unknown isolation level',
+        );
+      return checkTransactions({
+        operations,
+        word: words[workload],
+        isolation: level,
+        allowUnwritten,
+        budget,
+      });
+    }
+    case 'bank':
+      return checkBank(operations, { allowNegative });
+    case 'convergence':
+      return unknownResult(
+        { model: workload, operations: operations.length },
+        'the file contains no replica reports',
+      );
+    default:
+      return withoutOptions[workload](operations);
+  }
+}
+
+// Checks whether the replicas of a group have converged. Replicas that have applied the log up to
+// the same index must have the same state, and so the same hash. At the end of a run they must also
+// have reached the same index.
+
+interface ConvergenceCase {
+  readonly replicas: readonly ReplicaReport[];
+  /** Also require that all replicas of a group have applied the same number of entries. */
+  readonly atTheEnd: boolean;
+}
+
+export function checkConvergence({ replicas, atTheEnd }: ConvergenceCase): CheckerResult {
+  const about = { model: 'convergence', operations: replicas.length };
+  const groups = new Map<number, ReplicaReport[]>();
+  for (const each of replicas) groups.set(each.group, [...(groups.get(each.group) ?? []), each]);
+  const anomalies = [...groups.values()].flatMap((group) => [
+    ...diverged(group),
+    ...(atTheEnd ? behind(group) : []),
+  ]);
+  if (anomalies.length > 0) return resultOf(about, anomalies);
+  const isCompared = [...groups.values()].some((group) => group.length > 1);
+  return isCompared
+    ? validResult(about)
+    : unknownResult(about, 'no group has two reports to compare');
+}
+
+function anomaly(name: string, why: string): Anomaly {
+  return { name, why, story: [], witness: [] };
+}
+
+function diverged(group: readonly ReplicaReport[]): readonly Anomaly[] {
+  const first = new Map<number, ReplicaReport>();
+  for (const each of group) {
+    const other = first.get(each.appliedIndex) ?? each;
+    first.set(each.appliedIndex, other);
+    if (other.hash === each.hash) continue;
+    const both = `${other.node} and ${each.node} both applied the log up to ${each.appliedIndex}`;
+    const states = `have different states (${other.hash} and ${each.hash})`;
+    return [anomaly('divergence', `group ${each.group}: ${both} but ${states}`)];
+  }
+  return [];
+}
+
+/** A node may report several times; only its newest report counts. */
+function behind(group: readonly ReplicaReport[]): readonly Anomaly[] {
+  const last = new Map<string, ReplicaReport>();
+  for (const each of group) {
+    const known = last.get(each.node);
+    if (known === undefined || known.appliedIndex <= each.appliedIndex) last.set(each.node, each);
+  }
+  const sorted = [...last.values()].sort((a, b) => a.appliedIndex - b.appliedIndex);
+  const [slowest] = sorted;
+  const fastest = sorted.at(-1);
+  if (slowest === undefined || fastest === undefined) return [];
+  if (slowest.appliedIndex === fastest.appliedIndex) return [];
+  const behindBy = `${slowest.node} stopped at ${slowest.appliedIndex}`;
+  const ahead = `${fastest.node} is at ${fastest.appliedIndex}`;
+  return [anomaly('lag', `group ${slowest.group}: ${behindBy}, ${ahead}`)];
+}

@@ -1,0 +1,84 @@
+// Integers beyond 2^53 in histories. As values they are compared by their digits. Timestamps are
+// counted from a later origin. Checkers that calculate with values cannot use them, and say so.
+
+import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
+import type { Workload } from '../models.ts';
+import type { Row } from './file-rows.ts';
+import { type Malformed, malformed, type Operation } from './history.ts';
+import { isList, isMap, type Json } from './json.ts';
+
+/** A shifted time keeps its last 15 digits, by which a reader finds it in the file. */
+const originStep = 10n ** 15n;
+
+/** What to subtract from all times of a file, given its first one. */
+export function timeOriginOf(first: Json | undefined): bigint {
+  const time = isLargeInteger(first) ? BigInt(first) : 0n;
+  return time - (time % originStep);
+}
+
+/** Subtracts the origin from all integers in these fields. */
+export function withShiftedTimes(row: Row, fields: readonly string[], origin: bigint): Row {
+  if (origin === 0n) return row;
+  const map = { ...row.map };
+  for (const field of fields) if (field in map) map[field] = shifted(map[field] ?? null, origin);
+  return { map, line: row.line };
+}
+
+function shifted(value: Json, origin: bigint): Json {
+  if (isList(value)) return value.map((each) => shifted(each, origin));
+  if (isMap(value))
+    return Object.fromEntries(
+      Object.entries(value).map(([key, each]) => [key, shifted(each, origin)]),
+    );
+  const digits = String(value);
+  if (!/^-?\d+$/.test(digits)) return value;
+  const time = Number(BigInt(digits) - origin);
+  // A time too far from the origin stays text, and is refused.
+  return Number.isSafeInteger(time) ? time : digits;
+}
+
+/** The numbers with which each checker calculates, and which must therefore be exact. */
+const operands: Partial<Record<Workload, (operation: Operation) => readonly Json[]>> = {
+  counter: ({ input, output }) => [input, output],
+  'converging-counter': ({ input, output }) => [input, output],
+  bank: ({ f, output }) => (f === 'read' ? valuesOf(output) : []),
+  kafka: ({ f, input, output }) => {
+    if (f === 'send') return [output];
+    const pairs = valuesOf(output).flatMap(valuesOf);
+    return [
+      ...valuesOf(input),
+      ...valuesOf(output),
+      ...pairs.map((pair) => valuesOf(pair)[0] ?? null),
+    ];
+  },
+};
+
+function valuesOf(value: Json): readonly Json[] {
+  return typeof value === 'object' && value !== null ? Object.values(value) : [];
+}
+
+/** Finds the first amount, balance or offset that the checker of this workload would round. */
+export function findInexact(
+  operations: readonly Operation[],
+  workload: Workload,
+): Malformed | null {
+  const operandsOf = operands[workload];
+  if (operandsOf === undefined) return null;
+  const expected = `integers and sums within ±(2^53 - 1) (model ${workload})`;
+  // No sum that a checker calculates is further from zero than the sum of all absolute values.
+  let added = 0;
+  for (const operation of operations) {
+    const { f, input, outcome, line } = operation;
+    const numbers = operandsOf(operation);
+    const large = numbers.find(isLargeInteger);
+    if (large !== undefined) return malformed(line, expected, String(large));
+    if (f === 'add' && outcome !== 'fail') added += absoluteSum([input]);
+    const sum = workload === 'bank' ? absoluteSum(numbers) : added;
+    if (sum > Number.MAX_SAFE_INTEGER) return malformed(line, expected, 'a larger sum');
+  }
+  return null;
+}
+
+function absoluteSum(numbers: readonly Json[]): number {
+  return numbers.reduce<number>((sum, each) => sum + Math.abs(Number(each)), 0);
+}

@@ -1,0 +1,110 @@
+// Formats the result of a check as text and as JSON: the verdict, the reason, and the operations
+// that prove it.
+
+import { evidenceLines } from './evidence.ts';
+import type { Operation } from './history/history.ts';
+import { isList, isMap, type Json, show } from './history/json.ts';
+import { showRequest } from './linearizability/etcd-inference.ts';
+import { showRegisterOperation } from './linearizability/register.ts';
+import type { HistoryResult } from './result.ts';
+
+/** The lines after the verdict. The first one gives the reason. */
+export function resultLines(result: HistoryResult): readonly string[] {
+  const { why, story = [], witness = [] } = result;
+  const others = (result.anomalies ?? []).slice(1);
+  const isTold = story.length > 0 && witness.every(({ f }) => f === 'txn');
+  return [
+    ...(why === undefined ? [] : [why]),
+    ...(isTold ? [] : operationLines(witness)),
+    ...story.map((line) => `  ${line}`),
+    ...others.map((each) => `also: ${each.why}`),
+    ...(result.promise === undefined ? [] : [`tested: ${result.promise}`]),
+    ...(result.skipped ?? []).map(
+      ({ what, count, line }) => `skipped ${what}: ${count}, the first on line ${line}`,
+    ),
+    ...evidenceLines(result.evidence),
+  ];
+}
+
+/** More operations than this are only counted. */
+const shownMax = 40;
+
+function operationLines(operations: readonly Operation[]): readonly string[] {
+  const shown = operations.slice(0, shownMax).map((each) => ({
+    line: `line ${each.line}`,
+    who: each.client === null ? '' : `client ${each.client}`,
+    what: showOperation(each),
+    when: interval(each),
+  }));
+  const width = (column: 'line' | 'who' | 'what'): number =>
+    Math.max(0, ...shown.map((row) => row[column].length));
+  const lines = shown.map((row) =>
+    [
+      row.line.padEnd(width('line')),
+      row.who.padEnd(width('who')),
+      row.what.padEnd(width('what')),
+      row.when,
+    ].join('  '),
+  );
+  const rest = operations.length - shown.length;
+  return [...lines, ...(rest > 0 ? [`… and ${rest} more`] : [])].map((line) => `  ${line}`);
+}
+
+function interval({ f, outcome, times: [call, end] }: Operation): string {
+  if (end === null) return `[${call}, …) outcome unknown`;
+  return `[${call}, ${end}]${outcome === 'fail' && f !== 'cas' ? ' failed' : ''}`;
+}
+
+export function showOperation(operation: Operation): string {
+  const { f, input, output, outcome } = operation;
+  if (['read', 'write', 'cas', 'append', 'delete', 'read-one'].includes(f))
+    return showRegisterOperation(operation);
+  if (isMap(input) && 'Type' in input) return showRequest(operation);
+  const name = operation.request ?? f;
+  const asked = input === null ? name : `${name} ${show(input)}`;
+  // An addition has no result; histories repeat its input.
+  return outcome === 'ok' && output !== null && f !== 'add' ? `${asked} → ${show(output)}` : asked;
+}
+
+/** The `check` object of the JSON output, without `schema`. */
+export function resultJson(result: HistoryResult): Readonly<Record<string, unknown>> {
+  const { verdict, model, operations, why, story, witness, anomalies, promise, skipped } = result;
+  return {
+    verdict,
+    model,
+    operations,
+    ...(why === undefined ? {} : { why }),
+    ...(story === undefined || story.length === 0 ? {} : { story }),
+    ...(witness === undefined ? {} : { witness: witness.map(operationJson) }),
+    ...(anomalies === undefined
+      ? {}
+      : { anomalies: anomalies.map(({ name, why, count = 1 }) => ({ name, why, count })) }),
+    ...(promise === undefined ? {} : { promise }),
+    ...(skipped === undefined || skipped.length === 0
+      ? {}
+      : { skipped: skipped.map(({ what, count, line }) => ({ what, count, line })) }),
+    evidence: result.evidence,
+  };
+}
+
+/** Uses dsys's own history format, so the witness can itself be checked. */
+function operationJson(operation: Operation): Readonly<Record<string, unknown>> {
+  const { id, client, f, key, outcome, output, line, times, expires } = operation;
+  return {
+    id,
+    client,
+    f,
+    ...(key === null ? {} : { key }),
+    ...inputJson(operation),
+    ...(expires && { expires }),
+    call: times[0],
+    return: times[1],
+    out: outcome === 'unknown' ? null : { ok: outcome === 'ok', value: output },
+    line,
+  };
+}
+
+function inputJson({ f, input }: Operation): Readonly<Record<string, Json>> {
+  if (f === 'cas' && isList(input)) return { old: input[0] ?? null, value: input[1] ?? null };
+  return { value: input };
+}

@@ -1,0 +1,121 @@
+// The result of a check: a verdict and, if the history is invalid, an explanation and the
+// operations that prove it.
+
+import { type Evidence, type RunContext, withContext } from './evidence.ts';
+import type { Operation, Skipped } from './history/history.ts';
+
+type Verdict = 'valid' | 'invalid' | 'unknown';
+
+/** A violation of the model, named as by Adya (1999) and Elle. */
+export interface Anomaly {
+  readonly name: string;
+  /** One sentence. */
+  readonly why: string;
+  /** Further explanation, one step per line. */
+  readonly story: readonly string[];
+  readonly witness: readonly Operation[];
+  /** How often it was found, if more than once. */
+  readonly count?: number;
+}
+
+export interface CheckerResult {
+  readonly verdict: Verdict;
+  readonly model: string;
+  /** Number of operations in the history. */
+  readonly operations: number;
+  /** One sentence: what is violated, or why there is no verdict. */
+  readonly why?: string;
+  /** Further explanation, one step per line. */
+  readonly story?: readonly string[];
+  /** The smallest set of operations found that violates the model, in the order of their calls. */
+  readonly witness?: readonly Operation[];
+  /** One anomaly of each kind, the most serious first. */
+  readonly anomalies?: readonly Anomaly[];
+  /** What was tested, as a sentence for users. */
+  readonly promise?: string;
+  /** What the file contains besides the history. */
+  readonly skipped?: readonly Skipped[];
+  /** For the evidence: what the checker has assumed, and which results it could not check, and why. */
+  readonly warnings?: readonly string[];
+  readonly unchecked?: ReadonlyMap<Operation, string>;
+}
+
+/** The result of checking a whole history. */
+export interface HistoryResult extends CheckerResult {
+  readonly evidence: Evidence;
+}
+
+/** What a run knows that its history does not show. */
+export interface RunFindings extends RunContext {
+  /** A violation, such as replicas that differ. */
+  readonly difference?: string | null;
+  /** Why a history without a violation proves too little. */
+  readonly doubt?: string | null;
+}
+
+interface Subject {
+  readonly model: string;
+  readonly operations: number;
+}
+
+export function unknownResult(about: Subject, why: string): CheckerResult {
+  return { ...about, verdict: 'unknown', why };
+}
+
+/** The verdict on a run. `dsys check` and the command that made the run both get it here. */
+export function withFindings(result: HistoryResult, findings: RunFindings): HistoryResult {
+  const { difference = null, doubt = null } = findings;
+  const evidence = withContext(result.evidence, findings);
+  if (difference !== null) {
+    const others = result.why === undefined ? [] : [result.why];
+    const story = [...others, ...(result.story ?? [])];
+    return { ...result, evidence, verdict: 'invalid', why: difference, story };
+  }
+  if (doubt === null || result.verdict === 'invalid') return { ...result, evidence };
+  return { ...result, evidence, verdict: 'unknown', why: doubt };
+}
+
+export function validResult(about: Subject): CheckerResult {
+  return { ...about, verdict: 'valid' };
+}
+
+/**
+ * Returns `invalid` if there is an anomaly. The first one explains the result; one anomaly is kept
+ * per name.
+ */
+export function resultOf(about: Subject, anomalies: readonly Anomaly[]): CheckerResult {
+  const [first] = anomalies;
+  if (first === undefined) return validResult(about);
+  const names = new Map<string, Anomaly>();
+  for (const each of anomalies) {
+    const known = names.get(each.name);
+    names.set(each.name, known === undefined ? each : { ...known, count: (known.count ?? 1) + 1 });
+  }
+  const { why, story, witness } = first;
+  return { ...about, verdict: 'invalid', why, story, witness, anomalies: [...names.values()] };
+}
+
+// Limits on the time and memory of a check. The caller decides what counts as time: the command
+// line counts seconds, the simulator counts calls, so that its results stay deterministic.
+
+export interface Budget {
+  /** Limit for the configurations that a search remembers. */
+  readonly memoryBytesMax: number;
+  /**
+   * Called about every thousand steps. If it returns true, the search ends with the verdict
+   * `unknown`.
+   */
+  readonly isOver: () => boolean;
+}
+
+/** Counts calls instead of time, so the same history always gets the same verdict. */
+export function stepBudget(questions: number, memoryBytesMax = 256 << 20): Budget {
+  let left = questions;
+  return { memoryBytesMax, isOver: () => --left < 0 };
+}
+
+/** Adds a limit on the number of calls to an existing budget. */
+export function within(outer: Budget, questions: number): Budget {
+  const inner = stepBudget(questions);
+  return { memoryBytesMax: outer.memoryBytesMax, isOver: () => inner.isOver() || outer.isOver() };
+}

@@ -1,0 +1,116 @@
+// Splits the operations of a key-value store by key. An access is what one operation did to one key, in
+// the terms of a register: a transaction that reads and writes a key becomes a cas of that key.
+
+import type { Expiry, Operation } from '../history/history.ts';
+import { canonical, isList, type Json } from '../history/json.ts';
+import { observedBy, writtenBy } from '../linearizability/register.ts';
+
+export interface Access extends Operation {
+  readonly key: string;
+  /** The operation of the history; for an expiry, the write whose value expires. */
+  readonly origin: Operation;
+  readonly expiry?: Expiry | undefined;
+  /** True if no client has asked for it: an expiry, or a write by an unrecorded client. */
+  readonly isImplied?: true;
+}
+
+/** The accesses of each key, in the order of their calls. */
+export function accessesByKey(
+  operations: readonly Operation[],
+): ReadonlyMap<string, readonly Access[]> {
+  const keys = new Map<string, Access[]>();
+  for (const access of operations.flatMap(accessesOf)) {
+    const list = keys.get(access.key);
+    if (list === undefined) keys.set(access.key, [access]);
+    else list.push(access);
+  }
+  return keys;
+}
+
+function accessesOf(origin: Operation): readonly Access[] {
+  const access = (key: string, fields: Partial<Operation> = {}): Access => {
+    const expiry = Object.hasOwn(origin.expires ?? {}, key) ? origin.expires?.[key] : undefined;
+    return { ...origin, ...fields, key, origin, expiry };
+  };
+  if (origin.f !== 'txn') return [access(origin.key ?? '')];
+  if (origin.outcome === 'fail') return [];
+  const [reads, writes] = [new Map<string, Json>(), new Map<string, Json>()];
+  for (const [f, key, value = null] of stepsOf(origin)) {
+    if (f === 'w') writes.set(String(key), value);
+    else if (!writes.has(String(key)) && !reads.has(String(key))) reads.set(String(key), value);
+  }
+  return [...new Set([...reads.keys(), ...writes.keys()])].map((key) => {
+    const [read, written] = [reads.get(key), writes.get(key)];
+    if (written === undefined) return access(key, { f: 'read', input: null, output: read ?? null });
+    if (read === undefined) return access(key, { f: 'write', input: written, output: null });
+    return access(key, { f: 'cas', input: [read, written], output: null });
+  });
+}
+
+export function stepsOf({ input }: Operation): readonly (readonly Json[])[] {
+  return isList(input) ? input.filter(isList) : [];
+}
+
+/** A missing key counts as 0. null if the value is no integer. */
+export function integerOf(value: Json): number | null {
+  if (value === null) return 0;
+  const isInteger = typeof value !== 'object' && /^-?\d+$/.test(String(value));
+  return isInteger ? Number(value) : null;
+}
+
+/** The values of which the access has certainly found one. Empty if it has not looked. */
+export function valuesFound(access: Operation): readonly Json[] {
+  if (access.f !== 'incr') {
+    const value = observedBy(access);
+    return value === undefined ? [] : [value];
+  }
+  if (access.outcome !== 'ok') return [];
+  const before = Number(access.output) - Number(access.input);
+  return before === 0 ? [null, '0'] : [String(before)];
+}
+
+export function isWrite({ f, outcome }: Operation): boolean {
+  return outcome !== 'fail' && f !== 'read' && f !== 'read-one';
+}
+
+/** undefined for an increment without a response, which may write any number. */
+export function valueWritten(access: Operation): Json | undefined {
+  if (access.f !== 'incr') return writtenBy(access);
+  return access.outcome === 'ok' ? String(access.output) : undefined;
+}
+
+export function mayWrite(write: Operation, values: readonly Json[]): boolean {
+  const written = valueWritten(write);
+  if (written === undefined)
+    return values.some((each) => each !== null && integerOf(each) !== null);
+  return values.some((each) => each === written || canonical(each) === canonical(written));
+}
+
+/** When the access has certainly ended, in the time of the file. */
+export function endOf({ times }: Operation): number {
+  return times[1] ?? Number.POSITIVE_INFINITY;
+}
+
+/** The first position at which `isPast` holds, which it must do for all later items too. */
+export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) => boolean): number {
+  let [low, high] = [0, items.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (isPast(items[middle] as Item)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/**
+ * `writes`: in the order of their calls. Returns a function that gives the earliest time by which one of
+ * them has both begun and succeeded after a given time, so that every older value is gone.
+ */
+export function overwriteTimes(writes: readonly Operation[]): (after: number) => number {
+  const done = writes.filter(({ outcome }) => outcome === 'ok');
+  const earliestEnds = done.map(endOf);
+  for (let at = done.length - 2; at >= 0; at--)
+    earliestEnds[at] = Math.min(earliestEnds[at] ?? 0, earliestEnds[at + 1] ?? 0);
+  return (after) =>
+    earliestEnds[firstWhere(done, ({ times }) => times[0] > after)] ?? Number.POSITIVE_INFINITY;
+}

@@ -1,0 +1,181 @@
+// Checks that transactions over several keys are atomic and isolated. The checker of transactions needs
+// every written value to be unique, which ordinary programs do not ensure. So each read is matched with the
+// write that it must have seen, judging by values and times, and repeated values get the line of their
+// write as a label. A read that may have seen several writes is left to the check of its key.
+
+import type { Operation } from '../history/history.ts';
+import { canonical, type Json, show } from '../history/json.ts';
+import type { Budget, CheckerResult } from '../result.ts';
+import { isolationNamed } from '../transactions/anomalies.ts';
+import { checkTransactions } from '../transactions/isolation.ts';
+import {
+  type Access,
+  endOf,
+  firstWhere,
+  isWrite,
+  mayWrite,
+  overwriteTimes,
+  stepsOf,
+  valuesFound,
+  valueWritten,
+} from './accesses.ts';
+
+/** A key whose accesses are linearizable. */
+export interface CheckedKey {
+  /** With the implied ones, in the order of their calls. */
+  readonly accesses: readonly Access[];
+  readonly initials: readonly Json[];
+}
+
+/** The order in real time costs an edge for each pair of operations that follow each other directly. */
+const realtimeEdgesMax = 2_000_000;
+
+/** The keys of transactions that have more than one. */
+export function sharedKeys(operations: readonly Operation[]): ReadonlySet<string> {
+  const keysOf = (each: Operation) => new Set(stepsOf(each).map(([, key]) => String(key)));
+  const sets = operations.filter(({ f }) => f === 'txn').map(keysOf);
+  return new Set(sets.filter(({ size }) => size > 1).flatMap((keys) => [...keys]));
+}
+
+export function checkAtomicity(keys: readonly CheckedKey[], budget: Budget): CheckerResult {
+  const steps = new Map<Operation, Json[]>();
+  let ambiguous = 0;
+  for (const key of keys) ambiguous += addSteps(key, steps);
+  // A client of the library runs many operations at once, so their order is that of real time only.
+  const operations = [...steps]
+    .map(([origin, input]) => ({ ...origin, f: 'txn', client: null, input, output: null }))
+    .sort((a, b) => a.call - b.call);
+  const isTimed = countRealtimeEdges(operations) <= realtimeEdgesMax;
+  const isolation = isolationNamed(isTimed ? 'strict-serializable' : 'serializable');
+  if (isolation === null) throw new RangeError('the isolation level does not exist');
+  const options = { word: 'w', allowUnwritten: true, allowIndependent: true } as const;
+  const result = checkTransactions({ ...options, operations, isolation, budget });
+  const warnings = [
+    ambiguous > 0 &&
+      `${ambiguous} reads match more than one write; they were checked for their own key only`,
+    !isTimed && 'too many operations ran at once to check the real-time order across keys',
+  ];
+  return { ...result, warnings: warnings.filter((each) => each !== false) };
+}
+
+/** Adds the reads and writes of one key to their operations. Returns how many reads are ambiguous. */
+function addSteps({ accesses, initials }: CheckedKey, steps: Map<Operation, Json[]>): number {
+  const writes = new VisibleWrites(accesses.filter(isWrite));
+  let ambiguous = 0;
+  for (const access of accesses) {
+    if (access.isImplied || access.outcome === 'fail' || access.f === 'read-one') continue;
+    const found = valuesFound(access);
+    const seen = found.length === 0 ? undefined : versionSeenBy(access, writes, initials);
+    if (found.length > 0 && seen === undefined) ambiguous += 1;
+    const own = [
+      ...(seen === undefined ? [] : [['r', access.key, seen]]),
+      ...(isWrite(access) ? [['w', access.key, writes.labelOf(access)]] : []),
+    ];
+    if (own.length > 0) steps.set(access.origin, [...(steps.get(access.origin) ?? []), ...own]);
+  }
+  return ambiguous;
+}
+
+/** undefined if that is not certain. */
+function versionSeenBy(
+  access: Access,
+  writes: VisibleWrites,
+  initials: readonly Json[],
+): Json | undefined {
+  const found = valuesFound(access);
+  const texts = found.map(canonical);
+  const first = writes.isUntouchedAt(access)
+    ? initials.filter((each) => texts.includes(canonical(each)))
+    : [];
+  const [write, ...others] = writes.ofValues(found, access);
+  if (write === undefined) return first.length === 1 ? initialLabel(first[0] ?? null) : undefined;
+  return others.length > 0 || first.length > 0 ? undefined : writes.labelOf(write);
+}
+
+function initialLabel(value: Json): Json {
+  return value === null ? null : `${plain(value)} (initial)`;
+}
+
+const plain = (value: Json): string =>
+  typeof value === 'string' ? value.slice(0, 60) : show(value);
+
+/** What an increment without a response writes. No value has this canonical text. */
+const anyNumber = '';
+
+/** Finds the writes whose values a key may have held during an access. */
+class VisibleWrites {
+  /** Those that have ended, in the order of their calls. */
+  readonly #ended: readonly Access[];
+  /** For each of them, the latest time at which its value or that of an earlier one is gone. */
+  readonly #goneBy: number[] = [];
+  /** Those without a response, which may take effect at any later time, by the text of their value. */
+  readonly #open = new Map<string, Access[]>();
+  readonly #overwrittenAt: (after: number) => number;
+  readonly #labels = new Map<Access, Json>();
+
+  constructor(writes: readonly Access[]) {
+    this.#overwrittenAt = overwriteTimes(writes);
+    this.#ended = writes.filter(({ times }) => times[1] !== null);
+    for (const write of writes.filter(({ times }) => times[1] === null)) {
+      const value = valueWritten(write);
+      const text = value === undefined ? anyNumber : canonical(value);
+      if (this.#open.get(text)?.push(write) === undefined) this.#open.set(text, [write]);
+    }
+    for (const write of this.#ended)
+      this.#goneBy.push(Math.max(this.#goneBy.at(-1) ?? -Infinity, this.#goneAt(write)));
+    const taken = new Set<string>();
+    for (const write of writes) {
+      const value = valueWritten(write) ?? null;
+      const place = `${write.isImplied ? 'implied by ' : ''}line ${write.line}`;
+      let label =
+        value !== null && !taken.has(canonical(value)) ? value : `${plain(value)} (${place})`;
+      while (taken.has(canonical(label))) label = `${plain(label)}'`;
+      taken.add(canonical(label));
+      this.#labels.set(write, label);
+    }
+  }
+
+  /** Unique for the key, and never null. */
+  labelOf(write: Access): Json {
+    return this.#labels.get(write) ?? '';
+  }
+
+  /** True if the key may still have had its initial value. */
+  isUntouchedAt({ times: [call] }: Access): boolean {
+    return this.#overwrittenAt(-Infinity) >= call;
+  }
+
+  /** At least two of them, if there are that many. */
+  ofValues(values: readonly Json[], access: Access): readonly Access[] {
+    const [call, end] = [access.times[0], endOf(access)];
+    const from = firstWhere(this.#goneBy, (time) => time >= call);
+    const until = firstWhere(this.#ended, ({ times }) => times[0] > end);
+    // The access itself may be one of the first three.
+    const open = [...values.map(canonical), anyNumber].flatMap(
+      (text) => this.#open.get(text)?.slice(0, 3) ?? [],
+    );
+    return [
+      ...this.#ended.slice(from, until).filter((each) => this.#goneAt(each) >= call),
+      ...open.filter(({ times }) => times[0] <= end),
+    ].filter((each) => each !== access && mayWrite(each, values));
+  }
+
+  #goneAt(write: Access): number {
+    return this.#overwrittenAt(endOf(write));
+  }
+}
+
+/** `operations`: in the order of their calls. */
+function countRealtimeEdges(operations: readonly Operation[]): number {
+  const returnOf = (each: Operation | undefined): number => each?.return ?? Infinity;
+  const byReturn = operations.toSorted((a, b) => returnOf(a) - returnOf(b) || 0);
+  // Those from `first` to `next` have returned, and no operation has run entirely after them.
+  let [first, next, latestCall, edges] = [0, 0, -1, 0];
+  for (const { call } of operations) {
+    for (; returnOf(byReturn[next]) < call; next++)
+      latestCall = Math.max(latestCall, byReturn[next]?.call ?? -1);
+    while (first < next && returnOf(byReturn[first]) < latestCall) first++;
+    edges += next - first;
+  }
+  return edges;
+}

@@ -1,0 +1,236 @@
+// A register that is also incremented. An increment returns the new number, so the increments that
+// succeeded form a chain, which a lost or a repeated one breaks.
+
+import type { Operation } from '../history/history.ts';
+import { Interner, isList, type Json, show } from '../history/json.ts';
+import {
+  impossible,
+  intervalOf,
+  type Model,
+  type ModelEntry,
+  type ObjectKind,
+} from '../linearizability/model.ts';
+import { register, showRegisterOperation } from '../linearizability/register.ts';
+import { endOf, firstWhere, integerOf, isWrite, valuesFound } from './accesses.ts';
+
+export const counter: ObjectKind = {
+  name: 'counter',
+  says: register.says,
+  isReadOnly: register.isReadOnly,
+  isIndivisible: true,
+  problemOf(entries, initial) {
+    const model = new CounterModel(entries, initial);
+    return { intervals: entries.map((entry, at) => intervalOf(entry, model.kindOf(at))), model };
+  },
+  show: showRegisterOperation,
+};
+
+/**
+ * Tries only the order that the versions in the responses suggest. If there is one, the history is valid,
+ * whatever the versions mean. If there is none, that proves nothing. Many callers that add and subtract
+ * have more plausible orders than the full search can try.
+ */
+export const counterByVersions: ObjectKind = {
+  ...counter,
+  problemOf(entries, initial) {
+    const operations = entries.map(({ operation }) => operation);
+    const model = new VersionOrderModel(new CounterModel(entries, initial), operations);
+    return { intervals: entries.map((entry, at) => intervalOf(entry, model.kindOf(at))), model };
+  },
+};
+
+interface Step extends Pick<Operation, 'f' | 'input' | 'output' | 'outcome'> {
+  /** True for an increment without a response that was called after all other kinds of writes. */
+  readonly isInLastRun: boolean;
+}
+
+/** The number 5 and the text "5" are the same value here. */
+const normal = (value: Json): Json => (typeof value === 'number' ? String(value) : value);
+
+class CounterModel implements Model {
+  readonly initial: number;
+  readonly roles = null;
+  readonly #states = new Interner();
+  /** By kind. */
+  readonly #steps: Step[] = [];
+  readonly #kindOf: readonly number[];
+  readonly #lastRun: MonotonicRun;
+
+  constructor(entries: readonly ModelEntry[], initial: Json) {
+    const operations = entries.map(({ operation }) => operation);
+    const kinds = new Interner();
+    this.initial = this.#stateOf(initial);
+    this.#lastRun = new MonotonicRun(operations);
+    this.#kindOf = operations.map((operation) => {
+      const { f, input, output, outcome } = operation;
+      const isInLastRun = outcome === 'unknown' && this.#lastRun.includes(operation);
+      const step = { f, input, output, outcome, isInLastRun };
+      const kind = kinds.idOf(JSON.stringify(step));
+      this.#steps[kind] = step;
+      return kind;
+    });
+  }
+
+  kindOf(at: number): number {
+    return this.#kindOf[at] ?? 0;
+  }
+
+  step(state: number, kind: number): number {
+    const step = this.#steps[kind];
+    if (step === undefined) return impossible;
+    const { f, input, output, outcome } = step;
+    if (f === 'incr') return this.#increment(state, step);
+    if (f === 'read') return state === this.#stateOf(output) ? state : impossible;
+    if (f !== 'cas') return this.#stateOf(f === 'delete' ? null : input);
+    const [old = null, next = null] = isList(input) ? input : [];
+    if (outcome === 'fail') return state === this.#stateOf(old) ? impossible : state;
+    return state === this.#stateOf(old) ? this.#stateOf(next) : impossible;
+  }
+
+  isPure(kind: number): boolean {
+    const step = this.#steps[kind];
+    return step?.f === 'read' || step?.outcome === 'fail';
+  }
+
+  observes(): boolean {
+    return true;
+  }
+
+  isBlind(): boolean {
+    return false;
+  }
+
+  describe(state: number): string {
+    return show(this.#states.valueOf(state));
+  }
+
+  /** null if the value is no integer. */
+  numberIn(state: number): number | null {
+    return integerOf(this.#states.valueOf(state));
+  }
+
+  #increment(state: number, { input, output, outcome, isInLastRun }: Step): number {
+    const before = this.numberIn(state);
+    if (before === null) return impossible;
+    const after = before + Number(input);
+    if (outcome === 'ok' && after !== Number(output)) return impossible;
+    return isInLastRun && this.#lastRun.skips(before, after) ? impossible : this.#stateOf(after);
+  }
+
+  #stateOf(value: Json): number {
+    return this.#states.idOf(normal(value));
+  }
+}
+
+/** Its state is that of the counter, and how many operations with a version have taken effect. */
+class VersionOrderModel implements Model {
+  readonly initial: number;
+  readonly roles = null;
+  readonly #counter: CounterModel;
+  readonly #operations: readonly Operation[];
+  /** The positions of the operations with a version, in the order of their versions. */
+  readonly #ordered: readonly number[];
+  readonly #states = new Interner();
+  /** The kind of an operation is the position of the first one that can take its place. */
+  readonly #kindOf: readonly number[];
+
+  constructor(counter: CounterModel, operations: readonly Operation[]) {
+    // A write comes before the reads of its value.
+    const rankOf = (at: number): number =>
+      2 * (operations[at]?.version ?? 0) + Number(operations[at]?.f === 'read');
+    const firsts = new Map<number, number>();
+    this.#counter = counter;
+    this.#operations = operations;
+    this.#ordered = [...operations.keys()]
+      .filter((at) => operations[at]?.version !== undefined)
+      .sort((a, b) => rankOf(a) - rankOf(b));
+    this.#kindOf = operations.map(({ version }, at) => {
+      if (version !== undefined) return at;
+      if (!firsts.has(counter.kindOf(at))) firsts.set(counter.kindOf(at), at);
+      return firsts.get(counter.kindOf(at)) ?? at;
+    });
+    this.initial = this.#states.idOf([counter.initial, 0]);
+  }
+
+  kindOf(at: number): number {
+    return this.#kindOf[at] ?? 0;
+  }
+
+  step(state: number, at: number): number {
+    const [before, done] = this.#states.valueOf(state) as readonly [number, number];
+    const [operation, next] = [this.#operations[at], this.#ordered[done] ?? -1];
+    const isOrdered = operation?.version !== undefined;
+    if (isOrdered && at !== next) return impossible;
+    const after = this.#counter.step(before, this.#counter.kindOf(at));
+    if (after === impossible) return impossible;
+    const isLost = operation?.f === 'incr' && operation.outcome === 'unknown';
+    if (isLost && !this.#approaches([before, after], this.#operations[next])) return impossible;
+    return this.#states.idOf([after, done + Number(isOrdered)]);
+  }
+
+  isPure(at: number): boolean {
+    return this.#counter.isPure(this.#counter.kindOf(at));
+  }
+
+  observes(): boolean {
+    return true;
+  }
+
+  isBlind(): boolean {
+    return false;
+  }
+
+  describe(): string {
+    return '';
+  }
+
+  /** True if the change goes toward the number that the next operation has found, and not beyond it. */
+  #approaches(states: readonly [number, number], next: Operation | undefined): boolean {
+    const [found] = next === undefined ? [] : valuesFound(next);
+    const target = found === undefined ? null : integerOf(found);
+    const [before = null, after = null] = states.map((state) => this.#counter.numberIn(state));
+    if (target === null || before === null || after === null) return false;
+    return before < after ? after <= target : after >= target;
+  }
+}
+
+/**
+ * After the last write of another kind, a counter whose increments all have the same sign never returns
+ * to a number. An increment without a response then cannot skip a number that an operation has found, nor
+ * leave one that another increment has left. Without this rule, the search would try each of them in
+ * place of each concurrent increment.
+ */
+class MonotonicRun {
+  /** In the time of the file. Infinite if the counter is not monotonic. */
+  readonly #start: number;
+  readonly #sign: number;
+  /** The numbers that were found, times the sign, in ascending order. */
+  readonly #found: readonly number[];
+  readonly #left: ReadonlySet<number>;
+
+  constructor(operations: readonly Operation[]) {
+    const writes = operations.filter(isWrite);
+    const deltas = writes.filter(({ f }) => f === 'incr').map(({ input }) => Number(input));
+    this.#sign = Math.sign(deltas[0] ?? 0);
+    const isMonotonic = deltas.every((delta) => Math.sign(delta) === this.#sign && delta !== 0);
+    this.#start = writes
+      .filter(({ f }) => f !== 'incr')
+      .reduce((last, each) => Math.max(last, endOf(each)), isMonotonic ? -Infinity : Infinity);
+    const later = operations.filter((each) => this.includes(each));
+    const numbersOf = (some: readonly Operation[]): number[] =>
+      some.flatMap((each) => valuesFound(each).flatMap((value) => integerOf(value) ?? []));
+    this.#found = numbersOf(later)
+      .map((number) => number * this.#sign)
+      .sort((a, b) => a - b);
+    this.#left = new Set(numbersOf(later.filter(({ f }) => f === 'incr')));
+  }
+
+  includes({ times }: Operation): boolean {
+    return times[0] > this.#start;
+  }
+
+  skips(before: number, after: number): boolean {
+    const next = this.#found[firstWhere(this.#found, (each) => each > before * this.#sign)];
+    return this.#left.has(before) || (next !== undefined && next < after * this.#sign);
+  }
+}

@@ -1,0 +1,397 @@
+// Checks of particular workloads, each in one pass over the history: sets, counters, values that only have to
+// converge, bank accounts, long forks, comments, echoes and ids.
+
+import type { Operation } from './history/history.ts';
+import { canonical, isList, isMap, type Json, type JsonMap, show } from './history/json.ts';
+import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
+
+// Checks a set to which elements are added. Model `set` checks only the last read. Model `set-full`
+// checks all reads: an element that was acknowledged or read once must not disappear for good.
+
+interface SetRead {
+  readonly read: Operation;
+  readonly elements: readonly string[];
+  readonly set: ReadonlySet<string>;
+}
+
+export function checkSet(operations: readonly Operation[]): CheckerResult {
+  const reads = readsOf(operations);
+  return check({ model: 'set', operations, reads: reads.slice(-1) });
+}
+
+export function checkSetFull(operations: readonly Operation[]): CheckerResult {
+  return check({ model: 'set-full', operations, reads: readsOf(operations) });
+}
+
+/** Checks one read on its own, as if it were the last one. */
+function checkSetRead(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+  const reads = readsOf([read]);
+  if (reads.length === 0) {
+    const why = `the read on line ${read.line} returned ${show(read.output)}, which is no set`;
+    return [{ name: 'no-set', why, story: [], witness: [read] }];
+  }
+  return findAnomalies(adds, reads);
+}
+
+function check(options: {
+  readonly model: string;
+  readonly operations: readonly Operation[];
+  readonly reads: readonly SetRead[];
+}): CheckerResult {
+  const { model, operations, reads } = options;
+  const about = { model, operations: operations.length };
+  if (reads.length === 0)
+    return unknownResult(about, 'no read of the set completed, so there is nothing to check');
+  const adds = operations.filter(({ f }) => f === 'add');
+  const anomalies = findAnomalies(adds, reads);
+  return additiveResult(about, anomalies, { reads: reads.map(({ read }) => read), adds });
+}
+
+function findAnomalies(adds: readonly Operation[], reads: readonly SetRead[]): readonly Anomaly[] {
+  const lost = adds.flatMap((add) => findLost(add, reads));
+  return [
+    ...lost.map((each, at) => (at === 0 ? withLostCount(each, lost.length, adds) : each)),
+    ...reads.flatMap((read) => [...findUnexpected(read, adds), ...findDuplicate(read)]),
+  ];
+}
+
+function withLostCount(first: Anomaly, lost: number, adds: readonly Operation[]): Anomaly {
+  const acknowledged = adds.filter(({ outcome }) => outcome === 'ok').length;
+  const counts = `${lost} of ${Math.max(lost, acknowledged)} acknowledged elements are lost`;
+  return lost === 1 ? first : { ...first, why: `${counts}; for example, ${first.why}` };
+}
+
+function readsOf(operations: readonly Operation[]): readonly SetRead[] {
+  return operations
+    .filter(({ f, outcome, output }) => f === 'read' && outcome === 'ok' && isList(output))
+    .map((read) => {
+      const elements = isList(read.output) ? read.output.map(canonical) : [];
+      return { read, elements, set: new Set(elements) };
+    });
+}
+
+/**
+ * Finds a read that lacks an element which was acknowledged or read before and never read again.
+ */
+function findLost(add: Operation, reads: readonly SetRead[]): readonly Anomaly[] {
+  if (add.outcome === 'fail') return [];
+  const element = canonical(add.input);
+  const seen = reads.filter(({ set }) => set.has(element)).map(({ read }) => read);
+  const acknowledged = add.outcome === 'ok' && add.return !== null ? add.return : Infinity;
+  const known = Math.min(acknowledged, ...seen.map((read) => read.return ?? Infinity));
+  const lastSeen = Math.max(-1, ...seen.map((read) => read.call));
+  const missing = reads.find(
+    ({ read, set }) => !set.has(element) && read.call > known && read.call > lastSeen,
+  );
+  if (missing === undefined) return [];
+  const where = `is missing from the read on line ${missing.read.line}`;
+  const why = `${element}, added on line ${add.line}, ${where} and all later reads`;
+  return [{ name: 'lost-element', why, story: [], witness: [add, missing.read] }];
+}
+
+function findUnexpected(
+  { read, elements }: SetRead,
+  adds: readonly Operation[],
+): readonly Anomaly[] {
+  const tried = new Set(
+    adds
+      .filter(({ call, outcome }) => outcome !== 'fail' && call < (read.return ?? Infinity))
+      .map(({ input }) => canonical(input)),
+  );
+  const unknownElement = elements.find((element) => !tried.has(element));
+  if (unknownElement === undefined) return [];
+  const why = `the read on line ${read.line} returned ${unknownElement}, which was never added`;
+  return [{ name: 'unexpected-element', why, story: [], witness: [read] }];
+}
+
+function findDuplicate({ read, elements, set }: SetRead): readonly Anomaly[] {
+  if (elements.length === set.size) return [];
+  const duplicate = elements.find((element, at) => elements.indexOf(element) !== at) ?? '';
+  const why = `the read on line ${read.line} returned ${duplicate} twice`;
+  return [{ name: 'duplicate-element', why, story: [], witness: [read] }];
+}
+
+// Checks a counter: the value of a read must lie between the lowest and the highest value that the
+// concurrent additions allow.
+
+export function checkCounter(operations: readonly Operation[]): CheckerResult {
+  const about = { model: 'counter', operations: operations.length };
+  const reads = operations.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
+  if (reads.length === 0)
+    return unknownResult(about, 'no read completed, so there is nothing to check');
+  const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
+  const anomalies = reads.flatMap((read) => checkBounds(read, adds));
+  return additiveResult(about, anomalies, { reads, adds });
+}
+
+/** A set or counter that stays empty proves nothing, unless an addition was acknowledged before a read. */
+function additiveResult(
+  about: Pick<CheckerResult, 'model' | 'operations'>,
+  anomalies: readonly Anomaly[],
+  { reads, adds }: Readonly<Record<'reads' | 'adds', readonly Operation[]>>,
+): CheckerResult {
+  const lastCall = reads.at(-1)?.call ?? -1;
+  const isIdle =
+    reads.every(({ output }) => (isList(output) ? output.length : Number(output)) === 0) &&
+    !adds.some(({ outcome, return: end }) => outcome === 'ok' && end !== null && end < lastCall);
+  return anomalies.length === 0 && isIdle
+    ? unknownResult(about, 'nothing was added before a read, so there is nothing to check')
+    : resultOf(about, anomalies);
+}
+
+function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+  let [least, most] = [0, 0];
+  for (const add of adds) {
+    if (read.return !== null && add.call > read.return) continue;
+    const amount = Number(add.input);
+    const isDone = add.outcome === 'ok' && add.return !== null && add.return < read.call;
+    least += isDone ? amount : Math.min(amount, 0);
+    most += isDone ? amount : Math.max(amount, 0);
+  }
+  const value = Number(read.output);
+  if (value >= least && value <= most) return [];
+  const bounds = `it must lie between ${least} and ${most}`;
+  const why = `the read on line ${read.line} returned ${show(read.output)}; ${bounds}`;
+  return [{ name: 'impossible-count', why, story: [], witness: [read] }];
+}
+
+// Checks counters and sets that only have to converge, such as CRDTs. Reads may return old values
+// until the test has ended and all replicas should be equal. Only the reads after that count, which
+// Jepsen and Maelstrom mark with `:final? true`.
+
+export function checkConvergingCounter(operations: readonly Operation[]): CheckerResult {
+  return checkFinalReads('converging-counter', operations, checkSum);
+}
+
+export function checkConvergingSet(operations: readonly Operation[]): CheckerResult {
+  return checkFinalReads('converging-set', operations, checkSetRead);
+}
+
+type CheckRead = (read: Operation, adds: readonly Operation[]) => readonly Anomaly[];
+
+function checkFinalReads(
+  model: string,
+  operations: readonly Operation[],
+  check: CheckRead,
+): CheckerResult {
+  const about = { model, operations: operations.length };
+  const reads = operations.filter(
+    ({ f, outcome, isFinal }) => f === 'read' && outcome === 'ok' && isFinal === true,
+  );
+  if (reads.length === 0)
+    return unknownResult(about, 'no completed read is marked as final (:final? true)');
+  const adds = operations.filter(({ f }) => f === 'add');
+  const anomalies = reads.flatMap((read) => check(read, adds));
+  return additiveResult(about, anomalies, { reads, adds });
+}
+
+function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+  const possible = adds.filter(
+    ({ outcome, call }) => outcome !== 'fail' && call < (read.return ?? Infinity),
+  );
+  const isDone = ({ outcome, return: end }: Operation): boolean =>
+    outcome === 'ok' && end !== null && end < read.call;
+  const certain = possible.filter(isDone).reduce((sum, { input }) => sum + Number(input), 0);
+  const open = possible.filter((add) => !isDone(add)).map(({ input }) => Number(input));
+  if (typeof read.output === 'number' && isSum(read.output - certain, open)) return [];
+  const others = open.length === 0 ? '' : `, and ${open.length} more may have taken effect`;
+  const found = `the final read on line ${read.line} returned ${show(read.output)}`;
+  const why = `${found}; the acknowledged additions add up to ${certain}${others}`;
+  return [{ name: 'wrong-sum', why, story: [], witness: [read] }];
+}
+
+/** Beyond this number of possible sums, only the lowest and the highest one are compared. */
+const sumsMax = 100_000;
+
+/** Returns true if some of the numbers add up to `total`. */
+function isSum(total: number, numbers: readonly number[]): boolean {
+  let sums = new Set([0]);
+  for (const number of numbers) {
+    if (sums.size > sumsMax) return isBetweenSums(total, numbers);
+    sums = new Set([...sums, ...[...sums].map((sum) => sum + number)]);
+  }
+  return sums.has(total);
+}
+
+function isBetweenSums(total: number, numbers: readonly number[]): boolean {
+  const least = numbers.reduce((sum, each) => sum + Math.min(each, 0), 0);
+  const most = numbers.reduce((sum, each) => sum + Math.max(each, 0), 0);
+  return total >= least && total <= most;
+}
+
+// Checks a bank: transfers between accounts keep the total. Every read must return the same
+// accounts with the same total, and no negative balance unless that is allowed.
+
+export function checkBank(
+  operations: readonly Operation[],
+  { allowNegative }: { readonly allowNegative: boolean },
+): CheckerResult {
+  const about = { model: 'bank', operations: operations.length };
+  const reads = operations.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
+  const [first] = reads;
+  if (first === undefined)
+    return unknownResult(about, 'no read completed, so no balance could be checked');
+  const expected = isMap(first.output) ? first.output : {};
+  const anomalies = reads.flatMap((read) =>
+    checkBalances(read, { first, expected, allowNegative }),
+  );
+  return resultOf(about, anomalies);
+}
+
+interface Expected {
+  readonly first: Operation;
+  readonly expected: JsonMap;
+  readonly allowNegative: boolean;
+}
+
+function checkBalances(read: Operation, expectation: Expected): readonly Anomaly[] {
+  const violation = (
+    name: string,
+    why: string,
+    witness: readonly Operation[],
+  ): readonly Anomaly[] => [
+    { name, why: `the read on line ${read.line} ${why}`, story: [], witness },
+  ];
+  const balances = read.output;
+  if (!isMap(balances)) return violation('no-balances', `returned ${show(balances)}`, [read]);
+  const accounts = Object.keys(balances);
+  const unknownAccount = accounts.find((account) => !(account in expectation.expected));
+  if (unknownAccount !== undefined)
+    return violation(
+      'unexpected-account',
+      `returned account ${unknownAccount}, which did not exist`,
+      [expectation.first, read],
+    );
+  const withoutNumber = accounts.find((account) => typeof balances[account] !== 'number');
+  if (withoutNumber !== undefined)
+    return violation('no-balance', `returned no number for account ${withoutNumber}`, [read]);
+  const [before, after] = [totalOf(expectation.expected), totalOf(balances)];
+  if (before !== after)
+    return violation('wrong-total', `adds up to ${after} instead of ${before}`, [
+      expectation.first,
+      read,
+    ]);
+  const overdrawn = accounts.find((account) => Number(balances[account]) < 0);
+  if (overdrawn === undefined || expectation.allowNegative) return [];
+  const balance = Number(balances[overdrawn]);
+  return violation('negative-balance', `returned ${balance} for account ${overdrawn}`, [read]);
+}
+
+function totalOf(balances: JsonMap): number {
+  return Object.values(balances).reduce<number>((sum, each) => sum + Number(each), 0);
+}
+
+// Checks for long forks. Each key is written once, and each read returns several keys. If two reads
+// each miss a write that the other returned, they order the writes differently. Parallel snapshot
+// isolation allows this, snapshot isolation does not.
+
+interface KnownRead {
+  readonly read: Operation;
+  /** Canonical text of the value of each key. */
+  readonly values: ReadonlyMap<string, string>;
+}
+
+export function checkLongFork(operations: readonly Operation[]): CheckerResult {
+  const about = { model: 'long-fork', operations: operations.length };
+  const knownReads = operations.flatMap(knownReadOf);
+  if (knownReads.length < 2)
+    return unknownResult(about, 'fewer than two reads completed, so there is nothing to compare');
+  const anomalies: Anomaly[] = [];
+  for (const [at, one] of knownReads.entries()) {
+    for (const other of knownReads.slice(at + 1)) anomalies.push(...findFork(one, other));
+    if (anomalies.length > 0) break;
+  }
+  return resultOf(about, anomalies);
+}
+
+function knownReadOf(operation: Operation): readonly KnownRead[] {
+  const { f, outcome, output } = operation;
+  if (f !== 'read' || outcome !== 'ok' || !isList(output)) return [];
+  const values = new Map<string, string>();
+  for (const step of output)
+    if (isList(step)) values.set(canonical(step[1] ?? null), valueIn(step));
+  return [{ read: operation, values }];
+}
+
+const valueIn = (step: readonly Json[]): string => canonical(step[2] ?? null);
+
+/** Finds a key that was written according to `one` but not according to `other`. */
+function findKeyOnlyIn(one: KnownRead, other: KnownRead): string | undefined {
+  return [...one.values.keys()].find(
+    (key) => one.values.get(key) !== 'null' && other.values.get(key) === 'null',
+  );
+}
+
+function findFork(one: KnownRead, other: KnownRead): readonly Anomaly[] {
+  const [first, second] = [findKeyOnlyIn(one, other), findKeyOnlyIn(other, one)];
+  if (first === undefined || second === undefined) return [];
+  const saw = `found key ${first} written but not key ${second}`;
+  const opposite = `the read on line ${other.read.line} found the opposite`;
+  const why = `the read on line ${one.read.line} ${saw}; ${opposite}`;
+  return [{ name: 'long-fork', why, story: [], witness: [one.read, other.read] }];
+}
+
+// Checks inserts and reads of all rows: a read that returns an insert must also return every insert
+// that was acknowledged before that one started. This follows from strict serializability.
+
+export function checkComments(operations: readonly Operation[]): CheckerResult {
+  const about = { model: 'comments', operations: operations.length };
+  const reads = operations.filter(
+    ({ f, outcome, output }) => f === 'read' && outcome === 'ok' && isList(output),
+  );
+  if (reads.length === 0)
+    return unknownResult(about, 'no read completed, so there is nothing to check');
+  const writes = operations.filter(({ f, outcome }) => f === 'write' && outcome !== 'fail');
+  return resultOf(
+    about,
+    reads.flatMap((read) => findMissing(read, writes)),
+  );
+}
+
+function findMissing(read: Operation, writes: readonly Operation[]): readonly Anomaly[] {
+  const seen = new Set(isList(read.output) ? read.output.map(canonical) : []);
+  const isSeen = ({ input }: Operation): boolean => seen.has(canonical(input));
+  const newest = writes
+    .filter(isSeen)
+    .reduce<Operation | null>(
+      (last, each) => (last === null || each.call > last.call ? each : last),
+      null,
+    );
+  if (newest === null) return [];
+  const gap = writes.find(
+    (each) => !isSeen(each) && each.outcome === 'ok' && (each.return ?? Infinity) < newest.call,
+  );
+  if (gap === undefined) return [];
+  const [late, early] = [canonical(newest.input), canonical(gap.input)];
+  const saw = `returned ${late} but not ${early}`;
+  const why = `the read on line ${read.line} ${saw}, which was acknowledged before ${late} was called`;
+  return [{ name: 'missing-comment', why, story: [], witness: [gap, newest, read] }];
+}
+
+export function checkEchoes(operations: readonly Operation[]): CheckerResult {
+  const anomalies = operations.flatMap((each) => {
+    const { input, output, outcome } = each;
+    // Maelstrom records the whole body of the answer.
+    const echo = isMap(output) && output.type === 'echo_ok' ? (output.echo ?? null) : output;
+    if (outcome !== 'ok' || canonical(echo) === canonical(input)) return [];
+    const why = `the echo of ${show(input)} was ${show(echo)}`;
+    return [{ name: 'wrong-echo', why, story: [], witness: [each] }];
+  });
+  return resultOf({ model: 'echo', operations: operations.length }, anomalies);
+}
+
+export function checkUniqueIds(operations: readonly Operation[]): CheckerResult {
+  const about = { model: 'unique-ids', operations: operations.length };
+  const given = new Map<string, Operation>();
+  for (const each of operations.filter(({ outcome }) => outcome === 'ok')) {
+    const { output: id, line } = each;
+    const first = given.get(canonical(id));
+    given.set(canonical(id), each);
+    if (first === undefined) continue;
+    if (typeof id === 'number' && Math.abs(id) > Number.MAX_SAFE_INTEGER)
+      return unknownResult(about, `the id on line ${line} has too many digits to be compared`);
+    const why = `the id ${show(id)} was given out twice`;
+    return resultOf(about, [{ name: 'duplicate-id', why, story: [], witness: [first, each] }]);
+  }
+  return resultOf(about, []);
+}

@@ -1,0 +1,46 @@
+// When a recorded value with a TTL may expire, and when it must have. The recording has the times of the
+// machine, while the cluster's time also jumps with `advance`.
+
+import type { RecordedCall } from '../../database/client/recording-client.ts';
+
+export interface ClockFacts {
+  /**
+   * How far the clocks of the nodes may have differed from the monotonic clock of the machine. Infinite
+   * after a fault of the clocks.
+   */
+  readonly driftMs: number;
+}
+
+/** Nodes treat clocks that differ by less than a second as equal, at the write and at the expiry. */
+const toleranceMs = 2000;
+
+type Window = readonly [earliest: number, latest: number | null];
+
+/**
+ * A value may outlive its TTL for as long as its partition has no leader. So it only has a latest time if
+ * a jump has made it due, and the cluster has confirmed that everything due has expired.
+ */
+export function expiryWindows(
+  calls: readonly RecordedCall[],
+  { driftMs }: ClockFacts,
+): (write: RecordedCall, ttlMs: number) => Window {
+  const jumps = calls.filter(({ f, outcome }) => f === 'advance' && outcome !== 'failed');
+  const slack = (toleranceMs + driftMs) * 1000;
+  const lengthOf = ({ byMs = 0 }: RecordedCall): number => byMs * 1000;
+  const earliestOf = ({ call }: RecordedCall, ttl: number): number => {
+    let earliest = call + Math.max(0, ttl - slack);
+    for (const jump of jumps.filter((each) => (each.return ?? Infinity) > call))
+      if (jump.call < earliest) earliest = Math.max(call, jump.call, earliest - lengthOf(jump));
+    return Math.floor(earliest);
+  };
+  const latestOf = ({ return: end }: RecordedCall, ttl: number): number | null => {
+    let due = (end ?? Infinity) + ttl + slack;
+    for (const jump of jumps.filter((each) => each.call > (end ?? Infinity))) {
+      // One that has not ended may not have happened.
+      if (jump.return !== null) due -= lengthOf(jump);
+      if (jump.outcome === 'ok' && due < jump.call) return jump.return;
+    }
+    return null;
+  };
+  return (write, ttlMs) => [earliestOf(write, ttlMs * 1000), latestOf(write, ttlMs * 1000)];
+}

@@ -1,0 +1,167 @@
+// Turns the calls that clients have recorded into the operations of a history, for the model `register`.
+// Whatever cannot be checked is counted, with its reason.
+
+import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
+import {
+  mergeOmissions,
+  type Omission,
+  omissionReasons,
+  type RunContext,
+} from '../checkers/evidence.ts';
+import type { Expiry } from '../checkers/history/history.ts';
+import type { Json } from '../checkers/history/json.ts';
+import type { WrittenOperation } from '../checkers/history/write-history.ts';
+import { type ClockFacts, expiryWindows } from './expiry-windows.ts';
+
+export interface RecordedOperations {
+  readonly operations: readonly WrittenOperation[];
+  /** The calls that are not among them. */
+  readonly context: RunContext;
+  /** Keys of which nothing can be checked, sorted. */
+  readonly excluded: readonly string[];
+}
+
+/** The last line of each call, in the order of the calls. */
+export function latestCalls(lines: readonly RecordedCall[]): readonly RecordedCall[] {
+  const calls = new Map(lines.map((line) => [`${line.client} ${line.id}`, line]));
+  return [...calls.values()].sort((a, b) => a.call - b.call);
+}
+
+/**
+ * The calls of a history that starts at this time. A write that began earlier may have taken effect before
+ * the start, among calls that are not known, so it counts as one without a response.
+ */
+export function callsSince(
+  calls: readonly RecordedCall[],
+  startMicros: number,
+): readonly RecordedCall[] {
+  return calls.flatMap((each) => {
+    if (each.call >= startMicros || each.accesses.some(({ excluded }) => excluded)) return [each];
+    return mayHaveWritten(each) ? [{ ...each, outcome: 'unknown', return: null }] : [];
+  });
+}
+
+export function mayHaveWritten({ outcome, accesses }: RecordedCall): boolean {
+  return (outcome === 'ok' || outcome === 'unknown') && accesses.some(isChange);
+}
+
+/** `calls`: from `latestCalls`. Times in the result are microseconds since `startMicros`. */
+export function operationsOf(
+  calls: readonly RecordedCall[],
+  { startMicros, ...clocks }: ClockFacts & { readonly startMicros: number },
+): RecordedOperations {
+  const exclusions = exclusionsOf(calls);
+  const [valueAt, windowOf] = [valuesByVersion(calls), expiryWindows(calls, clocks)];
+  const clients = new Map<string, number>();
+  const [operations, omitted]: [WrittenOperation[], Omission[]] = [[], []];
+  let answered = 0;
+  for (const call of calls.filter(({ f }) => f !== 'advance')) {
+    const accesses = call.accesses
+      .filter(({ key }) => !exclusions.has(key))
+      .map((access) => withCondition(access, valueAt))
+      .filter((access) => 'read' in access || isChange(access));
+    const reason = omissionOf(call, accesses, exclusions);
+    const outcome = outcomeOf(call);
+    if (call.outcome !== 'unknown' && (reason !== null || outcome === 'unknown')) answered += 1;
+    if (reason !== null) {
+      omitted.push({ reason, operations: 1 });
+      continue;
+    }
+    if (!clients.has(call.client)) clients.set(call.client, clients.size + 1);
+    const since = (micros: number): number => Math.max(0, micros - startMicros);
+    const expires = accesses.flatMap(({ key, ttlMs }): (readonly [string, Expiry])[] => {
+      if (typeof ttlMs !== 'number') return ttlMs === undefined ? [] : [[key, ttlMs]];
+      const [earliest, latest] = windowOf(call, ttlMs);
+      return [[key, [since(earliest), latest === null ? null : since(latest)]]];
+    });
+    const version = accesses[0]?.version;
+    operations.push({
+      ...contentOf(call, accesses),
+      client: clients.get(call.client) ?? 0,
+      call: since(call.call),
+      return: call.return === null ? null : since(call.return),
+      outcome,
+      ...(call.f !== 'txn' && version !== undefined && { version }),
+      ...(expires.length > 0 && { expires: Object.fromEntries(expires) }),
+    });
+  }
+  const keys = [...exclusions].map(([key, reason]) => ({ reason, operations: 0, keys: [key] }));
+  const context = { omitted: mergeOmissions([...omitted, ...keys]), answered };
+  return { operations, context, excluded: [...exclusions.keys()].sort() };
+}
+
+/** Keys that are no registers, each with the reason. */
+function exclusionsOf(calls: readonly RecordedCall[]): ReadonlyMap<string, string> {
+  const exclusions = new Map<string, string>();
+  for (const { f, consistency, outcome, accesses } of calls)
+    for (const { key, excluded } of accesses) {
+      if (excluded !== undefined) exclusions.set(key, excluded);
+      if (f === 'incr' && consistency === 'one' && outcome !== 'failed')
+        exclusions.set(key, 'keys that were incremented at level one');
+    }
+  return exclusions;
+}
+
+function omissionOf(
+  { f, outcome, accesses: all }: RecordedCall,
+  accesses: readonly KeyAccess[],
+  exclusions: ReadonlyMap<string, string>,
+): string | null {
+  if (f === 'lock' || f === 'watch') return 'locks and watches are not checked';
+  // Another version may have the same value, so only a refusal to create a key says something.
+  const foundKey = outcome === 'conflict' && f === 'write' && all[0]?.ifVersion === 0;
+  if (outcome === 'failed' || (outcome === 'conflict' && !foundKey)) return omissionReasons.failed;
+  if (accesses.length > 0) return null;
+  if (outcome === 'unknown') return omissionReasons.unknown;
+  return exclusions.get(all[0]?.key ?? '') ?? 'transactions that read and wrote no value';
+}
+
+/** A write at `one` is merged at any later time, and may lose against another one. */
+function outcomeOf({ f, outcome, consistency }: RecordedCall): WrittenOperation['outcome'] {
+  if (outcome === 'conflict' || outcome === 'failed') return 'fail';
+  return consistency === 'one' && f !== 'read' ? 'unknown' : outcome;
+}
+
+const isChange = (access: KeyAccess): boolean => 'write' in access || 'delta' in access;
+
+function contentOf(
+  { f, consistency }: RecordedCall,
+  accesses: readonly KeyAccess[],
+): Pick<WrittenOperation, 'f' | 'key' | 'input' | 'output'> {
+  if (f === 'txn') {
+    const steps = (word: 'read' | 'write'): Json[] =>
+      accesses.flatMap((each) =>
+        word in each ? [[word[0] ?? '', each.key, each[word] ?? null]] : [],
+      );
+    return { f, key: null, input: [...steps('read'), ...steps('write')], output: null };
+  }
+  const [{ key, read, write = null, delta } = { key: '' }] = accesses;
+  if (f === 'read')
+    return { f: consistency === 'one' ? 'read-one' : f, key, input: null, output: read ?? null };
+  if (delta !== undefined) return { f, key, input: delta, output: Number(write) };
+  if (read !== undefined) return { f: 'cas', key, input: [read, write], output: null };
+  return { f: write === null ? 'delete' : 'write', key, input: write, output: null };
+}
+
+type ValueAt = (key: string, version: number) => string | null | undefined;
+
+/** A condition on the version is a read of the value that has this version, if some call has seen it. */
+function withCondition(access: KeyAccess, valueAt: ValueAt): KeyAccess {
+  const { key, ifVersion } = access;
+  const read =
+    ifVersion === 0 ? null : ifVersion === undefined ? undefined : valueAt(key, ifVersion);
+  return read === undefined ? access : { ...access, read };
+}
+
+function valuesByVersion(calls: readonly RecordedCall[]): ValueAt {
+  /** undefined: calls disagree. */
+  const values = new Map<string, string | null | undefined>();
+  const nameOf = (key: string, version: number): string => `${version} ${key}`;
+  for (const { accesses } of calls.filter(({ consistency }) => consistency !== 'one'))
+    for (const { key, version, read, write = read } of accesses) {
+      if (version === undefined) continue;
+      const name = nameOf(key, version);
+      values.set(name, values.has(name) && values.get(name) !== write ? undefined : write);
+    }
+  return (key, version) => values.get(nameOf(key, version));
+}

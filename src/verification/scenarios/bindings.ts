@@ -1,0 +1,93 @@
+// What the words of a scenario stand for: `leader`, `follower`, `node2`, and the names that steps have given
+// with `as` to a node, a term or a lock.
+
+import { DsysError } from '../../foundation/errors.ts';
+import {
+  answering,
+  type BareStage,
+  leaderOf,
+  placeOf,
+  repeatUntil,
+  storeOf,
+} from '../system-under-test.ts';
+import { placeholder, type Step } from './scenario.ts';
+
+export type Names = Readonly<Record<string, string>>;
+
+export const roles: readonly string[] = ['leader', 'follower', 'replica'];
+
+export class Cast {
+  readonly #stage: BareStage;
+  readonly #names: Map<string, string>;
+  readonly #waitMs: number;
+
+  /** `waitMs`: how long a role may be vacant. */
+  constructor(stage: BareStage, names: Names, waitMs: number) {
+    this.#stage = stage;
+    this.#names = new Map(Object.entries(names));
+    this.#waitMs = waitMs;
+  }
+
+  get names(): Names {
+    return Object.fromEntries(this.#names);
+  }
+
+  /** Does nothing if the step gives no name. */
+  remember({ options }: Step, value: string): void {
+    if (options.as !== undefined) this.#names.set(options.as, value);
+  }
+
+  recall(name: string): string {
+    return this.#names.get(name) ?? '';
+  }
+
+  fill(text: string): string {
+    return filled(text, this.names);
+  }
+
+  /** The nodes to which the step applies. */
+  async choose(step: Step): Promise<readonly string[]> {
+    if (step.subject === 'all') return this.#stage.nodes;
+    const nodes: string[] = [];
+    for (const word of step.subject.split(' ')) nodes.push(await this.node(word, step.options.of));
+    this.remember(step, nodes[0] ?? '');
+    return nodes;
+  }
+
+  /** `key`: of which a `replica` is meant. */
+  async node(word: string, key = ''): Promise<string> {
+    const { nodes } = this.#stage;
+    // After some have left and joined, the second node of a cluster may be called node4.
+    const position = /^node(\d+)$/.exec(word)?.[1];
+    const named = nodes.includes(word) ? word : nodes[Number(position ?? 0) - 1];
+    const node = this.#names.get(word) ?? named ?? (await this.#waitFor(word, key));
+    if (node !== null) return node;
+    throw new DsysError({
+      code: 'node-not-found',
+      message: `the scenario names "${word}", but the nodes are ${nodes.join(', ')}`,
+      hint: 'use a node, leader, follower, or a name that an earlier step has given with `as`',
+    });
+  }
+
+  async #waitFor(role: string, key: string): Promise<string | null> {
+    if (!roles.includes(role)) return null;
+    const find = () => this.#find(role, key);
+    return repeatUntil(this.#stage, this.#waitMs, find, (node) => node !== null);
+  }
+
+  /** A follower or replica is one that runs and has no name yet. */
+  async #find(role: string, key: string): Promise<string | null> {
+    const leader = await leaderOf(this.#stage);
+    if (role === 'leader' || leader === null) return leader;
+    const taken = [...this.#names.values()];
+    const free = (await answering(this.#stage)).filter((node) => !taken.includes(node));
+    if (role === 'follower') return free.find((node) => node !== leader) ?? null;
+    const { replicas } = await placeOf(storeOf(this.#stage), key);
+    return free.find((node) => replicas.includes(node)) ?? null;
+  }
+}
+
+/** Replaces `{old}` by what has this name. */
+export function filled(text: string, names: Names): string {
+  return text.replaceAll(placeholder, (found, name: string) => names[name] ?? found);
+}

@@ -1,0 +1,195 @@
+// The clients of a scenario: they read and write, hold locks, and have transactions that stay open while
+// other steps happen.
+
+import { assert } from '../../core/model/assert.ts';
+import type { BatchOperation, Db, ReadOptions, ReadResult } from '../../database/client/api.ts';
+import { type RecordedCall, recordedDb } from '../../database/client/recording-client.ts';
+import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
+import { checkText } from '../checkers/check.ts';
+import { formatHistory } from '../checkers/history/write-history.ts';
+import { latestCalls, operationsOf } from '../recordings/recorded-calls.ts';
+import type { Stage } from '../system-under-test.ts';
+import type { Cast } from './bindings.ts';
+import type { Finding, Step, StepOf } from './scenario.ts';
+
+/** Short, so that nobody waits long for a holder that is frozen. */
+const lockTtlMs = 2000;
+const lockWaitMs = 30_000;
+/** Without a limit of time, so that a seed has the same verdict on every machine. */
+const budget = { memoryBytesMax: 100_000_000, isOver: () => false };
+
+/** The words for errors; all others are `failed` or `unknown`. */
+const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
+  unavailable: 'unavailable',
+  timeout: 'unavailable',
+  fenced: 'fenced',
+  'condition-failed': 'conflict',
+};
+
+type Request = Exclude<StepOf<'call'>['verb'], 'check'>;
+
+export class Callers {
+  readonly #stage: Stage;
+  readonly #cast: Cast;
+  readonly #patienceMs: number;
+  /** One for each node that steps name with `via`, and each holder. None has seen what the others did. */
+  readonly #clients = new Map<string, Promise<Db>>();
+  /** What each open transaction has read and wants to write. */
+  readonly #transactions = new Map<string, readonly BatchOperation[]>();
+
+  readonly #calls: RecordedCall[] = [];
+
+  constructor(stage: Stage, cast: Cast, patienceMs: number) {
+    this.#stage = stage;
+    this.#cast = cast;
+    this.#patienceMs = patienceMs;
+  }
+
+  /**
+   * Finds the outcome of a write, or the value of a read. `isComplete`: the cluster was empty, and only these
+   * clients have written.
+   */
+  async call(step: StepOf<'call'>, isComplete: boolean): Promise<Finding> {
+    const { verb, options } = step;
+    if (verb === 'check') return this.#check(isComplete);
+    const via = options.via === undefined ? null : await this.#cast.node(options.via);
+    const client = via === null ? this.#stage.db : await this.#clientOf(via);
+    const db = recordedDb(client, {
+      client: via ?? '',
+      write: (call) => void this.#calls.push(call),
+    });
+    const how = { ...this.#optionsOf(step), ...(via !== null && { via }) };
+    const asked = askedOf(step, how);
+    try {
+      return { asked, found: await this.#send({ ...step, verb }, db, how) };
+    } catch (cause) {
+      if (!(cause instanceof DsysError) || cause.code === 'unsupported') throw cause;
+      const found = cause.outcome === 'unknown' ? 'unknown' : (failures[cause.code] ?? 'failed');
+      const isUndecided = found === 'unavailable' || (found === 'unknown' && verb === 'put');
+      // A read that expects nothing only shows what happens.
+      return { asked, found, isUndecided, isFailure: verb !== 'get' && verb !== 'conflicts' };
+    }
+  }
+
+  async #send(step: Step & { readonly verb: Request }, db: Db, how: ReadOptions): Promise<string> {
+    const { verb, subject: key, options } = step;
+    const { value = '1', ifVersion, in: transaction } = options;
+    switch (verb) {
+      case 'get': {
+        const read = await db.get(key, how);
+        const version = read.found ? (read.version?.index ?? 0) : 0;
+        if (transaction !== undefined) this.#note(transaction, { check: key, version });
+        return valuesOf(read);
+      }
+      case 'vector':
+        return vectorOf(await db.get(key, how));
+      case 'conflicts':
+        return String((await db.conflicts({ ...how, key })).length);
+      case 'put':
+        if (transaction !== undefined) return this.#note(transaction, { put: key, value });
+        return ok(db.put(key, value, { ...how, ...(ifVersion !== undefined && { ifVersion }) }));
+      case 'del':
+        return ok(db.del(key, how));
+      case 'incr':
+        return ok(db.incr(key, Number(value), how));
+      case 'commit':
+        return ok(db.batch(this.#transactions.get(step.subject) ?? [], how));
+      case 'lock':
+        return this.#lock(step);
+      case 'freeze':
+        // The lease is no longer renewed, but the lock is not released.
+        return ok((await this.#clientOf(step.subject)).close());
+    }
+  }
+
+  /** Steps do not overlap, so their positions are their times. */
+  #check(isComplete: boolean): Finding {
+    const calls = latestCalls(this.#calls).map((each, at) => ({
+      ...each,
+      call: 2 * at + 1,
+      return: 2 * at + 2,
+    }));
+    const { operations } = operationsOf(calls, { startMicros: 0, driftMs: 0 });
+    const history = formatHistory('intervals', operations, [], { isComplete });
+    const result = checkText(history, { model: 'register', budget });
+    assert('verdict' in result, 'dsys can read its own histories');
+    const { verdict, why, evidence } = result;
+    const found = {
+      valid: 'ok',
+      invalid: `that it is not linearizable: ${why}`,
+      unknown: 'unknown',
+    }[verdict];
+    const doubt = verdict === 'unknown' ? why : undefined;
+    return {
+      asked: 'check',
+      found,
+      isFailure: verdict !== 'valid',
+      doubt,
+      warnings: evidence.warnings,
+    };
+  }
+
+  #note(transaction: string, operation: BatchOperation): string {
+    const before = this.#transactions.get(transaction) ?? [];
+    this.#transactions.set(transaction, [...before, operation]);
+    return 'noted';
+  }
+
+  async #lock(step: Step): Promise<string> {
+    const db = await this.#clientOf(step.options.as ?? '');
+    const { name, token } = await db.lock(step.subject, { ttlMs: lockTtlMs, waitMs: lockWaitMs });
+    this.#cast.remember(step, `${name}:${token}`);
+    return 'ok';
+  }
+
+  #optionsOf({ options: { consistency, fence: holder, expect = [] } }: Step): ReadOptions {
+    const [, name, token] = /^(.+):(\d+)$/s.exec(this.#cast.recall(holder ?? '')) ?? [];
+    const expectsAnswer = !expect.includes('unknown') && !expect.includes('unavailable');
+    return {
+      ...(consistency !== undefined && { consistency }),
+      ...(name !== undefined && { fence: { name, token: Number(token) } }),
+      ...(this.#patienceMs > 0 && expectsAnswer && { timeoutMs: this.#patienceMs }),
+    };
+  }
+
+  #clientOf(name: string): Promise<Db> {
+    const known = this.#clients.get(name) ?? this.#stage.connect();
+    this.#clients.set(name, known);
+    return known;
+  }
+}
+
+async function ok(work: Promise<unknown>): Promise<string> {
+  await work;
+  return 'ok';
+}
+
+/** For example `put cart = milk at level one through node2`. */
+function askedOf({ verb, subject, options }: Step, { via, fence }: ReadOptions): string {
+  const { value, consistency, ifVersion, in: transaction, as: holder } = options;
+  const parts = [
+    transaction && `${transaction}:`,
+    `${verb} ${subject}`,
+    value !== undefined && `${verb === 'incr' ? 'by' : '='} ${value}`,
+    ifVersion !== undefined &&
+      (ifVersion === 0 ? 'if it is new' : `if its version is ${ifVersion}`),
+    holder && `for ${holder}`,
+    fence && `with token ${fence.token}`,
+    consistency && `at level ${consistency}`,
+    via && `through ${via}`,
+  ];
+  return parts.filter(Boolean).join(' ');
+}
+
+/** Siblings are sorted, and separated by " | ". */
+function valuesOf({ text, siblings }: ReadResult): string {
+  const texts = siblings?.map((each) => each.text) ?? [text];
+  return texts.map(String).sort().join(' | ');
+}
+
+/** For example `[log 2, node1 1]`, without the disks that are part of the writers' names. */
+function vectorOf({ version }: ReadResult): string {
+  const counts = Object.entries(version?.vector ?? {});
+  const entries = counts.map(([writer, count]) => `${writer.split('@')[0]} ${count}`);
+  return `[${entries.sort().join(', ')}]`;
+}

@@ -1,0 +1,326 @@
+// Plays a scenario step by step. The first expectation that is not met ends it.
+//
+//   step ─► Player ─► Stage (act, disturb, wait)
+//             ├─────► Callers (what clients do), surveys (what the cluster looks like) ─► Finding
+//             └─────► Cast (which node or client a word stands for)
+
+import type { ConsensusName } from '../../core/model/configuration.ts';
+import { type NodeId, nodeId } from '../../core/model/ids.ts';
+import { type Ability, abilityFor } from '../../database/client/capabilities.ts';
+import type { LiveEffect } from '../../database/faults/fault.ts';
+import type { Tell } from '../../database/timeline/passage.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { parseDuration } from '../../foundation/home/settings.ts';
+import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
+import {
+  answering,
+  type BareStage,
+  isGoal,
+  missingFor,
+  repeatUntil,
+  storeOf,
+  tookEffect,
+} from '../system-under-test.ts';
+import { Cast, type Names, roles } from './bindings.ts';
+import { Callers } from './clients.ts';
+import { survey } from './cluster-queries.ts';
+import { Load, type LoadResult } from './load.ts';
+import { type Finding, isOf, type Scenario, type Step, type StepOf } from './scenario.ts';
+
+/** `isFresh`: the cluster is empty, and nobody else uses it. */
+export async function playScenario(
+  scenario: Scenario,
+  stage: BareStage,
+  tell: Tell,
+  { isFresh = false } = {},
+): Promise<Evidence> {
+  if (scenario.consensus !== null && scenario.consensus !== stage.consensus)
+    throw wrongConsensus(scenario, scenario.consensus);
+  if (stage.nodes.length < scenario.nodes) throw tooSmall(scenario, stage);
+  const player = new Player(stage, { isFresh });
+  const missing = await player.missingNodes();
+  if (missing.length > 0) throw nodesMissing(missing);
+  try {
+    await tell({ kind: 'title', of: 'scenario', text: scenario.name, about: scenario.about });
+    await player.play(scenario.steps, tell);
+    return player.evidence;
+  } catch (cause) {
+    if (!(cause instanceof DsysError) || cause.details.line === undefined) throw cause;
+    throw cause.with({ details: { ...cause.details, evidence: player.evidence } });
+  } finally {
+    await player.close();
+  }
+}
+
+/** What a cluster must be able to do for the step, so that it can refuse before the first one. */
+export function abilitiesFor(step: Step): readonly Ability[] {
+  const { verb, subject, steps } = step;
+  if (verb === 'say') return [];
+  if (isOf(step, 'call') || isOf(step, 'survey') || verb === 'load') return ['store'];
+  if (verb === 'wait' && subject === 'converged') return ['store'];
+  const needed = steps.flatMap(abilitiesFor);
+  if (verb === 'cut-power') needed.push('unsynced writes');
+  if (isOf(step, 'fault')) needed.push(abilityFor(verb));
+  if (subject.split(' ').some((word) => roles.includes(word))) needed.push('roles');
+  return needed;
+}
+
+const waitMsDefault = 30_000;
+const nodeMsMax = 5000;
+const reads: readonly string[] = ['get', 'vector', 'conflicts'];
+
+interface PlayerOptions {
+  /** How long a busy cluster may leave a step undecided. Default: the time limits of the library. */
+  readonly patienceMs?: number;
+  /** The names that an earlier player has given. */
+  readonly names?: Names;
+  readonly isFresh?: boolean;
+}
+
+export class Player {
+  readonly cast: Cast;
+  readonly #stage: BareStage;
+  readonly #patienceMs: number;
+  /** Nodes that steps have ended or paused. */
+  readonly #down = new Set<string>();
+  /** Actions on processes by their verbs, and the other faults. */
+  readonly #faults: (string | LiveEffect)[] = [];
+  readonly #counts = { answered: 0, checked: 0, unchecked: 0 };
+  readonly #warnings = new Set<string>();
+  /** True while the steps that `check` knows are the only writes that the cluster has ever had. */
+  #isComplete: boolean;
+  #callers: Callers | null = null;
+  #load: Load | null = null;
+
+  constructor(
+    stage: BareStage,
+    { patienceMs = 0, names = {}, isFresh = false }: PlayerOptions = {},
+  ) {
+    this.#isComplete = isFresh;
+    this.#stage = stage;
+    this.#patienceMs = patienceMs;
+    this.cast = new Cast(stage, names, patienceMs || waitMsDefault);
+  }
+
+  /** Operations are the steps that look at the cluster, and the requests of a load. */
+  get evidence(): Evidence {
+    const { answered, checked, unchecked } = this.#counts;
+    const warnings = [...this.#warnings, ...(this.#stage.warnings?.() ?? [])];
+    const kindOf = (fault: string | LiveEffect) => (typeof fault === 'string' ? fault : fault.kind);
+    const hits = this.#faults.filter(
+      (each) => typeof each === 'string' || tookEffect(this.#stage, each),
+    );
+    return withContext(
+      { ...noEvidence, operations: checked, answered, checked },
+      {
+        omitted: [{ reason: 'without an expectation', operations: unchecked }],
+        faults: {
+          requested: [...new Set(this.#faults.map(kindOf))],
+          effective: countsOf(hits.map(kindOf)),
+        },
+        warnings,
+      },
+    );
+  }
+
+  async play(steps: readonly Step[], tell: Tell): Promise<void> {
+    for (const step of steps) {
+      const { verb, subject, options } = step;
+      if (verb === 'say') await tell({ kind: 'prose', text: this.cast.fill(subject) });
+      else if (verb === 'repeat')
+        for (let turn = 0; turn < Number(subject); turn++) await this.play(step.steps, tell);
+      else {
+        const text = await this.#execute(step);
+        await tell({ kind: 'step', verb, text, why: this.cast.fill(options.why ?? '') });
+      }
+    }
+  }
+
+  /** Nodes that do not answer, although no step has ended or paused them. */
+  missingNodes(): Promise<readonly string[]> {
+    const look = async (): Promise<readonly string[]> => {
+      const up = await answering(this.#stage);
+      return this.#stage.nodes.filter((node) => !up.includes(node) && !this.#down.has(node));
+    };
+    return repeatUntil(this.#stage, nodeMsMax, look, ({ length }) => length === 0);
+  }
+
+  async close(): Promise<void> {
+    await this.#stopLoad();
+  }
+
+  /** Returns what was done. */
+  async #execute(step: Step): Promise<string> {
+    if (isOf(step, 'call')) return this.#expect(step, () => this.#call(step));
+    if (isOf(step, 'survey'))
+      return this.#expect(step, () => survey(step, storeOf(this.#stage), this.cast));
+    if (isOf(step, 'action')) return this.#act(step);
+    if (isOf(step, 'fault')) return this.#disturb(step);
+    if (step.verb === 'choose') return `${step.options.as} is ${await this.cast.choose(step)}`;
+    if (step.verb === 'wait') return this.#wait(step);
+    if (step.verb === 'load') return this.#changeLoad(step);
+    await this.#stage.heal();
+    return 'heal';
+  }
+
+  #call(step: StepOf<'call'>): Promise<Finding> {
+    this.#callers ??= new Callers(storeOf(this.#stage), this.cast, this.#patienceMs);
+    return this.#callers.call(step, this.#isComplete);
+  }
+
+  async #act(step: StepOf<'action'>): Promise<string> {
+    const nodes = await this.cast.choose(step);
+    for (const node of nodes) {
+      await this.#stage.act(step.verb, node);
+      if (['kill', 'cut-power', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
+      else this.#down.delete(node);
+      if (!['start', 'resume'].includes(step.verb)) this.#faults.push(step.verb);
+    }
+    return `${step.verb} ${nodes.join(' ')}`;
+  }
+
+  async #disturb(step: StepOf<'fault'>): Promise<string> {
+    const nodes = await this.cast.choose(step);
+    for (const effect of effectsOf(step, nodes.map(nodeId))) {
+      await this.#stage.disturb(effect);
+      this.#faults.push(effect);
+    }
+    return `${step.verb} ${nodes.join(' ')}`;
+  }
+
+  #countStep(isChecked: boolean, isAnswered = true): void {
+    this.#counts[isChecked ? 'checked' : 'unchecked'] += 1;
+    this.#counts.answered += Number(isAnswered);
+  }
+
+  /** Asks again until the finding is as expected, or the time is over. */
+  async #expect(step: Step, ask: () => Promise<Finding>): Promise<string> {
+    const { options, line } = step;
+    const { expect, within = 0 } = options;
+    const isExpected = ({ found, isFailure }: Finding): boolean =>
+      expect === undefined ? !isFailure : expect.includes(found);
+    const isFinal = (finding: Finding): boolean => isExpected(finding) || !finding.isUndecided;
+    const askPatiently = () => repeatUntil(this.#stage, this.#patienceMs, ask, isFinal);
+    const finding = await repeatUntil(this.#stage, within, askPatiently, isExpected);
+    const { asked, found, shown = found, doubt, warnings = [] } = finding;
+    // Without `expect`, a write must succeed, but a read may return anything.
+    const isChecked = expect !== undefined || (isOf(step, 'call') && !reads.includes(step.verb));
+    this.#countStep(isChecked && doubt === undefined, found !== 'unknown');
+    for (const warning of warnings) this.#warnings.add(warning);
+    if (isExpected(finding)) return `${asked}: ${shown}`;
+    if (doubt !== undefined) throw inconclusive(line, doubt);
+    throw unexpected(line, `${asked}: expected ${expect?.join(' or ') ?? 'ok'}, found ${found}`);
+  }
+
+  async #wait({ subject, options, line }: Step): Promise<string> {
+    if (isGoal(subject)) {
+      const { within = waitMsDefault } = options;
+      const look = () => missingFor(this.#stage, subject);
+      const missing = await repeatUntil(this.#stage, within, look, (text) => text === '');
+      this.#countStep(true);
+      if (missing !== '') throw unexpected(line, `wait ${subject}: ${missing}`);
+    } else await this.#stage.sleep(parseDuration(subject));
+    return `wait ${subject}`;
+  }
+
+  async #changeLoad({ subject, options, line }: Step): Promise<string> {
+    if (subject === 'start') {
+      this.#isComplete = false;
+      this.#load ??= new Load(storeOf(this.#stage));
+      return 'load starts';
+    }
+    const result = await this.#stopLoad();
+    if (result === null) throw unexpected(line, 'load: there is none to stop');
+    this.#counts.checked += result.ok;
+    this.#counts.unchecked += result.failed + result.unknown;
+    this.#counts.answered += result.ok + result.failed;
+    const found = `${result.ok} ok, ${result.failed} failed, ${result.unknown} unknown`;
+    if (result.lost > 0)
+      throw unexpected(line, `load: ${result.lost} acknowledged writes were lost`);
+    const isSmooth = result.failed + result.unknown === 0;
+    if (result.ok === 0 || (options.expect?.includes('smooth') === true && !isSmooth))
+      throw unexpected(line, `load: expected that all operations succeed, found ${found}`);
+    return `load ends: ${found}`;
+  }
+
+  async #stopLoad(): Promise<LoadResult | null> {
+    const load = this.#load;
+    this.#load = null;
+    return load === null ? null : load.stop();
+  }
+}
+
+const delayMsDefault = 100;
+const shareDefault = 0.3;
+
+function effectsOf(
+  { verb, options }: StepOf<'fault'>,
+  nodes: readonly NodeId[],
+): readonly LiveEffect[] {
+  const { by = delayMsDefault, share = shareDefault, oneWay = false } = options;
+  const links = { from: nodes, to: [], oneWay: false };
+  switch (verb) {
+    case 'split':
+    case 'partition':
+      return [{ kind: 'partition', groups: [nodes], oneWay, breaks: false }];
+    case 'slow':
+      return [{ kind: 'slow', ...links, delayMs: by, jitterMs: 0 }];
+    case 'flaky':
+      return [{ kind: 'flaky', ...links, share }];
+    case 'isolate':
+      return nodes.map((node) => ({ kind: 'isolate', node, breaks: true }));
+    case 'corrupt':
+      return nodes.map((node) => ({ kind: 'corrupt', node, how: options.how ?? 'wrong-value' }));
+    case 'skew':
+      return nodes.map((node) => ({ kind: 'skew', node, ms: by }));
+    case 'disk-slow':
+      return nodes.map((node) => ({ kind: 'disk-slow', node, delayMs: by }));
+    case 'lose-answers':
+      return nodes.map((node) => ({ kind: 'clients', node, how: 'lose', delayMs: 0, first: null }));
+  }
+}
+
+function nodesMissing(missing: readonly string[]): DsysError {
+  return new DsysError({
+    code: 'not-ready',
+    message: `a scenario needs all nodes, but ${missing.join(' and ')} did not answer`,
+    hint: advice`start them first: ${dsys`start ${missing}`}; or use a new cluster: --fresh`,
+    details: { missing },
+  });
+}
+
+function unexpected(line: number, message: string): DsysError {
+  return new DsysError({
+    code: 'not-as-expected',
+    message: `line ${line}: ${message}`,
+    hint: advice`${dsys`events`} and ${dsys`status`} show what happened`,
+    details: { line, verdict: 'invalid' },
+  });
+}
+
+function inconclusive(line: number, why: string): DsysError {
+  return new DsysError({
+    code: 'outcome-unknown',
+    message: `line ${line}: check has no verdict: ${why}`,
+    hint: 'put steps that write and read before it',
+    details: { line, verdict: 'unknown' },
+  });
+}
+
+function wrongConsensus({ name, nodes }: Scenario, consensus: ConsensusName): DsysError {
+  const title = { raft: 'Raft', pbft: 'PBFT' };
+  const other = consensus === 'raft' ? 'pbft' : 'raft';
+  return new DsysError({
+    code: 'unsupported',
+    message: `${name} needs a cluster that agrees by ${title[consensus]}; this one uses ${title[other]}`,
+    hint: advice`create one: ${dsys`up --name ${consensus} --consensus ${consensus} --nodes ${nodes}`}`,
+  });
+}
+
+function tooSmall({ name, nodes }: Scenario, stage: BareStage): DsysError {
+  return new DsysError({
+    code: 'wrong-size',
+    message: `${name} needs ${nodes} nodes; this cluster has ${stage.nodes.length}`,
+    hint: advice`create a larger one: ${dsys`up --name other --nodes ${nodes}`}`,
+  });
+}

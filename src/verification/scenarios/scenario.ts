@@ -1,0 +1,289 @@
+// A scenario as data: steps that change, disturb and question a cluster. The same file runs on a live
+// cluster (`dsys play`) and in the simulator (`dsys sim --scenario`). Lessons consist of the same steps.
+
+import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
+import { type Corruption, corruptions } from '../../database/faults/fault.ts';
+import { parseDelta, parseDuration, parseWhole, ranges } from '../../foundation/home/settings.ts';
+import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import { readTemplate } from '../../foundation/package.ts';
+import { goals } from '../system-under-test.ts';
+
+export interface Heading {
+  readonly name: string;
+  readonly about: string;
+  /** Smallest cluster on which it makes sense. */
+  readonly nodes: number;
+  /** How its nodes must agree; null: it makes sense for every cluster. */
+  readonly consensus: ConsensusName | null;
+}
+
+export interface Scenario extends Heading {
+  readonly steps: readonly Step[];
+}
+
+export interface Step {
+  /** The first word, such as `put` or `split`. */
+  readonly verb: Verb;
+  /** What it applies to: a key, nodes, a goal, or a number. */
+  readonly subject: string;
+  readonly options: Options;
+  readonly line: number;
+  /** Only of `repeat`. */
+  readonly steps: readonly Step[];
+}
+
+interface Options {
+  readonly value?: string;
+  readonly consistency?: 'one' | 'quorum' | 'all';
+  /** A node that answers, by name or role. */
+  readonly via?: string;
+  readonly ifVersion?: number;
+  /** The holder of a lock, whose token is sent along. */
+  readonly fence?: string;
+  /** A transaction. It begins with its first step, and ends with `commit`. */
+  readonly in?: string;
+  /** What must be found; one of several. */
+  readonly expect?: readonly string[];
+  /** Milliseconds in which it must happen; the step is repeated until then. */
+  readonly within?: number;
+  /** A delay, an offset or a pause, in milliseconds. */
+  readonly by?: number;
+  readonly share?: number;
+  readonly oneWay?: boolean;
+  /** How a corrupt node lies. */
+  readonly how?: Corruption;
+  /** The key of which a `replica` is meant. */
+  readonly of?: string;
+  /** An earlier term to compare with. */
+  readonly since?: string;
+  /** Remembers the node, term or holder under this name. */
+  readonly as?: string;
+  /** What the step shows, for whoever watches. */
+  readonly why?: string;
+}
+
+/** What a step has found out about the cluster. */
+export interface Finding {
+  readonly asked: string;
+  /** What `expect` is compared with. */
+  readonly found: string;
+  /** For people, if there is more to say. */
+  readonly shown?: string;
+  /** It ends the scenario, unless the step expects it. */
+  readonly isFailure?: boolean;
+  /** A busy machine could be the reason, and asking again does no harm. */
+  readonly isUndecided?: boolean;
+  /** Of `check`: why it has no verdict, and what it has assumed. */
+  readonly doubt?: string | undefined;
+  readonly warnings?: readonly string[];
+}
+
+/** A name in a text, such as `{old}`. */
+export const placeholder = /\{([a-z][\w-]*)\}/g;
+
+type OptionName = keyof Options;
+
+const asks = ['expect', 'within'] as const;
+const data = ['consistency', 'via', 'fence', ...asks] as const;
+const chooses = ['as', 'of'] as const;
+
+/** All verbs by their family, each with its options. */
+const families = {
+  call: {
+    put: ['value', 'ifVersion', 'in', ...data],
+    get: ['in', ...data],
+    vector: data,
+    del: data,
+    incr: ['value', ...data],
+    conflicts: asks,
+    commit: ['expect'],
+    lock: ['as', 'expect'],
+    freeze: [],
+    check: ['expect'],
+  },
+  survey: {
+    count: asks,
+    role: asks,
+    term: ['as', 'since', ...asks],
+    replicas: asks,
+    join: ['expect'],
+  },
+  action: {
+    kill: chooses,
+    'cut-power': chooses,
+    stop: chooses,
+    start: [],
+    restart: [],
+    pause: chooses,
+    resume: [],
+  },
+  fault: {
+    split: ['oneWay', ...chooses],
+    partition: ['oneWay', ...chooses],
+    isolate: chooses,
+    slow: ['by', ...chooses],
+    flaky: ['share', ...chooses],
+    corrupt: ['how', ...chooses],
+    skew: ['by', ...chooses],
+    'disk-slow': ['by', ...chooses],
+    'lose-answers': chooses,
+  },
+  course: { say: [], choose: chooses, heal: [], wait: ['within'], load: ['expect'], repeat: [] },
+} as const satisfies Record<string, Record<string, readonly OptionName[]>>;
+
+type Family = keyof typeof families;
+type VerbOf<Of extends Family> = Of extends Family ? keyof (typeof families)[Of] : never;
+type Verb = VerbOf<Family>;
+export type StepOf<Of extends Family> = Step & { readonly verb: VerbOf<Of> };
+
+export function isOf<Of extends Family>(step: Step, family: Of): step is StepOf<Of> {
+  return step.verb in families[family];
+}
+
+const optionsOf: Readonly<Record<Verb, readonly OptionName[]>> = Object.assign(
+  {},
+  ...Object.values(families),
+);
+const verbs = Object.keys(optionsOf) as readonly Verb[];
+
+/** `word`: a name or a path. */
+export function readScenario(word: string): Promise<Scenario> {
+  const { text, file } = readTemplate('scenario', word);
+  return parseScenario(text, file);
+}
+
+/** Throws `config-invalid` with the line, what is wrong there, and what was probably meant. */
+export async function parseScenario(text: string, file: string): Promise<Scenario> {
+  const root = await readYaml(text, file, {
+    hint: 'see templates/scenarios for examples',
+    proseKeys,
+  });
+  root.expectKeys([...headingKeys, 'steps'], 'a scenario with `steps`');
+  return { ...headingOf(root, file), steps: new StepReader().steps(root.at('steps')) };
+}
+
+export const proseKeys = ['name', 'about', 'say', 'why'];
+export const headingKeys = ['name', 'about', 'nodes', 'consensus'];
+
+export function headingOf(root: YamlValue, file: string): Heading {
+  const consensus = root.maybe('consensus')?.oneOf(consensusNames) ?? null;
+  const size = root.at('nodes');
+  const nodes = Number(size.value ?? (consensus === 'pbft' ? 4 : 3));
+  if (!Number.isInteger(nodes) || nodes < 1 || nodes > ranges.nodes.max)
+    size.fail(`nodes must be a whole number from 1 to ${ranges.nodes.max}, not ${size.shown}`);
+  if (consensus === 'pbft' && !isPbftSize(nodes))
+    size.fail(`a PBFT cluster has 4 or 7 nodes, not ${nodes}`);
+  const name = root.maybe('name')?.text() ?? file;
+  return { name, about: root.maybe('about')?.text() ?? '', nodes, consensus };
+}
+
+const whole = (text: string): number => parseWhole(text, { min: 0, max: Number.MAX_SAFE_INTEGER });
+
+/** Reads steps in the order in which they are played, so it knows which names exist by then. */
+export class StepReader {
+  readonly #named: Record<'node' | 'term' | 'lock' | 'transaction', string[]>;
+  readonly #fixed: readonly string[] | undefined;
+
+  /** `nodes`: all words for nodes, if the cluster is known. Then nodes and placeholders are checked, too. */
+  constructor(nodes?: readonly string[]) {
+    this.#named = { node: [], term: [], lock: [], transaction: [] };
+    this.#fixed = nodes;
+  }
+
+  steps(list: YamlValue): readonly Step[] {
+    return list.items('a list of steps, such as `- kill: leader`').map((each) => this.#step(each));
+  }
+
+  /** A text for people. */
+  prose(found: YamlValue): string {
+    const text = found.text().trim();
+    const { node, term, lock } = this.#named;
+    for (const [, name = ''] of this.#fixed ? text.matchAll(placeholder) : [])
+      found.oneOf([...node, ...term, ...lock], name);
+    return text;
+  }
+
+  #step(found: YamlValue): Step {
+    const keys = found.keys('a step such as `- kill: leader`');
+    const [first = ''] = keys;
+    const verb = verbs.find((each) => keys.includes(each)) ?? found.at(first).oneOf(verbs, first);
+    if (verb !== 'repeat') found.maybe('steps')?.fail(`${verb} has no steps`);
+    const subject = this.#subject(verb, found.at(verb));
+    if (subject === 'replica' && takesNodes(verb) && !keys.includes('of'))
+      found.fail('a replica belongs to a key', 'add `of: KEY`');
+    if (verb === 'incr') found.maybe('value')?.parsed(parseDelta);
+    this.#name(verb, subject, found);
+    const options = keys
+      .filter((key) => key !== verb && key !== 'steps')
+      .map((key) => found.at(key).oneOf([...optionsOf[verb], 'why'], key))
+      .map((name) => [name, this.#option(name, found.at(name))]);
+    const steps = verb === 'repeat' ? this.steps(found.at('steps')) : [];
+    return { verb, subject, options: Object.fromEntries(options), line: found.line, steps };
+  }
+
+  #subject(verb: Verb, found: YamlValue): string {
+    if (verb === 'say') return this.prose(found);
+    if (verb === 'count') return found.oneOf(['running', 'members']);
+    if (verb === 'check') return found.oneOf(['linearizable']);
+    if (verb === 'commit') return found.oneOf(this.#named.transaction);
+    if (verb === 'freeze') return found.oneOf(this.#named.lock);
+    if (verb === 'repeat') return String(found.parsed(whole));
+    if (verb === 'wait' && !/^\d/.test(found.text())) return found.oneOf(goals);
+    if (verb === 'wait') found.parsed(parseDuration);
+    const words = found.oneOrMore();
+    return words.map((word) => (takesNodes(verb) ? this.#node(word) : word.text())).join(' ');
+  }
+
+  #name(verb: Verb, subject: string, step: YamlValue): void {
+    const [name, transaction] = [step.maybe('as')?.text(), step.maybe('in')?.text()];
+    if (name !== undefined)
+      this.#named[verb === 'term' || verb === 'lock' ? verb : 'node'].push(name);
+    if (transaction !== undefined) this.#named.transaction.push(transaction);
+    if (verb === 'join') this.#named.node.push(subject);
+  }
+
+  #node(found: YamlValue): string {
+    return this.#fixed ? found.oneOf([...this.#fixed, ...this.#named.node]) : found.text();
+  }
+
+  #option(name: OptionName, found: YamlValue): unknown {
+    switch (name) {
+      case 'expect':
+        return found.oneOrMore().map((each) => each.text());
+      case 'consistency':
+        return found.oneOf(['one', 'quorum', 'all']);
+      case 'how':
+        return found.oneOf(corruptions);
+      case 'via':
+        return this.#node(found);
+      case 'fence':
+        return found.oneOf(this.#named.lock);
+      case 'since':
+        return found.oneOf(this.#named.term);
+      case 'oneWay':
+        return found.text().toLowerCase() === 'true';
+      case 'share':
+        return shareOf(found);
+      case 'ifVersion':
+        return found.parsed(whole);
+      case 'within':
+      case 'by':
+        return found.parsed(parseDuration);
+      case 'why':
+        return this.prose(found);
+      default:
+        return found.text();
+    }
+  }
+}
+
+function takesNodes(verb: Verb): boolean {
+  const { action, fault } = families;
+  return verb in action || verb in fault || ['choose', 'role', 'term'].includes(verb);
+}
+
+function shareOf(found: YamlValue): number {
+  const share = Number(found.text());
+  if (share >= 0 && share <= 1) return share;
+  return found.fail(`a share is a number from 0 to 1, not ${found.shown}`);
+}

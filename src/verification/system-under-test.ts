@@ -1,0 +1,140 @@
+// What scenarios, workloads and the nemesis run against: a live cluster (lab/runs/live-system.ts), a
+// simulated one (simulated-system.ts), or a user's program (lab/maelstrom/program-system.ts).
+
+import { assert } from '../core/model/assert.ts';
+import type { ConsensusName } from '../core/model/configuration.ts';
+import type { GroupStatus } from '../core/model/status.ts';
+import type { Db } from '../database/client/api.ts';
+import { disagreement } from '../database/client/pbft/reply-quorum.ts';
+import type { LiveEffect } from '../database/faults/fault.ts';
+import { groupOfKey } from '../foundation/wire/key-hash.ts';
+
+/** `cut-power`: everything that is not synced is lost. */
+export type StageAction = 'kill' | 'cut-power' | 'stop' | 'start' | 'restart' | 'pause' | 'resume';
+
+/** What random faults need: nodes that can be broken, whatever they do. */
+export interface BareStage {
+  /** Absent: dsys cannot ask the nodes anything, so it knows no leader. */
+  readonly db?: Db;
+  readonly nodes: readonly string[];
+  readonly consensus: ConsensusName;
+  /** The nodes that are ready, on a stage without `db`. */
+  ready?(): Promise<readonly string[]>;
+  nowMs(): number;
+  sleep(ms: number): Promise<void>;
+  /** Resolves when the effect can be seen. `all`: every node to which the action applies. */
+  act(action: StageAction, node: string): Promise<void>;
+  /** Returns what ends the fault. With `forMs`, it ends by itself if nobody does. */
+  disturb(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
+  /** Ends all faults. */
+  heal(): Promise<void>;
+  /** False if a fault that `disturb` has started has met no traffic so far. */
+  hasHit?(effect: LiveEffect): boolean;
+  /** Why the faults so far may have missed their target, in sentences. */
+  warnings?(): readonly string[];
+}
+
+/**
+ * The nodes of a store confirm each fault, and never stop sending to each other. So a fault takes effect
+ * unless it needs a link and there is only one node, or the stage has seen that it missed.
+ */
+export function tookEffect(stage: BareStage, effect: LiveEffect): boolean {
+  return (stage.nodes.length > 1 || !needsLink(effect)) && (stage.hasHit?.(effect) ?? true);
+}
+
+export function needsLink(effect: LiveEffect): boolean {
+  return 'from' in effect || effect.kind === 'partition' || effect.kind === 'isolate';
+}
+
+/** A stage whose nodes are a store. */
+export interface Stage extends BareStage {
+  readonly db: Db;
+  /** Another client, which has not seen what the others did. It is closed with the stage. */
+  connect(): Promise<Db>;
+  /** Adds a node. Resolves when it has its replicas. */
+  join(node: string): Promise<void>;
+}
+
+/** For steps that need a store. Whoever plays them has checked that there is one. */
+export function storeOf(stage: BareStage): Stage {
+  assert(stage.db !== undefined, 'this step needs a store');
+  return stage as Stage;
+}
+
+const retryMs = 50;
+
+/** Returns the first result that is good, or the last one when `ms` have passed. */
+export async function repeatUntil<Result>(
+  stage: BareStage,
+  ms: number,
+  work: () => Promise<Result>,
+  isGood: (result: Result) => boolean,
+): Promise<Result> {
+  const endMs = stage.nowMs() + ms;
+  for (;;) {
+    const result = await work();
+    if (isGood(result) || stage.nowMs() >= endMs) return result;
+    await stage.sleep(retryMs);
+  }
+}
+
+/** What the nodes that answer say about their part in the control group. */
+export async function controlStatuses({
+  db,
+}: BareStage): Promise<ReadonlyMap<string, GroupStatus>> {
+  const statuses = ((await db?.status({ timeoutMs: 500 })) ?? []).flatMap((answer) => {
+    const control = answer.ok ? answer.answer.groups.find(({ group }) => group === 0) : undefined;
+    return control === undefined ? [] : [[answer.node, control] as const];
+  });
+  return new Map(statuses);
+}
+
+/** The leader of the control group, by its own account; the latest one if there are two. */
+export async function leaderOf(stage: BareStage): Promise<string | null> {
+  const claims = [...(await controlStatuses(stage))].filter(([, { role }]) => role === 'leader');
+  return claims.sort(([, a], [, b]) => b.term - a.term)[0]?.[0] ?? null;
+}
+
+export async function answering(stage: BareStage): Promise<readonly string[]> {
+  if (stage.db === undefined) return stage.ready?.() ?? stage.nodes;
+  const answers = await stage.db.status({ timeoutMs: 1000 });
+  return answers.filter(({ ok }) => ok).map(({ node }) => node);
+}
+
+/** The replicas of all partitions, beginning with partition 1. */
+export async function placementOf({ db }: Stage): Promise<readonly (readonly string[])[]> {
+  const { row } = await db.control({ timeoutMs: 5000 });
+  return row.placement.slice(1);
+}
+
+export async function placeOf(
+  stage: Stage,
+  key: string,
+): Promise<{ readonly partition: number; readonly replicas: readonly string[] }> {
+  const placement = await placementOf(stage);
+  const partition = groupOfKey(key, placement.length);
+  return { partition, replicas: [...(placement[partition - 1] ?? [])].sort() };
+}
+
+export const goals = ['leader', 'all-up', 'converged'] as const;
+type Goal = (typeof goals)[number];
+
+export function isGoal(word: string): word is Goal {
+  return goals.some((goal) => goal === word);
+}
+
+/** What is missing until the goal is reached; empty when it is. */
+export async function missingFor(stage: BareStage, goal: Goal): Promise<string> {
+  if (goal === 'leader') return (await leaderOf(stage)) === null ? 'there is no leader' : '';
+  if (goal === 'all-up')
+    return (await answering(stage)).length < stage.nodes.length ? 'a node does not answer' : '';
+  const store = storeOf(stage);
+  // In this order: a write that is merged in between could be missing on a replica.
+  if ((await pendingWrites(store)) > 0) return 'writes at `one` are not merged yet';
+  return disagreement(await store.db.hashes({ timeoutMs: 1000 }));
+}
+
+async function pendingWrites({ db }: Stage): Promise<number> {
+  const answers = await db.status({ timeoutMs: 1000 });
+  return answers.reduce((sum, each) => sum + (each.ok ? each.answer.pendingOneWrites : 0), 0);
+}

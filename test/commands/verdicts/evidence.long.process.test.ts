@@ -1,0 +1,176 @@
+// What a verdict says about its run, its faults and its nodes, and which calls a test's cluster checks.
+
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { Redis } from 'ioredis';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { startCluster } from '../../../src/lab/testing/testing.ts';
+import { eventually, Lab } from '../lab.ts';
+
+const program = new URL('register-node.cjs', import.meta.url).pathname;
+const patient = { timeoutMs: 60_000 };
+
+let lab: Lab;
+beforeEach(async () => {
+  lab = await Lab.open();
+});
+afterEach(() => lab.close());
+
+async function dsys(words: string, ...rest: string[]) {
+  const { code, stdout } = await lab.run([...words.split(' '), '--json', ...rest]);
+  return { code, ...JSON.parse(stdout) };
+}
+
+const tested = (flags: string, bug = 'none') =>
+  dsys(`test lin-kv --nodes 3 --seed 1 --start-timeout 60s ${flags}`, '--', 'node', program, bug);
+
+describe('dsys test', () => {
+  test.each(['--settle 3s', '--simulate --seeds 3 --faults none'])(
+    'one node that goes silent is named, with %s',
+    async (flags) => {
+      const result = await tested(`--time 2s ${flags}`, 'goes-silent');
+      expect(result).toMatchObject({ code: 2, verdict: 'unknown' });
+      expect(result.evidence.answered).toBeLessThan(result.evidence.operations);
+      // On a busy machine, no request may have succeeded before.
+      expect(result.why).toMatch(/n2.* did not respond in|no \w+ succeeded/);
+    },
+  );
+
+  test('a split that meets no message says so, also later in check', async () => {
+    const result = await tested('--time 2s --faults split --timeout 60s --settle 60s');
+    const evidence = {
+      run: result.run,
+      faults: { requested: ['partition'], effective: {} },
+      warnings: [expect.stringMatching(/^none of the requested faults took effect \(split\)/)],
+    };
+    expect(result.faults.partition).toBeGreaterThan(0);
+    expect(result.evidence).toEqual(expect.objectContaining(evidence));
+    expect((await dsys('check')).evidence).toEqual(result.evidence);
+  });
+
+  test('each kind of fault counts when it changes a message', async () => {
+    const raft = new URL('../../../templates/samples/raft.mjs', import.meta.url).pathname;
+    for (const kind of ['partition', 'slow', 'flaky', 'dup', 'reorder', 'clients']) {
+      const flags = `--simulate --seed 1 --seeds 2 --nodes 3 --time 3s --faults ${kind}`;
+      const { evidence } = await dsys(`test lin-kv ${flags}`, '--', 'node', raft);
+      expect(Object.keys(evidence.faults.effective)).toEqual([kind]);
+    }
+  });
+});
+
+test('check takes a test of a program only if it is newer than the cluster, and none is named', async () => {
+  const first = await tested('--simulate --time 1s --faults none');
+  expect(await dsys('check')).toMatchObject({ code: 0, run: first.run });
+  await lab.up('--nodes', '1');
+  const { error } = await dsys('check');
+  expect(error).toMatchObject({ code: 'run-not-found', hint: expect.stringContaining(first.run) });
+  const second = await tested('--simulate --time 1s --faults none');
+  expect(await dsys('check')).toMatchObject({ run: second.run });
+  expect((await lab.shell('DSYS_CLUSTER=lab dsys check')).code).toBe(4);
+  await lab.shell('dsys record on && dsys put a 1 --timeout 60s');
+  expect(await dsys('check')).toMatchObject({ code: 0, recording: true, operations: 1 });
+});
+
+test('a workload whose node stays silent is not valid', async () => {
+  await lab.up();
+  await lab.run(['pause', 'node3']);
+  const result = await dsys('workload register --time 3s');
+  expect(result).toMatchObject({ code: 2, replicas: { verdict: 'unsettled' } });
+  expect(await dsys('check')).toMatchObject({
+    code: 2,
+    why: expect.stringMatching(/^node3 did not respond|^no \w+ succeeded/),
+  });
+});
+
+test('a scenario that only injects faults is played, but has no verdict', async () => {
+  const path = join(lab.home, 'faults.yaml');
+  writeFileSync(path, 'name: faults\nsteps: [{ pause: node1 }, { resume: node1 }]\n');
+  expect(await dsys('play --fresh', path)).toMatchObject({
+    ...{ code: 0, passed: true, verdict: 'unknown' },
+    evidence: { checked: 0, faults: { effective: { pause: 1 } } },
+  });
+});
+
+describe('cluster.check()', () => {
+  test('checks TTLs, increments without a response, and transactions', async () => {
+    await using cluster = await startCluster({ timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('session', 'x', { ttlMs: 3_600_000, ...patient });
+    await cluster.advance('2h', patient);
+    expect((await db.get('session', patient)).found).toBe(false);
+    await db.incr('n', 1, patient);
+    const lost = await cluster.loseAnswer({ operation: 'incr' });
+    await expect(db.incr('n', 1, { timeoutMs: 5000 })).rejects.toMatchObject({
+      outcome: 'unknown',
+    });
+    await eventually(() => lost.count > 0);
+    await db.transaction((tx) => Promise.all([tx.incr('n', -1), tx.incr('m', 1)]), patient);
+    const { excluded, evidence } = await cluster.check();
+    expect(excluded).toEqual([]);
+    expect(evidence).toMatchObject({ operations: 5, answered: 4, checked: 4 });
+    expect(evidence.faults?.effective).toEqual({ lose: 1 });
+  });
+
+  test('knows the writes of commands, of Redis clients, and of a process that was killed', async () => {
+    await using cluster = await startCluster({ nodes: 1, redis: true, timeoutMs: 200_000 });
+    const [db, redis] = [await cluster.connect(), new Redis(cluster.redisUrl ?? '')];
+    await lab.jsonIn(cluster.home, ['put', 'a', 'from a command', '--timeout', '60s']);
+    await redis.multi().incr('b').rpush('c', 'x').set('d', '1', 'EX', 3600).exec();
+    redis.disconnect();
+    await cluster.loseAnswer({ key: 'e' });
+    const entry = new URL('../../../bin/dsys.js', import.meta.url).pathname;
+    const env = { DSYS_HOME: cluster.home };
+    const child = execa('node', [entry, 'put', 'e', 'x', '--timeout', '200s'], {
+      env,
+      reject: false,
+    });
+    await eventually(async () => (await db.get('e', patient)).found);
+    child.kill('SIGKILL');
+    await once(child, 'close');
+    for (const key of ['a', 'b', 'c', 'd']) expect((await db.get(key, patient)).found).toBe(true);
+    expect(await cluster.check()).toMatchObject({ excluded: [], evidence: { warnings: [] } });
+  });
+
+  test('begins anew after a reset, and a recording beside the test does not end it', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('a', '1', patient);
+    await cluster.reset();
+    await expect(cluster.check()).rejects.toThrow(/^nothing was checked/);
+    await db.get('a', patient);
+    await lab.jsonIn(cluster.home, ['record', 'off']);
+    await db.put('a', '2', patient);
+    expect((await cluster.check()).operations).toBe(2);
+  });
+
+  test('knows what a program has written during a reset', async () => {
+    await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    let [jobs, isReset] = [0, false];
+    const writer = (async () => {
+      while (!isReset) await db.put(`job${jobs++}`, 'x', patient);
+    })();
+    await eventually(() => jobs > 20);
+    await cluster.reset();
+    isReset = true;
+    await writer;
+    for (let job = 0; job < jobs; job++) await db.get(`job${job}`, patient);
+    expect((await cluster.check()).evidence.checked).toBeGreaterThanOrEqual(jobs);
+  });
+
+  test('leaves out what a replica has kept from before the reset', async () => {
+    await using cluster = await startCluster({ timeoutMs: 200_000 });
+    const db = await cluster.connect();
+    await db.put('a', 'old', { consistency: 'all', ...patient });
+    const stale = { consistency: 'one', via: 'node3', ...patient } as const;
+    await eventually(async () => (await db.get('a', stale)).found);
+    await cluster.partition(['node3']);
+    await cluster.reset();
+    expect((await db.get('a', stale)).text).toBe('old');
+    await db.get('a', patient);
+    const { evidence } = await cluster.check();
+    expect(evidence).toMatchObject({ operations: 2, checked: 1, omitted: [{ operations: 1 }] });
+  });
+});

@@ -1,0 +1,53 @@
+// Clients that cannot reach the node that must answer: another node passes their requests on.
+
+import { describe, expect, it } from 'vitest';
+import { tick } from '../../../../src/core/model/ids.ts';
+import type { Db } from '../../../../src/database/client/api.ts';
+import type { ClientFault } from '../../../../src/database/faults/fault.ts';
+import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
+import { inCluster } from '../simulated.ts';
+
+const hows = ['refuse', 'reset', 'ignore'] as const;
+
+describe('clients cannot reach the node that leads', () => {
+  it.each(hows)('%s: reads and writes go through the other nodes', (how) => {
+    // Node 1 leads everything.
+    const fault = { kind: 'clients', node: node1, how, at: tick(150), for: 1500 } as ClientFault;
+    return inCluster(
+      async (old, { open, sleep, now }) => {
+        await old.put('k', 'before');
+        await sleep(1600 - now());
+        for (const db of [old, open()]) {
+          // At first a client has to notice it.
+          await db.get('k', { timeoutMs: 3000 });
+          const startedAt = now();
+          for (let round = 0; round < 10; round++) {
+            await db.put('k', `${how} ${round}`);
+            expect((await db.get('k')).text).toBe(`${how} ${round}`);
+            expect(await db.transaction((tx) => tx.incr('n'))).toBeGreaterThan(0);
+          }
+          expect(now() - startedAt).toBeLessThan(3000);
+        }
+      },
+      { faults: [fault] },
+    );
+  });
+});
+
+describe('five nodes with three copies of each key', () => {
+  const nodes = [node1, node2, node3, 'node4', 'node5'];
+
+  it('serve reads and writes at `one` through every node', () =>
+    inCluster(
+      async (db: Db, { now }) => {
+        await db.put('k', 'x');
+        for (const via of nodes) {
+          const startedAt = now();
+          expect((await db.get('k', { consistency: 'one', via })).text).toBe('x');
+          await db.put(`from ${via}`, 'y', { consistency: 'one', via });
+          expect(now() - startedAt).toBeLessThan(300);
+        }
+      },
+      { nodes: 5 },
+    ));
+});

@@ -1,0 +1,121 @@
+// Retries without an answer: the client repeats only what is safe to repeat.
+
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { FakeCluster } from '../fake-cluster.ts';
+import { startCluster } from '../fake-cluster.ts';
+import { read, refused, written } from '../responses.ts';
+
+let cluster: FakeCluster;
+beforeEach(async () => {
+  cluster = await startCluster(['node1']);
+  await cluster.db.get('warm');
+  await cluster.db.get('up');
+  for (const node of cluster.nodes) node.requests.length = 0;
+});
+afterEach(() => cluster.close());
+
+const received = (of: 'put' | 'get', node: number, count = 1) =>
+  vi.waitUntil(() => (cluster.nodes[node]?.of(of).length ?? 0) >= count, { interval: 1 });
+
+test('a write is repeated with the same session when its connection breaks', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => null;
+  for (const node of [node2, node3]) node.script = () => written(node.name);
+  const put = cluster.db.put('k', 'v');
+  await received('put', 0);
+  await node1.stop();
+  const { via } = await put;
+  const repeated = (via === 'node2' ? node2 : node3).of('put')[0];
+  expect(repeated?.session).toEqual(node1.of('put')[0]?.session);
+});
+
+test('a write at one is not repeated, and its outcome is unknown', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => null;
+  const put = cluster.db.put('k', 'v', { consistency: 'one' });
+  await received('put', 0);
+  const rejected = expect(put).rejects.toMatchObject({
+    code: 'outcome-unknown',
+    outcome: 'unknown',
+  });
+  await node1.stop();
+  await rejected;
+  expect([...node2.of('put'), ...node3.of('put')]).toEqual([]);
+});
+
+test('a read is repeated when its connection breaks', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => null;
+  for (const node of [node2, node3]) node.script = () => read(node.name, 'here');
+  const get = cluster.db.get('k');
+  await received('get', 0);
+  await node1.stop();
+  expect((await get).text).toBe('here');
+});
+
+test('another node is asked when the leader is silent', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => null;
+  for (const node of [node2, node3]) node.script = () => written(node.name);
+  const { via } = await cluster.db.put('k', 'v', { timeoutMs: 3_600_000 });
+  expect(via).not.toBe('node1');
+});
+
+test('a silent leader is used again when it answers', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  const { script } = node1;
+  node1.script = () => null;
+  for (const node of [node2, node3])
+    node.script = () => {
+      node1.script = script;
+      return refused({ reason: 'not-leader', leader: 'node1' });
+    };
+  const { via } = await cluster.db.put('k', 'v', { timeoutMs: 5000 });
+  expect(via).toBe('node1');
+  expect(new Set(node1.of('put').map(({ session }) => session?.seq)).size).toBe(1);
+});
+
+test('the late answer of a silent leader counts', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => null;
+  const leaderIsSilent = () => {
+    node1.answer(node1.of('put'), written('node1'));
+    return refused({ reason: 'not-leader', leader: 'node1' });
+  };
+  for (const node of [node2, node3]) node.script = leaderIsSilent;
+  expect((await cluster.db.put('k', 'v')).via).toBe('node1');
+});
+
+test('an overloaded node is asked again after a pause, with the same session', async () => {
+  const [node1] = cluster.nodes;
+  const answers = [refused({ reason: 'overloaded' }), refused({ reason: 'overloaded' })];
+  node1.script = () => answers.shift() ?? written('node1');
+  await cluster.db.put('k', 'v');
+  expect(node1.of('put')).toHaveLength(3);
+  expect(new Set(node1.of('put').map(({ session }) => session?.seq)).size).toBe(1);
+});
+
+test('other nodes are asked at once when a node is stopping', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => refused({ reason: 'stopping' });
+  for (const node of [node2, node3]) node.script = () => written(node.name);
+  expect((await cluster.db.put('k', 'v')).via).not.toBe('node1');
+});
+
+test('each write has the next number, and reports which ones were answered', async () => {
+  for (let i = 0; i < 3; i++) await cluster.db.put('k', 'v');
+  const sessions = cluster.nodes[0].of('put').map(({ session }) => session);
+  expect(sessions.map((session) => session?.seq)).toEqual([1, 2, 3]);
+  expect(sessions.map((session) => session?.firstUnanswered)).toEqual([1, 2, 3]);
+  expect(new Set(sessions.map((session) => session?.clientId)).size).toBe(1);
+});
+
+test('a restarted node is used again', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  await node2.stop();
+  await node3.stop();
+  await node1.stop();
+  const put = cluster.db.put('k', 'v', { timeoutMs: 5000 });
+  await node1.start();
+  expect((await put).via).toBe('node1');
+});

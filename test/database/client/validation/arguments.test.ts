@@ -1,0 +1,142 @@
+// What a program in plain JavaScript is told when it gets an argument wrong, or an operation fails.
+
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import type { Db } from '../../../../src/database/client/api.ts';
+import { connect } from '../../../../src/database/client/connect.ts';
+import { recordedDb } from '../../../../src/database/client/recording-client.ts';
+import { withCallerErrors } from '../../../../src/database/client/validation/caller-errors.ts';
+import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
+import { DsysError } from '../../../../src/foundation/errors.ts';
+import { expectNode } from '../../../../src/lab/cluster/faults/target.ts';
+import { delayOf } from '../../../../src/lab/testing/parameters.ts';
+import { startCluster } from '../../../../src/lab/testing/testing.ts';
+import { type FakeCluster, startCluster as startFakeCluster } from '../fake-cluster.ts';
+import { refused } from '../responses.ts';
+import { inCluster } from '../simulated.ts';
+
+/** Passes the compiler, as everything does in JavaScript. */
+const any = (value: unknown) => value as never;
+
+let cluster: FakeCluster;
+beforeAll(async () => {
+  cluster = await startFakeCluster();
+});
+afterAll(() => cluster.close());
+afterEach(() => vi.restoreAllMocks());
+
+describe('an argument of the wrong type', () => {
+  it.each<[string, (db: Db) => Promise<unknown>]>([
+    [
+      'put: value must be a string or a Uint8Array, not an object',
+      (db) => db.put('k', any({ a: 1 })),
+    ],
+    ['get: key must be a string, not 7', (db) => db.get(any(7))],
+    [
+      "timeoutMs must be a number of milliseconds, not '1s'",
+      (db) => db.del('k', any({ timeoutMs: '1s' })),
+    ],
+    ["put: options must be an object, not 'one'", (db) => db.put('k', 'v', any('one'))],
+    ['incr: delta must be a number, not 1n', (db) => db.incr('k', any(1n))],
+    ['signal must be an AbortSignal', (db) => db.get('k', { signal: any(new AbortController()) })],
+    ['batch: operations must be an array', (db) => db.batch(any({ get: 'k' }))],
+    ["get, check, put or del, not 'delete'", (db) => db.batch([any({ delete: 'k' })])],
+    ['batch: version must be a number, not undefined', (db) => db.batch([any({ check: 'k' })])],
+    ['transaction: callback must be a function', (db) => db.transaction(any([]))],
+    ['lock: waitMs must be', (db) => db.lock('l', any({ waitMs: '1s' }))],
+    ['scan: prefix must be a string', async (db) => db.scan(any({ prefix: 1 }))],
+  ])('is named, and not recorded: %s', async (message, call) => {
+    const error = { code: 'invalid-argument', message: expect.stringContaining(message) };
+    await expect(call(cluster.db)).rejects.toMatchObject(error);
+    const write = vi.fn();
+    await expect(
+      call(checkedDb(recordedDb(cluster.db, { client: 'c', write }))),
+    ).rejects.toMatchObject(error);
+    expect(write).not.toHaveBeenCalled();
+  });
+
+  it('is named by connect and by the test library', async () => {
+    await expect(connect(any('lab'))).rejects.toThrow(
+      "connect: options must be an object, not 'lab'",
+    );
+    const url = new URL('etcd://user:secret@127.0.0.1:1');
+    await expect(connect(any({ url }))).rejects.toThrow(/url must be a string, not an object$/);
+    await expect(startCluster(any({ nodes: '5' }))).rejects.toThrow('nodes must be a number');
+    expect(() => delayOf('soon')).toThrow('slow: delay must be');
+    expect([delayOf('100ms'), delayOf(0)]).toEqual([100, 0]);
+    expect(() => expectNode('n2', ['node1', 'node2', 'one'])).toThrow(
+      expect.objectContaining({ hint: 'did you mean node2?' }),
+    );
+  });
+});
+
+describe('an unknown option', () => {
+  it('causes one warning with a suggestion, and the call goes on', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    await cluster.db.put('k', 'v', any({ ttl: '1h' }));
+    await cluster.db.put('k', 'v', any({ ttl: '1h', timeoutMs: 60_000 }));
+    await expect(startCluster(any({ node: 5, redis: 1 }))).rejects.toThrow('redis');
+    const kind = { type: 'DsysWarning', code: 'unknown-option' };
+    expect(warn.mock.calls).toEqual([
+      ['put ignores the unknown option "ttl"; did you mean ttlMs?', kind],
+      ['startCluster ignores the unknown option "node"; did you mean nodes?', kind],
+    ]);
+  });
+});
+
+describe('an error', () => {
+  async function callerOf(call: () => Promise<unknown>): Promise<DsysError> {
+    try {
+      await call();
+    } catch (error) {
+      if (error instanceof DsysError) return error;
+    }
+    throw new Error('the call did not fail with a DsysError');
+  }
+
+  it('of a timeout has the key, the caller and the name of the option', async () => {
+    const silent = await startFakeCluster();
+    try {
+      await silent.db.get('k', { timeoutMs: 60_000 });
+      for (const node of silent.nodes) node.script = () => null;
+      const error = await callerOf(() => silent.db.get('user:1', { timeoutMs: 20 }));
+      expect(error).toMatchObject({ code: 'timeout', details: { key: 'user:1' } });
+      expect(error.message).toContain('(key "user:1")');
+      expect(error.hint).toContain('{ timeoutMs: 1000 }');
+      expect(error.stack).toContain('callerOf');
+      const scan = silent.db.scan({ timeoutMs: 20 })[Symbol.asyncIterator]();
+      expect((await callerOf(() => scan.next())).stack).toContain('callerOf');
+    } finally {
+      await silent.close();
+    }
+  });
+
+  it('of a refusal names options instead of flags', async () => {
+    const strict = await startFakeCluster();
+    try {
+      for (const node of strict.nodes) node.script = () => refused({ reason: 'condition-failed' });
+      const error = await callerOf(() =>
+        strict.db.put('k', 'v', { ifVersion: 3, timeoutMs: 60_000 }),
+      );
+      expect(error.message).toBe(
+        'put: ifVersion 3 does not match: the key does not exist (key "k")',
+      );
+    } finally {
+      await strict.close();
+    }
+  });
+
+  it('keeps its flags for the command line', () =>
+    inCluster(async (db) => {
+      await expect(db.put('k', 'v', { ifVersion: 3 })).rejects.toThrow('put: --if-version 3 does');
+    }));
+
+  it('that the callback of a transaction throws is passed on as it is', () =>
+    inCluster(async (simulated) => {
+      const db = withCallerErrors(checkedDb(simulated));
+      const own = new DsysError({ code: 'declined', message: 'no' });
+      await expect(db.transaction(() => Promise.reject(own))).rejects.toBe(own);
+      await expect(db.transaction((tx) => tx.put('k', any(1)))).rejects.toThrow(
+        'tx.put: value must be',
+      );
+    }));
+});

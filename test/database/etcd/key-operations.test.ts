@@ -1,0 +1,66 @@
+// Keys of etcd are bytes, those of dsys are text. What cannot be shown unchanged is refused.
+
+import { afterEach, expect, test } from 'vitest';
+import { RangeResponse } from '../../../src/database/etcd/rpc.ts';
+import { endAll, startFakes } from './fake-cluster.ts';
+
+afterEach(endAll);
+
+const binary = Buffer.from('bin\xff\xfe', 'latin1');
+
+test('a scan ends with an error at a key that is not text', async () => {
+  const { db, first } = await startFakes(1);
+  const pages = [[Buffer.from('a'), Buffer.from('b'), binary, Buffer.from('c')], [binary]];
+  const found: string[] = [];
+  const scan = async () => {
+    for await (const { key } of db.scan()) {
+      found.push(key);
+      const kvs = pages.at(-1)?.map((each) => ({ key: each })) ?? [];
+      first.range = RangeResponse.fromPartial({ kvs });
+    }
+  };
+  first.range = RangeResponse.fromPartial({ kvs: pages[0]?.map((key) => ({ key })) ?? [] });
+  await expect(scan()).rejects.toMatchObject({
+    code: 'unsupported',
+    message: expect.stringContaining('62696efffe'),
+  });
+  expect(found).toEqual(['a', 'b']);
+});
+
+test('locks of other programs whose names are not text do not hide the cluster', async () => {
+  const { db, first } = await startFakes(1);
+  const key = Buffer.concat([Buffer.from('_dsys/locks/'), binary]);
+  first.range = RangeResponse.fromPartial({ kvs: [{ key }] });
+  expect((await db.control()).locks).toEqual([]);
+});
+
+test('without a leader, `one` also reads values that expire', async () => {
+  const { db, first } = await startFakes(1);
+  const kvs = [{ key: Buffer.from('a'), value: Buffer.from('x'), lease: 5n }];
+  first.range = RangeResponse.fromPartial({ kvs });
+  first.on('ttl', 'no leader');
+  const found = await db.get('a', { consistency: 'one' });
+  expect([found.text, found.expiresAt]).toEqual(['x', undefined]);
+  // The time can be over during an attempt, or between two of them.
+  await expect(db.get('a', { timeoutMs: 500 })).rejects.toMatchObject({
+    code: expect.stringMatching(/^(unavailable|timeout)$/),
+    outcome: 'failed',
+  });
+});
+
+test('a transaction that is too large for etcd says what etcd counts', async () => {
+  const { db, first } = await startFakes(1);
+  first.on('txn', 'too many operations in txn request');
+  await expect(db.batch([{ put: 'a', value: 'x' }])).rejects.toMatchObject({
+    code: 'invalid-argument',
+    outcome: 'failed',
+    hint: expect.stringContaining('128'),
+  });
+});
+
+test('a user who may not count the keys still sees the servers', async () => {
+  const { db, first } = await startFakes(1);
+  first.on('range', 'permission denied');
+  const [answer] = await db.status();
+  expect(answer).toMatchObject({ ok: true, answer: { hidesKeys: true } });
+});

@@ -1,0 +1,93 @@
+// Who has opened a connection: what the system lists, and what the proxy concludes from it.
+
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
+import { listSockets, type SocketListing } from '../../../src/lab/cluster/ports/port-occupant.ts';
+import { Callers } from '../../../src/lab/proxy/callers.ts';
+
+// What is known must not expire on a busy machine.
+vi.mock('../../../src/foundation/real-time.ts', async (original) => ({
+  ...(await original<object>()),
+  monotonicMs: () => 0,
+}));
+
+const node1 = nodeId('node1');
+
+/** `owners`: by the port of the caller. */
+function listing(
+  owners: Record<number, NodeId | null>,
+  problem: string | null = null,
+): SocketListing<NodeId> {
+  const sockets = Object.entries(owners).map(([port, owner]) => {
+    return { protocol: 'tcp' as const, local: Number(port), remote: 80, owner };
+  });
+  return { sockets, problem };
+}
+
+function finder(...listings: SocketListing<NodeId>[]) {
+  const callers = new Callers(
+    () => (listings.length > 1 ? listings.shift() : listings[0]) ?? listing({}),
+  );
+  return (remotePort: number) => callers.find({ remotePort, localPort: 80 }, () => []);
+}
+
+test('a socket belongs to a node, to a client, or is gone', () => {
+  const find = finder(listing({ 1: node1, 2: null }));
+  expect([find(1), find(2), find(3)]).toMatchObject([
+    { kind: 'node', node: node1 },
+    { kind: 'client' },
+    { kind: 'unknown' },
+  ]);
+});
+
+test('a socket that a node opens during a listing is not taken for a client', () => {
+  const find = finder(listing({ 1: null, 2: null }), listing({ 2: node1 }));
+  expect([find(1), find(2)]).toEqual([{ kind: 'client' }, { kind: 'node', node: node1 }]);
+});
+
+test('one listing serves all connections that were accepted before it', () => {
+  const list = vi.fn(() => listing({ 1: null, 2: null, 3: node1 }));
+  const callers = new Callers(list);
+  const sockets = [1, 2, 3].map((remotePort) => ({ remotePort, localPort: 80 }));
+  const kinds = sockets.map((socket) => callers.find(socket, () => sockets).kind);
+  expect([kinds, list.mock.calls.length]).toEqual([['client', 'client', 'node'], 1]);
+});
+
+test('nobody is a client if the listing has failed or is incomplete', () => {
+  const unknown = { kind: 'unknown', reason: 'no permission' };
+  expect(finder(listing({}, 'no permission'))(1)).toEqual(unknown);
+  const find = finder(listing({ 1: null, 2: node1 }, 'no permission'));
+  expect([find(1), find(2)]).toEqual([unknown, { kind: 'node', node: node1 }]);
+});
+
+test('the listing has both ends of a connection, and its owner', async () => {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const client = connect(port, '127.0.0.1');
+  const [[accepted]] = await Promise.all([once(server, 'connection'), once(client, 'connect')]);
+  onTestFinished(() => {
+    for (const socket of [client, accepted]) socket.destroy();
+    server.close();
+  });
+  const expected = [
+    [port, 0],
+    [port, client.localPort],
+    [client.localPort, port],
+  ].map(([local, remote]) => ({ protocol: 'tcp', local, remote, owner: 'me' }));
+  // Linux can skip a socket while other programs close theirs.
+  await vi.waitFor(() => {
+    expect(listSockets(new Map([[process.pid, 'me']]), ['tcp', 'udp'])).toEqual({
+      sockets: expect.arrayContaining(expected),
+      problem: null,
+    });
+  }, 200_000);
+});
+
+test('a missing lsof is a problem, and not an empty listing', () => {
+  vi.stubEnv('PATH', '/nonexistent');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(listSockets(new Map(), ['tcp'], 'darwin').problem).toMatch(/lsof failed: .*ENOENT/);
+});

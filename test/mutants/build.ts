@@ -1,0 +1,51 @@
+// Builds the simulator with or without a bug. The source files are not changed: the text is
+// replaced while the bundler reads them.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { build, type Plugin } from 'esbuild';
+import { type Bug, withBug } from './bug.ts';
+
+export interface BuildPaths {
+  readonly root: string;
+  /** Must be in the repository, so that the bundle finds the packages. */
+  readonly folder: string;
+}
+
+/** Returns the path of a module for a Worker. `null` builds the original source. */
+export async function buildSimulator(
+  { root, folder }: BuildPaths,
+  bug: Bug | null,
+): Promise<string> {
+  const outfile = join(folder, `${bug?.id ?? 'without-bug'}.js`);
+  await build({
+    entryPoints: [join(root, 'test/mutants/simulator-worker.ts')],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    target: 'node20',
+    format: 'esm',
+    packages: 'external',
+    logLevel: 'error',
+    plugins: bug === null ? [] : [insertBug(root, bug)],
+  });
+  return outfile;
+}
+
+function insertBug(root: string, bug: Bug): Plugin {
+  const path = join(root, bug.file);
+  let isInserted = false;
+  return {
+    name: 'plant',
+    setup: ({ onLoad, onEnd }) => {
+      onLoad({ filter: /\.ts$/ }, async (file) => {
+        if (file.path !== path) return null;
+        isInserted = true;
+        return { contents: withBug(await readFile(path, 'utf8'), bug), loader: 'ts' };
+      });
+      onEnd(() => {
+        if (!isInserted) throw new Error(`${bug.id}: the simulator does not use ${bug.file}`);
+      });
+    },
+  };
+}

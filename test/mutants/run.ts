@@ -1,0 +1,154 @@
+// `npm run test:mutants [-- BUG …]`: mutation tests of the simulator. Inserts one bug at a time, and runs
+// seeds until a check fails. The same seed must pass without the bug.
+//
+//   (no flag)       regression test: the pinned seed of every mutant must violate an expected check
+//   --pin           the same, but searches on from the pinned seed, and saves the seed that it finds
+//   --from SEED     measurement: how many seeds does it take from this one? `random` chooses one
+//   --seeds N       how many seeds to try for each mutant
+
+import { randomInt } from 'node:crypto';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import type { DrawOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import { type Bug, pinSeed, readBugs } from './bug.ts';
+import { type BuildPaths, buildSimulator } from './build.ts';
+import { type FoundFailure, findFailure } from './find-failure.ts';
+import { type BugResult, detectionLines, lineOf, problemOf } from './result.ts';
+
+const { values: flags, positionals: wanted } = parseArgs({
+  allowPositionals: true,
+  options: {
+    seeds: { type: 'string' },
+    from: { type: 'string' },
+    pin: { type: 'boolean', default: false },
+  },
+});
+
+function positiveInteger(flag: string, text: string): number {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw new Error(`--${flag} must be a positive integer, not ${text}`);
+}
+
+/** The first seed of all mutants; null: each has its own. */
+function startOf(from: string | undefined): number | null {
+  if (from === undefined) return null;
+  return from === 'random' ? randomInt(1, 2 ** 32) : positiveInteger('from', from);
+}
+
+const start = startOf(flags.from);
+const isMeasurement = start !== null && !flags.pin;
+const usualSeeds = flags.pin ? '200' : isMeasurement ? '50' : '1';
+const seedCount = positiveInteger('seeds', flags.seeds ?? usualSeeds);
+
+/** What the simulator draws to find the bug. */
+function optionsFor({ consensus }: Bug): DrawOptions {
+  return consensus === undefined ? {} : { consensus };
+}
+
+/** The build without a bug. Each seed runs only once, however many bugs need it. */
+class RunsWithoutBug {
+  readonly #simulator: string;
+  readonly #runs = new Map<string, Promise<FoundFailure | null>>();
+
+  constructor(simulator: string) {
+    this.#simulator = simulator;
+  }
+
+  /** Returns the failure of the seed, or null. */
+  run(seed: number, options: DrawOptions): Promise<FoundFailure | null> {
+    const name = `${options.consensus} ${seed}`;
+    const known = this.#runs.get(name);
+    if (known !== undefined) return known;
+    const run = findFailure(this.#simulator, { seeds: [seed], options });
+    this.#runs.set(name, run);
+    return run;
+  }
+}
+
+/** Returns the first failure that is not only a symptom, or null. */
+async function findBug(simulator: string, bug: Bug): Promise<FoundFailure | null> {
+  const { symptoms = [], firstSeed = 1 } = bug;
+  let left = Array.from({ length: seedCount }, (_, at) => (start ?? firstSeed) + at);
+  while (left.length > 0) {
+    const found = await findFailure(simulator, { seeds: left, options: optionsFor(bug) });
+    if (found === null || found.failure === 'stuck') return found;
+    if (!symptoms.includes(found.failure.invariant)) return found;
+    left = left.filter((seed) => seed > found.seed);
+  }
+  return null;
+}
+
+async function testBug(
+  bug: Bug,
+  paths: BuildPaths,
+  runsWithoutBug: RunsWithoutBug,
+): Promise<BugResult> {
+  const begun = performance.now();
+  const found = await findBug(await buildSimulator(paths, bug), bug);
+  const withoutBug = found && (await runsWithoutBug.run(found.seed, optionsFor(bug)));
+  return { bug, found, withoutBug, seconds: (performance.now() - begun) / 1000 };
+}
+
+async function findAll(paths: BuildPaths, bugs: readonly Bug[]): Promise<readonly BugResult[]> {
+  const runsWithoutBug = new RunsWithoutBug(await buildSimulator(paths, null));
+  const queue = [...bugs];
+  const results: BugResult[] = [];
+  const lane = async () => {
+    for (let bug = queue.shift(); bug !== undefined; bug = queue.shift()) {
+      const result = await testBug(bug, paths, runsWithoutBug);
+      console.log(lineOf(result));
+      results.push(result);
+      if (flags.pin && result.found !== null && problemOf(result) === null) {
+        pinSeed(paths.root, bug, result.found.seed);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: availableParallelism() }, lane));
+  return results;
+}
+
+/** The builds are below node_modules, where they find the packages and tools ignore them. */
+async function withBuildFolder<T>(
+  root: string,
+  work: (paths: BuildPaths) => Promise<T>,
+): Promise<T> {
+  const parent = join(root, 'node_modules/.cache');
+  await mkdir(parent, { recursive: true });
+  const folder = await mkdtemp(join(parent, 'mutants-'));
+  try {
+    return await work({ root, folder });
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+function selectBugs(all: readonly Bug[]): readonly Bug[] {
+  const unknown = wanted.find((name) => !all.some(({ id }) => id === name));
+  if (unknown !== undefined)
+    throw new Error(`there is no mutant test/mutants/bugs/${unknown}.json`);
+  if (all.length === 0) throw new Error('there are no mutants in test/mutants/bugs');
+  return all.filter(({ id }) => wanted.length === 0 || wanted.includes(id));
+}
+
+function reportProblems(results: readonly BugResult[]): void {
+  const missed = results.filter((result) => problemOf(result) !== null).map(({ bug }) => bug.id);
+  console.log(`found ${results.length - missed.length} of ${results.length} mutants`);
+  if (missed.length === 0) return;
+  const search = `--seeds ${seedCount}${start === null ? '' : ` --from ${start} --pin`}`;
+  console.log(`repeat it: npm run test:mutants -- ${search} ${missed.join(' ')}`);
+  if (!flags.pin)
+    console.log(`if runs have changed: npm run test:mutants -- --pin ${missed.join(' ')}`);
+  process.exitCode = 1;
+}
+
+const root = process.cwd();
+const bugs = selectBugs(readBugs(root));
+if (isMeasurement) console.log(`--from ${start} --seeds ${seedCount}`);
+const results = await withBuildFolder(root, (paths) => findAll(paths, bugs));
+if (isMeasurement) {
+  console.log(detectionLines(results, { start, seedCount }).join('\n'));
+  // A miss is part of the measurement. A failure without a mutant is not.
+  if (results.some(({ withoutBug }) => withoutBug !== null)) process.exitCode = 1;
+} else reportProblems(results);

@@ -1,6 +1,0 @@
-// The file storage fulfils the storage contract.
-
-import { storageContract } from '../../ports/storage.contract.ts';
-import { FileHarness } from './file-harness.ts';
-
-storageContract('files', () => FileHarness.make());

@@ -1,0 +1,162 @@
+// What a guest sees of time and chance, and what it is refused. The timers in this file are simulated.
+
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { execSync } from 'node:child_process';
+import { pbkdf2, randomBytes, randomFillSync, randomInt, randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { createServer } from 'node:net';
+import { setInterval as every, setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { expect, test } from 'vitest';
+import { seededRandom } from '../../../src/core/model/random.ts';
+import { setTimeout as realTimeout } from '../../../src/foundation/real-time.ts';
+import { Guest } from '../../../src/simulation/runtime/guest.ts';
+import { inSandbox } from '../../../src/simulation/runtime/runtime.ts';
+import { Agenda } from '../../../src/simulation/runtime/scheduler.ts';
+
+function run(program: (guest: Guest, agenda: Agenda) => unknown, seed = 1): Promise<unknown> {
+  const agenda = new Agenda();
+  const over = new Promise((resolve, reject) => {
+    const guest = new Guest({
+      agenda,
+      random: seededRandom(seed),
+      wallMs: () => 5000 + agenda.nowMs,
+      log: resolve,
+      onError: reject,
+      onRefusal: reject,
+    });
+    guest.after(0, () => void Promise.resolve(program(guest, agenda)).then(resolve));
+  });
+  return inSandbox(() => agenda.run(over));
+}
+
+test('callbacks come in the order of Node.js, and can be cleared and refreshed', async () => {
+  const seen: string[] = [];
+  const see = (what: string) => seen.push(`${what} ${performance.now()}`);
+  await run(async () => {
+    const late = setTimeout(see, 5, 'refreshed').unref();
+    const beat = setInterval(see, 3, 'beat');
+    setTimeout(() => late.refresh(), 2);
+    setTimeout(see, 0, 'zero');
+    clearTimeout(Number(setTimeout(see, 1, 'cleared')));
+    setImmediate(see, 'immediate');
+    queueMicrotask(() => see('microtask'));
+    await sleep(8);
+    clearInterval(beat);
+    await promisify(setTimeout)(50);
+  });
+  expect(seen).toEqual(['microtask 0', 'immediate 0', 'zero 1', 'beat 3', 'beat 6', 'refreshed 7']);
+});
+
+test('all clocks show simulated time, but only to the guest', async () => {
+  const clocks = await run(async () => {
+    for await (const _ of every(1000)) if (process.uptime() === 2) break;
+    class Stamp extends Date {}
+    return [
+      Date.now(),
+      +new Stamp(),
+      +new Date(7),
+      process.hrtime([1, 0]),
+      process.hrtime.bigint(),
+    ];
+  });
+  expect(clocks).toEqual([7000, 7000, 7, [1, 0], 2_000_000_000n]);
+  expect(new Date().getFullYear()).toBeGreaterThan(2024);
+  expect(new Date().constructor).toBe(Date);
+});
+
+test('a signal with a timeout ends a sleep', async () => {
+  const ended = () => sleep(9000, null, { signal: AbortSignal.timeout(40) });
+  expect(await run(() => ended().catch((error) => [error.cause.name, performance.now()]))).toEqual([
+    'TimeoutError',
+    40,
+  ]);
+});
+
+test('a loop of immediates lets time pass', async () => {
+  const polled = run(async () => {
+    while (performance.now() < 30) await new Promise(setImmediate);
+    return performance.now();
+  });
+  expect(await polled).toBe(30);
+});
+
+test('timers keep the context of the program', async () => {
+  const context = new AsyncLocalStorage();
+  const found = () => new Promise((resolve) => setTimeout(() => resolve(context.getStore()), 1));
+  expect(await run(() => context.run('mine', found))).toBe('mine');
+});
+
+test.each([
+  () => Math.random(),
+  () => randomUUID(),
+  () => crypto.randomUUID(),
+  () => randomInt(2 ** 40),
+  () => promisify(randomBytes)(8),
+  () => randomFillSync(new Uint32Array(3), 1),
+  () => crypto.getRandomValues(new Uint8Array(8)),
+])('%s follows from the seed', async (draw) => {
+  expect(await run(draw)).toEqual(await run(draw));
+  expect(await run(draw, 2)).not.toEqual(await run(draw));
+});
+
+test('a paused guest gets its timers late', async () => {
+  const woke = run(async (guest, agenda) => {
+    guest.pause();
+    agenda.after(500, () => guest.resume());
+    await sleep(1);
+    return performance.now();
+  });
+  expect(await woke).toBe(500);
+});
+
+const oops = () => {
+  throw new Error('oops');
+};
+
+test.each([
+  () => setTimeout(oops, 1),
+  () => process.nextTick(oops),
+  () => queueMicrotask(oops),
+  () => Promise.resolve().then(oops),
+])('the error of %s belongs to the guest', async (start) => {
+  await expect(run(() => sleep(5, void start()))).rejects.toThrow('oops');
+});
+
+const spin = () => {
+  while (Date.now() < 9000);
+};
+
+test.each([
+  ['fs.readFileSync', () => readFileSync('package.json')],
+  ['fs.promises.readFile', () => readFile('package.json')],
+  ['net.createServer', () => createServer()],
+  ['fetch', () => fetch('data:,')],
+  ['child_process.execSync', () => execSync('true')],
+  ['new Worker', () => new Worker('', { eval: true })],
+  ['crypto.pbkdf2', () => promisify(pbkdf2)('a', 'b', 1, 8, 'sha1')],
+  ['crypto.subtle.digest', () => crypto.subtle.digest('SHA-1', new Uint8Array(1))],
+  ['a real timer', () => realTimeout(() => undefined, 1)],
+  ['a loop that waits for the clock', spin],
+])('%s is refused with its place, even if the error is caught', async (call, use) => {
+  const caught = () =>
+    Promise.resolve()
+      .then<unknown>(use)
+      .catch(() => null);
+  await expect(run(caught)).rejects.toMatchObject({
+    code: 'not-simulated',
+    details: {
+      call,
+      place: expect.stringMatching(/^test\/simulation\/runtime\/runtime.process.test.ts:\d+:\d+$/),
+    },
+  });
+});
+
+test('require may read a module', async () => {
+  expect(await run(() => createRequire(import.meta.url)('../../../package.json').name)).toBe(
+    'dsys',
+  );
+});

@@ -1,0 +1,78 @@
+// Reports: one file that contains its events and stays small.
+
+import { inflateRawSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../src/core/model/random.ts';
+import type { OperationEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
+import { offlinePage } from '../../../src/ui/viewer/offline-page.ts';
+import { packEvents, unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
+
+const bytesMax = 2_000_000;
+
+/** A register for each of ten keys, written and read by eight clients. */
+function history(length: number, valueLength = 0): TimelineEvent[] {
+  const random = seededRandom('report');
+  const draw = (max: number): number => random.below(max);
+  const events: TimelineEvent[] = [
+    { t: 0, kind: 'opening', source: 'recorded', cluster: 'lab', epochMs: 1e12, partitions: 64 },
+  ];
+  for (let index = 1; index <= length; index++) {
+    const noise = Array.from({ length: valueLength }, () => draw(36).toString(36)).join('');
+    events.push({
+      t: (index * 200 + draw(200)) / 1000,
+      kind: 'operation',
+      node: `node${1 + draw(5)}`,
+      client: `client${draw(8)}`,
+      what: draw(2) === 0 ? 'get' : 'put',
+      keys: [`k${draw(10)}`],
+      level: 'quorum',
+      ms: (1000 + draw(5000)) / 1000,
+      outcome: 'ok',
+      why: null,
+      index,
+      value: `${index}${noise}`,
+    });
+  }
+  return events;
+}
+
+function eventsIn(page: string): readonly TimelineEvent[] {
+  const [, facts = ''] = /id="facts">(.*?)<\/script>/.exec(page) ?? [];
+  const { packed } = JSON.parse(facts) as { packed: string };
+  return unpackEvents(inflateRawSync(Buffer.from(packed, 'base64')).toString());
+}
+
+describe('packed events', () => {
+  it('are the same after unpacking, in microseconds', () => {
+    const events = history(100);
+    expect(unpackEvents(packEvents(events))).toEqual(events);
+  });
+});
+
+describe('offlinePage', () => {
+  it('has less than 2 MB with 100,000 operations', () => {
+    const page = offlinePage({ title: 'lab', events: history(100_000) });
+    expect(page.length).toBeLessThan(bytesMax);
+    expect(eventsIn(page)).toHaveLength(100_001);
+  });
+
+  it('leaves out what is far from the violation if it would be too large, and says so', () => {
+    const events = history(100_000, 30);
+    const operations = [70_000, 70_003];
+    events.push({ t: 20_001, kind: 'violation', text: 'k1 is not linearizable', operations });
+    const page = offlinePage({ title: 'lab', events });
+    expect(page.length).toBeLessThan(bytesMax);
+    const left = eventsIn(page);
+    expect(left[1]).toMatchObject({ kind: 'note', text: expect.stringContaining('leaves out') });
+    const kept = left.filter((event): event is OperationEvent => event.kind === 'operation');
+    const violation = left.find((event) => event.kind === 'violation');
+    expect(violation?.operations.map((at) => kept[at]?.index)).toEqual([70_001, 70_004]);
+  });
+
+  it('cannot be ended by the text of an event', () => {
+    const note = { t: 0, kind: 'note', node: null, text: '</script><b>' } as const;
+    const page = offlinePage({ title: '</script><b>', events: [note] });
+    expect(page).not.toContain('</script><b>');
+    expect(eventsIn(page)).toEqual([note]);
+  });
+});

@@ -1,0 +1,123 @@
+// The server of the page: who may use it, and what each browser receives.
+
+import { afterEach, describe, expect, it } from 'vitest';
+import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
+import { openViewer, type Viewer } from '../../../src/ui/viewer/server.ts';
+import { FakeCluster, refusal } from '../../browser/fake-cluster.ts';
+import { call, messages, open } from './browser.ts';
+
+const note = (t: number): TimelineEvent => ({ t, kind: 'note', node: null, text: `note ${t}` });
+const viewers: Viewer[] = [];
+
+async function view(cluster: FakeCluster): Promise<string> {
+  const viewer = await openViewer({ source: cluster, port: null });
+  viewers.push(viewer);
+  return viewer.address;
+}
+
+afterEach(async () => {
+  await Promise.all(viewers.splice(0).map((viewer) => viewer.close()));
+});
+
+describe('access', () => {
+  it('needs the token of the address', async () => {
+    const address = await view(new FakeCluster([]));
+    const foreign = address.replace(/#.*/, '#0123');
+    expect(await call(foreign, '/events')).toMatchObject({ status: 403 });
+    expect(await call(foreign, '/run', { method: 'POST' })).toMatchObject({ status: 403 });
+  });
+
+  it('refuses requests under another name, also for the page', async () => {
+    const address = await view(new FakeCluster([]));
+    const headers = { host: 'example.com' };
+    expect(await call(address, '/', { headers })).toMatchObject({ status: 403 });
+  });
+
+  it('refuses requests of other web pages', async () => {
+    const cluster = new FakeCluster([]);
+    const headers = { origin: 'http://example.com' };
+    const body = '["kill","node1"]';
+    const answer = await call(await view(cluster), '/run', { method: 'POST', headers, body });
+    expect(answer.status).toBe(403);
+    expect(cluster.commands).toEqual([]);
+  });
+
+  it('serves a page that loads nothing from elsewhere', async () => {
+    const { status, body } = await call(await view(new FakeCluster([])), '/');
+    expect(status).toBe(200);
+    expect(body).toContain("default-src 'none'");
+    expect(body).not.toMatch(/(src|href)="/);
+  });
+
+  it('reports a busy port', async () => {
+    const port = Number(new URL(await view(new FakeCluster([]))).port);
+    await expect(openViewer({ source: new FakeCluster([]), port })).rejects.toMatchObject({
+      code: 'port-busy',
+      message: `port ${port} is in use`,
+    });
+  });
+});
+
+describe('events', () => {
+  it('sends every browser everything so far, and then what happens', async () => {
+    const cluster = new FakeCluster([note(1)]);
+    const address = await view(cluster);
+    const streams = [await open(address, '/events'), await open(address, '/events')].map(messages);
+    for (const stream of streams) {
+      expect(await stream.next()).toMatchObject({ value: { kind: 'restart', events: [] } });
+      expect(await stream.next()).toMatchObject({ value: { kind: 'events', events: [note(1)] } });
+    }
+    cluster.push(note(2));
+    for (const stream of streams)
+      expect(await stream.next()).toMatchObject({ value: { events: [note(2)] } });
+  });
+
+  it('continues after the last event that a browser has seen', async () => {
+    const cluster = new FakeCluster([note(1)]);
+    const address = await view(cluster);
+    const first = messages(await open(address, '/events'));
+    await first.next();
+    const { value: seen } = await first.next();
+    cluster.push(note(2));
+    await first.next();
+    const headers = { 'last-event-id': seen?.id ?? '' };
+    const again = messages(await open(address, '/events', { headers }));
+    expect(await again.next()).toMatchObject({ value: { kind: 'events', events: [note(2)] } });
+  });
+});
+
+describe('commands', () => {
+  const post = async (address: string, words: unknown) => {
+    const body = JSON.stringify(words);
+    const answer = await call(address, '/run', { method: 'POST', body });
+    return { status: answer.status, result: JSON.parse(answer.body) as unknown };
+  };
+
+  it('runs the commands of the buttons, and returns errors with their hints', async () => {
+    const cluster = new FakeCluster([]);
+    const address = await view(cluster);
+    expect(await post(address, ['kill', 'node2'])).toEqual({
+      status: 200,
+      result: { exitCode: 0, json: {} },
+    });
+    const result = { json: { error: refusal } };
+    expect(await post(address, ['get', 'x'])).toMatchObject({ result });
+    expect(cluster.commands).toEqual(['kill node2', 'get x']);
+  });
+
+  it('runs nothing else', async () => {
+    const cluster = new FakeCluster([]);
+    const refused = [
+      ['rm', 'lab'],
+      ['kill', '--signal=SIGTERM'],
+      ['put', 'key'],
+      ['get', '-'],
+      ['constructor'],
+      ['kill', 7],
+      'kill node1',
+    ];
+    const address = await view(cluster);
+    for (const words of refused) expect(await post(address, words)).toMatchObject({ status: 400 });
+    expect(cluster.commands).toEqual([]);
+  });
+});

@@ -1,0 +1,46 @@
+// Histories of a key-value store, written by hand: transactions, and values that expire.
+
+import { expect, test } from 'vitest';
+import { checkText } from '../../../src/verification/checkers/check.ts';
+import { type HistoryResult, stepBudget } from '../../../src/verification/checkers/result.ts';
+
+/** The operations follow each other, 100 time units apart. */
+function checked(operations: readonly object[]): HistoryResult {
+  const lines = operations.map((each, at) =>
+    JSON.stringify({ client: 1, key: 'a', call: at * 100, return: at * 100 + 1, ...each }),
+  );
+  const options = { model: 'register', budget: stepBudget(1000), allowUnwritten: false };
+  return checkText(lines.join('\n'), options) as HistoryResult;
+}
+
+const txn = (...value: readonly unknown[]) => ({
+  f: 'txn',
+  key: undefined,
+  value,
+  out: { ok: true },
+});
+const read = (value: string | null) => ({ f: 'read', out: { ok: true, value } });
+const write = (value: string, expires?: readonly number[]) => ({
+  ...{ f: 'write', value, out: { ok: true } },
+  expires: expires && { a: expires },
+});
+
+test.each([
+  ['its own write', ['w', 'a', '1'], '1'],
+  ['its first read', ['r', 'a', null], null],
+])('a transaction must read %s again', (_, first, value) => {
+  expect(checked([txn(first, ['r', 'a', value])]).verdict).toBe('valid');
+  expect(checked([txn(first, ['r', 'a', '2'])]).anomalies).toMatchObject([{ name: 'internal' }]);
+});
+
+test('a value must expire also if it is incremented before', () => {
+  const start = [write('1', [150, 160]), { f: 'incr', value: 1, out: { ok: true, value: 2 } }];
+  expect(checked([...start, read(null)]).verdict).toBe('valid');
+  expect(checked([...start, read('2')]).verdict).toBe('invalid');
+});
+
+test('an expiry does not excuse a value that was lost before it', () => {
+  const start = [write('1'), write('2', [250, 260])];
+  expect(checked([...start, read('2'), read(null)]).verdict).toBe('valid');
+  expect(checked([...start, read(null), read(null)]).verdict).toBe('invalid');
+});
