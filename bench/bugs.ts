@@ -1,5 +1,6 @@
 // `npm run bugs`: starts a cluster with each known bug (`dsys up --bug`), and checks that its workload and
-// `dsys check` find it within a minute. Then checks that the same workloads accuse no normal cluster.
+// `dsys check` find it within a minute. Then checks that the same workloads report nothing in a normal
+// cluster.
 
 import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
 import { BenchCluster } from './cluster.ts';
@@ -16,7 +17,7 @@ interface Round {
   readonly seconds: number;
 }
 
-interface Hunt {
+interface Detection {
   readonly name: string;
   readonly workload: string;
   readonly options: readonly string[];
@@ -29,7 +30,10 @@ function whyOf(check: unknown): string {
 }
 
 /** Repeats the workload until something is found or the minute is over. */
-async function hunt({ name, workload, options, seconds }: Hunt, cleanup: Cleanup): Promise<Round> {
+async function detect(
+  { name, workload, options, seconds }: Detection,
+  cleanup: Cleanup,
+): Promise<Round> {
   const cluster = await BenchCluster.prepare();
   cleanup(() => cluster.close());
   try {
@@ -56,8 +60,8 @@ await runProgram({
   async run({ seconds, rounds }, { say, cleanup }): Promise<Outcome> {
     const bugs = Object.entries(knownBugs()).slice(0, rounds);
     const all: Round[] = [];
-    const play = async (next: Hunt): Promise<void> => {
-      const round = await hunt(next, cleanup);
+    const play = async (next: Detection): Promise<void> => {
+      const round = await detect(next, cleanup);
       all.push(round);
       say(`${round.name}: ${round.found ?? 'nothing found'} (${round.seconds} s)`);
     };

@@ -10,7 +10,7 @@ import { smallValue } from './store.ts';
 const shareMax = 0.007;
 const upMsMax = 3000;
 /** By then all groups have become quiescent and V8 has finished its garbage collections. */
-const calmMs = 20_000;
+const recoveryMs = 20_000;
 
 await runProgram({
   defaults: { seconds: 10, rounds: 1, seed: 'idle', nodes: 3 },
@@ -27,7 +27,7 @@ await runProgram({
     );
     await db.close();
     const { nodes } = await cluster.status();
-    await sleep(calmMs);
+    await sleep(recoveryMs);
     const used = (): number[] => nodes.map(({ pid }) => cpuMs(pid ?? 0));
     const before = used();
     await sleep(seconds * 1000);

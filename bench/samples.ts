@@ -30,11 +30,11 @@ const right = [
 ];
 
 const wrong = [
-  { mistake: 'clock-ids', command: ids, words: 'unique-ids' },
-  { mistake: 'send-once', command: broadcast, words: 'broadcast --faults split' },
-  { mistake: 'lost-update', command: counter, words: 'g-counter --latency 5ms' },
-  { mistake: 'stale-cache', command: raft, words: 'lin-kv --faults split' },
-  { mistake: 'split-brain', command: raft, words: 'lin-kv --faults split --time 20s' },
+  { bug: 'clock-ids', command: ids, words: 'unique-ids' },
+  { bug: 'send-once', command: broadcast, words: 'broadcast --faults split' },
+  { bug: 'lost-update', command: counter, words: 'g-counter --latency 5ms' },
+  { bug: 'stale-cache', command: raft, words: 'lin-kv --faults split' },
+  { bug: 'split-brain', command: raft, words: 'lin-kv --faults split --time 20s' },
 ];
 
 const secondsMax = 30;
@@ -90,13 +90,12 @@ await runProgram({
       if (valid === 0) broken.push(`${name} was not valid in any run`);
     };
     await Promise.all(right.map(testRight));
-    for (const { mistake, command, words } of hasGoals ? wrong : []) {
+    for (const { bug, command, words } of hasGoals ? wrong : []) {
       const startedAt = performance.now();
-      const { why, witness = [] } = await test(`${words} --seed ${seed}`, [...command, mistake]);
+      const { why, witness = [] } = await test(`${words} --seed ${seed}`, [...command, bug]);
       const took = Math.round((performance.now() - startedAt) / 1000);
-      lines.push(`${mistake}: ${why ?? 'not caught'} (${witness.length} operations, ${took} s)`);
-      if (witness.length === 0 || took > secondsMax)
-        missed.push(`${mistake} was not caught in time`);
+      lines.push(`${bug}: ${why ?? 'not caught'} (${witness.length} operations, ${took} s)`);
+      if (witness.length === 0 || took > secondsMax) missed.push(`${bug} was not caught in time`);
     }
     return { json: { lines }, text: lines.join('\n'), broken, missed };
   },

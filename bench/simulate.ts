@@ -1,4 +1,4 @@
-// `npm run bench:simulate`: the programs of users in the simulator. Every sample mistake must be found
+// `npm run bench:simulate`: the programs of users in the simulator. Every sample bug must be found
 // within 200 seeds, no corrected program may fail in `--rounds` seeds, and a seed should be cheap.
 
 import { mkdtempSync } from 'node:fs';
@@ -13,12 +13,12 @@ import { type Program, type SimulateOptions, simulate } from '../src/simulation/
 import { type Outcome, runProgram } from './program.ts';
 
 const sample = (file: string): string => join(packageRoot(), 'templates/samples', file);
-const mistakes: Record<string, (isRight: boolean) => [SimulateOptions, Program]> = await import(
+const bugs: Record<string, (isRight: boolean) => [SimulateOptions, Program]> = await import(
   pathToFileURL(sample('mistakes.mjs')).href
 );
-const raftMistakes = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
+const raftBugs = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
 /** Of raft.mjs. samples.ts looks for them in real time, where finding them takes luck. */
-const splitMistakes = ['stale-cache', 'split-brain'];
+const splitBugs = ['stale-cache', 'split-brain'];
 
 const seedsMax = 200;
 const secondsMax = 60;
@@ -43,15 +43,11 @@ async function ofFunction(
   }
 }
 
-async function ofRaft(
-  flags: string,
-  mistake: string,
-  file = 'textbook-raft.cjs',
-): Promise<Searched> {
+async function ofRaft(flags: string, bug: string, file = 'textbook-raft.cjs'): Promise<Searched> {
   const { json } = await runDsys([
     ...`test lin-kv --simulate ${flags}`.split(' '),
     sample(file),
-    mistake,
+    bug,
   ]);
   const { failures = [], ...found } = json as Searched & { failures?: readonly Searched[] };
   return { ...found, story: failures[0]?.story };
@@ -90,18 +86,16 @@ await runProgram({
     );
     if (rounds / took < seedsPerSecondMin)
       missed.push(`fewer than ${seedsPerSecondMin} seeds per second`);
-    for (const [name, make] of Object.entries(mistakes)) {
+    for (const [name, make] of Object.entries(bugs)) {
       await expect(name, 'invalid', () => ofFunction(make(false), seed, seedsMax));
       await expect(`${name}, corrected`, 'valid', () => ofFunction(make(true), seed, rounds));
     }
     const flags = `--nodes ${nodes} --seed ${seed}`;
-    for (const mistake of raftMistakes)
-      await expect(`Raft, ${mistake}`, 'invalid', () =>
-        ofRaft(`${flags} --seeds ${seedsMax}`, mistake),
-      );
-    for (const mistake of splitMistakes)
-      await expect(`raft.mjs, ${mistake}`, 'invalid', () =>
-        ofRaft(`--seed ${seed} --seeds ${seedsMax} --faults split`, mistake, 'raft.mjs'),
+    for (const bug of raftBugs)
+      await expect(`Raft, ${bug}`, 'invalid', () => ofRaft(`${flags} --seeds ${seedsMax}`, bug));
+    for (const bug of splitBugs)
+      await expect(`raft.mjs, ${bug}`, 'invalid', () =>
+        ofRaft(`--seed ${seed} --seeds ${seedsMax} --faults split`, bug, 'raft.mjs'),
       );
     await expect('Raft', 'valid', () => ofRaft(`${flags} --seeds ${rounds} --faults all`, 'none'));
     return { json: { lines }, text: lines.join('\n'), broken, missed };

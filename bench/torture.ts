@@ -2,7 +2,7 @@
 // all kinds, then `dsys check`. The seed selects operations and faults, but a run cannot be repeated
 // exactly, because real processes have real timing.
 
-import { disturbances } from '../src/verification/faults/generate-faults.ts';
+import { randomFaultKinds } from '../src/verification/faults/generate-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 import { BenchCluster } from './cluster.ts';
 import { type Outcome, runProgram } from './program.ts';
@@ -43,7 +43,7 @@ function problemsOf({ report, check }: Round, seconds: number): string[] {
 }
 
 /** An invalid history is an error of the command, whose text has the operations that prove it. */
-async function judge(cluster: BenchCluster): Promise<Check> {
+async function checkRun(cluster: BenchCluster): Promise<Check> {
   try {
     return (await cluster.dsys('check')) as Check;
   } catch (cause) {
@@ -64,7 +64,7 @@ await runProgram({
       const size = ['--clients', `${clients}`, '--rate', `${rate}`, '--time', `${time}s`];
       const how = ['--faults', 'all', '--seed', `${seed}/${workload}`];
       const report = (await cluster.dsys('workload', workload, ...size, ...how)) as Report;
-      const check = await judge(cluster);
+      const check = await checkRun(cluster);
       rounds.push({ report, check });
       say(`${report.run} ${check.verdict} ${JSON.stringify(report.operations)}`);
     }
@@ -80,7 +80,7 @@ await runProgram({
           const level = `replicas equal after ${replicas.afterMs} ms`;
           return `${run.padEnd(12)} ${check.verdict}  ${counts}; ${level}`;
         }),
-        `${kinds.size} of ${disturbances.length} kinds of faults`,
+        `${kinds.size} of ${randomFaultKinds.length} kinds of faults`,
       ].join('\n'),
       broken: rounds.flatMap((round) => problemsOf(round, each)),
       missed: late.map(

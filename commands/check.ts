@@ -74,9 +74,9 @@ export default class Check extends DsysCommand<typeof Check> {
     const result = checkText(history.text, options);
     if ('kind' in result) throw invalidHistory(history.name, result);
     const seconds = (performance.now() - startedAt) / 1000;
-    const judged = withFindings(result, history);
-    if (flags.html !== undefined) await writeReport(flags.html, history, judged);
-    return shown(judged, { history, html: flags.html, seconds });
+    const checkedRun = withFindings(result, history);
+    if (flags.html !== undefined) await writeReport(flags.html, history, checkedRun);
+    return shown(checkedRun, { history, html: flags.html, seconds });
   }
 }
 

@@ -66,7 +66,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
   ];
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<Shown> {
-    const { checkDisturbance, clientFaults, lossRule } = await import(
+    const { checkClientFault, clientFaults, lossRule } = await import(
       '../src/lab/cluster/faults/client-faults.ts'
     );
     const { words, delayMs } = withDelay([args.node ?? []].flat());
@@ -75,7 +75,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
     const rule = (['key', 'operation', 'times', 'before'] as const).find(
       (name) => flags[name] !== undefined,
     );
-    checkDisturbance(wanted);
+    checkClientFault(wanted);
     if (rule && how !== 'lose') throw usage(`--${rule} can only be used with lose`);
     if (!rule && words.length === 0) throw usage('NODE is missing');
     return runFault({

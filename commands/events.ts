@@ -1,6 +1,6 @@
 // `dsys events [-f]`: tells what happened to the cluster.
 
-import { Picture } from '../src/database/timeline/cluster-state.ts';
+import { ClusterState } from '../src/database/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../src/database/timeline/event.ts';
 import { sentenceOf } from '../src/database/timeline/format-event.ts';
 import { type Cluster, consensusOf, openCluster } from '../src/lab/cluster/cluster.ts';
@@ -24,19 +24,20 @@ export default class Events extends DsysCommand<typeof Events> {
   async execute({ flags, output }: Input<typeof Events>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
     const { paths } = cluster;
-    const teller = new Teller(cluster);
+    const printer = new EventPrinter(cluster);
     const known = readEvents(paths);
     const first = flags.tail === undefined ? 0 : Math.max(0, known.length - flags.tail);
     if (!flags.follow) {
-      const told = [...known.map((event) => teller.tell(event)), teller.tellExpired(Date.now())];
+      const lines = known.map((event) => printer.describe(event));
+      lines.push(printer.describeExpired(Date.now()));
       const events = known.slice(first);
-      const text = () => told.slice(first).flat();
+      const text = () => lines.slice(first).flat();
       return { json: { events }, text, names: events.map((event) => event.kind) };
     }
     const { signal } = new AbortController();
     let number = 0;
     for await (const event of followEvents(paths, signal)) {
-      const lines = teller.tell(event);
+      const lines = printer.describe(event);
       if (number >= first && (output.json || lines.length > 0))
         output.item({ ...event }, lines.join('\n'));
       number += 1;
@@ -46,31 +47,31 @@ export default class Events extends DsysCommand<typeof Events> {
 }
 
 /** An event can change several nodes. Some events change nothing that is worth a line. */
-class Teller {
+class EventPrinter {
   readonly #events: ClusterEvents;
-  readonly #picture = new Picture();
+  readonly #clusterState = new ClusterState();
 
   constructor(cluster: Cluster) {
     const { nodes, file } = cluster;
     this.#events = new ClusterEvents({ epochMs: 0, nodes });
     const { partitions } = file.settings;
     const facts = { source: 'live', cluster: file.name, epochMs: 0, partitions } as const;
-    this.#picture.apply({ t: 0, kind: 'opening', ...facts, consensus: consensusOf(cluster) });
+    this.#clusterState.apply({ t: 0, kind: 'opening', ...facts, consensus: consensusOf(cluster) });
   }
 
-  tell(event: ClusterEvent): readonly string[] {
+  describe(event: ClusterEvent): readonly string[] {
     return this.#linesOf(this.#events.translate(event));
   }
 
   /** Faults that have ended by themselves until now. */
-  tellExpired(now: number): readonly string[] {
+  describeExpired(now: number): readonly string[] {
     return this.#linesOf(this.#events.expire(now));
   }
 
   #linesOf(events: readonly TimelineEvent[]): readonly string[] {
     return events.flatMap((event) => {
-      const sentence = sentenceOf(event, this.#picture);
-      this.#picture.apply(event);
+      const sentence = sentenceOf(event, this.#clusterState);
+      this.#clusterState.apply(event);
       return sentence === null ? [] : [`${new Date(event.t).toISOString()}  ${sentence}`];
     });
   }

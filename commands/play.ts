@@ -1,16 +1,16 @@
 // `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
-import { expectAbility } from '../src/database/client/capabilities.ts';
-import type { Tell } from '../src/database/timeline/passage.ts';
+import { expectCapability } from '../src/database/client/capabilities.ts';
+import type { PassageListener } from '../src/database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { runnable } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
 import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
-import { withFreshCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
-import { Film } from '../src/lab/cluster/status/timelines.ts';
+import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
+import { TimelineCollector } from '../src/lab/cluster/status/timelines.ts';
 import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
-import { withBareStage } from '../src/lab/runs/live-system.ts';
+import { withLiveSystem } from '../src/lab/runs/live-system.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -21,7 +21,7 @@ import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
 import { askText, canAsk } from '../src/ui/terminal/prompts.ts';
 import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
-import { abilitiesFor, playScenario } from '../src/verification/scenarios/player.ts';
+import { capabilitiesFor, playScenario } from '../src/verification/scenarios/player.ts';
 import { readScenario, type Scenario } from '../src/verification/scenarios/scenario.ts';
 
 const startMsMax = 60_000;
@@ -100,34 +100,34 @@ async function play(
 ): Promise<Played> {
   const steps: string[] = [];
   const print = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
-  await using film = new Film();
+  await using collector = new TimelineCollector();
   const evidence = await withProgress(output, startMsMax, async (limit, progress) => {
-    const tell: Tell = async (passage) => {
+    const emit: PassageListener = async (passage) => {
       assertNotInterrupted(limit);
       print(passage);
-      await film.catchUp(passage);
+      await collector.catchUp(passage);
       if (passage.kind !== 'step') return;
       steps.push(passage.text);
       if (flags.step) await askText('Enter: next step', limit.signal);
     };
     const playOn = async (cluster: Cluster): Promise<Evidence> => {
-      for (const needed of scenario.steps.flatMap(abilitiesFor))
-        expectAbility(kindOf(cluster), needed);
-      if (flags.html !== undefined) await film.begin(cluster);
+      for (const needed of scenario.steps.flatMap(capabilitiesFor))
+        expectCapability(kindOf(cluster), needed);
+      if (flags.html !== undefined) await collector.begin(cluster);
       try {
         const options = { isFresh: flags.fresh };
-        return await withBareStage(
+        return await withLiveSystem(
           cluster,
-          (stage) => playScenario(scenario, stage, tell, options),
+          (system) => playScenario(scenario, system, emit, options),
           limit,
         );
       } finally {
-        if (flags.html !== undefined) await writePage(flags.html, scenario.name, film.events);
+        if (flags.html !== undefined) await writePage(flags.html, scenario.name, collector.events);
       }
     };
     if (!flags.fresh) return playOn(await openCluster(flags.name));
     const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
-    return withFreshCluster('play', wanted, { limit, progress }, playOn);
+    return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });
   return { steps, evidence };
 }

@@ -15,7 +15,7 @@ import { awaitDebugger, parseCase } from '../src/simulation/search/replay-file.t
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
-import { type ExplainedRun, runWithStory } from '../src/ui/cli/simulation/explain.ts';
+import { type ExplainedRun, runWithEventLog } from '../src/ui/cli/simulation/explain.ts';
 import { replayCase, shownCase } from '../src/ui/cli/simulation/program.ts';
 import { runPlan } from '../src/ui/cli/simulation/run.ts';
 import { pageFlag, viewerFlags, withPage } from '../src/ui/cli/viewer.ts';
@@ -76,7 +76,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
     if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });
     if (port !== null) awaitDebugger(port);
     const startedAt = performance.now();
-    const run = await runWithStory(plan, { trace: flags.trace ?? null });
+    const run = await runWithEventLog(plan, { trace: flags.trace ?? null });
     const elapsedMs = performance.now() - startedAt;
     const shown = shownReplay({ file, about, before, plan, run, elapsedMs });
     return withPage(shown, () => eventsOf(plan), flags, output);

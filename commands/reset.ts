@@ -1,6 +1,6 @@
 // `dsys reset`: deletes all keys of a running cluster after a confirmation.
 
-import { can, expectAbility } from '../src/database/client/capabilities.ts';
+import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
 import { runnable } from '../src/foundation/invocation.ts';
 import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
@@ -33,7 +33,7 @@ export default class Reset extends DsysCommand<typeof Reset> {
   async execute({ flags, output }: Input<typeof Reset>): Promise<Shown> {
     const cluster = await openCluster(flags.name);
     const { name } = cluster.paths;
-    expectAbility(kindOf(cluster), 'emptying');
+    expectCapability(kindOf(cluster), 'emptying');
     const question = `delete all keys of cluster ${name}?`;
     if (!flags.yes) await confirmOrRefuse(question, dsys`reset --name ${name} --yes`);
     const keys = await withConnection(cluster, deleteAllKeys);

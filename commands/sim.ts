@@ -4,15 +4,20 @@
 import { adviceText } from '../src/foundation/errors.ts';
 import { expectDirectory } from '../src/lab/cluster/lifecycle/up-plan.ts';
 import { TimelineObserver } from '../src/simulation/cluster/observers/timeline.ts';
-import { drawAnyPlan, membersDrawn } from '../src/simulation/cluster/plans/generate-plan.ts';
+import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
 import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
-import { holesIn, summaryOf, type Totals, totalsOf } from '../src/simulation/cluster/run-totals.ts';
+import {
+  summaryOf,
+  type Totals,
+  totalsOf,
+  uncoveredEvents,
+} from '../src/simulation/cluster/run-totals.ts';
 import { planOf, simulateScript } from '../src/simulation/cluster/simulated-system.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { type Explained, explainFailures } from '../src/ui/cli/simulation/explain.ts';
-import { drawOf, requestOf, type SimRequest } from '../src/ui/cli/simulation/request.ts';
+import { generatorOf, requestOf, type SimRequest } from '../src/ui/cli/simulation/request.ts';
 import { runPlan, runSeeds, serveWorker } from '../src/ui/cli/simulation/run.ts';
 import { type GivenScript, readScript, shownScript } from '../src/ui/cli/simulation/script.ts';
 import {
@@ -42,7 +47,7 @@ export default class Sim extends DsysCommand<typeof Sim> {
       description: 'duration of the faults in ticks of 10 ms (default 3000)',
       ...ticksRange,
     })(),
-    members: Flags.option({ options: membersDrawn })({
+    members: Flags.option({ options: memberModes })({
       description: 'fixed: no node joins, leaves or is replaced',
       default: 'drawn' as const,
     }),
@@ -100,7 +105,7 @@ export default class Sim extends DsysCommand<typeof Sim> {
 
   async execute({ flags, output }: Input<typeof Sim>): Promise<Shown> {
     if (flags['as-worker']) {
-      await serveWorker(drawOf(flags), output);
+      await serveWorker(generatorOf(flags), output);
       return nothing;
     }
     const request = requestOf(flags);
@@ -140,8 +145,8 @@ function shownSim(result: SimResult): Shown {
       simulatedMs,
       elapsedMs: Math.round(elapsedMs),
       coverage,
-      uncovered: holesIn(coverage),
-      ...drawnFor(request),
+      uncovered: uncoveredEvents(coverage),
+      ...generatedPlanOf(request),
     },
     text: () => textOf(result),
     names: failures.map(({ seed }) => seed),
@@ -150,8 +155,8 @@ function shownSim(result: SimResult): Shown {
 }
 
 /** The plan, if there is only one seed. */
-function drawnFor({ seeds: [seed = '', ...others], draw }: SimRequest): object {
-  return others.length > 0 ? {} : { plan: summaryOf(drawAnyPlan(seed, draw)) };
+function generatedPlanOf({ seeds: [seed = '', ...others], generator }: SimRequest): object {
+  return others.length > 0 ? {} : { plan: summaryOf(generateAnyPlan(seed, generator)) };
 }
 
 function failureJson({ commands, sizes, shrunk: _words, ...facts }: Explained): object {
@@ -161,7 +166,7 @@ function failureJson({ commands, sizes, shrunk: _words, ...facts }: Explained): 
 function textOf({ totals, elapsedMs, failures, request }: SimResult): readonly string[] {
   const palette = paletteFor(process.stdout);
   const { ticks, simulatedMs, traceHash, coverage } = totals;
-  const uncovered = holesIn(coverage);
+  const uncovered = uncoveredEvents(coverage);
   const hole = `! ${count(uncovered.length, 'expected event')} never happened`;
   const coverageShown = [
     ...coverageLines({ coverage, uncovered }, palette),
@@ -191,17 +196,17 @@ function verdictLine(
 
 /** Shows a simulated run as a page, or writes it to a file. */
 async function showRun(
-  { seeds: [seed = ''], draw }: SimRequest,
+  { seeds: [seed = ''], generator }: SimRequest,
   script: GivenScript | null,
   flags: FlagsOf<typeof Sim>,
   output: Output,
 ): Promise<Shown> {
-  const plan = script === null ? drawAnyPlan(seed, draw) : planOf(script, seed);
+  const plan = script === null ? generateAnyPlan(seed, generator) : planOf(script, seed);
   const timeline = new TimelineObserver(plan);
   output.note(`simulating seed ${seed}`);
   const { failure, ticks, traceHash } = await (script === null
     ? runPlan(plan, { observers: [timeline] })
-    : simulateScript(script, seed, timeline.tell, timeline));
+    : simulateScript(script, seed, timeline.emit, timeline));
   const { events } = timeline;
   const text =
     failure === null ? 'all guarantees hold' : `${failure.invariant}: ${failure.message}`;

@@ -8,8 +8,12 @@ import { runnable } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
 import { languages, writeStarter } from '../src/lab/maelstrom/starters.ts';
-import type { TrialPlan } from '../src/lab/maelstrom/test-run.ts';
-import { type ExerciseName, exercises, topologies } from '../src/lab/maelstrom/workloads.ts';
+import type { TestPlan } from '../src/lab/maelstrom/test-run.ts';
+import {
+  type MaelstromWorkloadName,
+  maelstromWorkloads,
+  topologies,
+} from '../src/lab/maelstrom/workloads.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import {
@@ -28,15 +32,15 @@ import type { Shown } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
 import {
-  type Disturbance,
-  disturbances,
-  parseDisturbances,
+  parseFaultKinds,
+  type RandomFaultKind,
+  randomFaultKinds,
 } from '../src/verification/faults/generate-faults.ts';
 
-const workloads = Object.keys(exercises) as readonly ExerciseName[];
+const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
 /** A program reads its clock and writes its files without asking dsys. */
-const inside: readonly Disturbance[] = ['skew', 'power-cut', 'disk-slow', 'disk-full'];
-const possible = disturbances.filter((kind) => !inside.includes(kind));
+const inside: readonly RandomFaultKind[] = ['skew', 'power-cut', 'disk-slow', 'disk-full'];
+const possible = randomFaultKinds.filter((kind) => !inside.includes(kind));
 /** A program can survive these without a disk, and without looking for duplicates. */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
@@ -138,8 +142,8 @@ export default class Test extends DsysCommand<typeof Test> {
       const { shownSearch } = await import('../src/ui/cli/simulation/program.ts');
       return shownSearch(plan, flags.seeds ?? (flags.seed === undefined ? 100 : 1), flags, output);
     }
-    const { shownTrial } = await import('../src/ui/cli/test-run.ts');
-    return shownTrial(plan, flags, output);
+    const { shownTestRun } = await import('../src/ui/cli/test-run.ts');
+    return shownTestRun(plan, flags, output);
   }
 }
 
@@ -180,7 +184,7 @@ function availabilityOf(text: string): number {
   throw usage(`${JSON.stringify(text)} is not a share`, 'use total, or a number such as 0.95');
 }
 
-type Target = Pick<TrialPlan, 'workload' | 'command'>;
+type Target = Pick<TestPlan, 'workload' | 'command'>;
 
 /** With --bin, the words are the arguments of the program. */
 function targetOf(words: readonly string[], { workload, bin }: FlagsOf<typeof Test>): Target {
@@ -196,7 +200,7 @@ function targetOf(words: readonly string[], { workload, bin }: FlagsOf<typeof Te
   );
 }
 
-function workloadOf(word: string | undefined): ExerciseName {
+function workloadOf(word: string | undefined): MaelstromWorkloadName {
   const found = workloads.find((name) => name === word);
   if (found !== undefined) return found;
   const all = advice`use one of ${workloads.join(', ')}; or begin with ${dsys`test --new python`}`;
@@ -208,7 +212,7 @@ function workloadOf(word: string | undefined): ExerciseName {
   );
 }
 
-function planOf(target: Target, flags: FlagsOf<typeof Test>): TrialPlan {
+function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   const isMaelstrom = usesMaelstromFlags(flags);
   const meanMs = latencyOf(flags.latency ?? '0', isMaelstrom);
   const own = { timeMs: 10_000, rate: 100, clientsPerNode: 2, timeoutMs: 1000 + 10 * meanMs };
@@ -238,9 +242,9 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TrialPlan {
   };
 }
 
-function faultsOf(text: string): readonly Disturbance[] {
+function faultsOf(text: string): readonly RandomFaultKind[] {
   if (text === 'none') return [];
-  const faults = text === 'all' ? possible : parseDisturbances(text);
+  const faults = text === 'all' ? possible : parseFaultKinds(text);
   const impossible = faults.find((kind) => inside.includes(kind));
   if (impossible === undefined) return faults;
   throw new DsysError({

@@ -72,8 +72,8 @@ async function eventsOf(
   run: string | undefined,
   name: string | undefined,
 ): Promise<readonly TimelineEvent[]> {
-  const { pastOf } = await import('../src/lab/cluster/status/timelines.ts');
-  if (run === undefined) return pastOf(await openCluster(name));
+  const { pastEventsOf } = await import('../src/lab/cluster/status/timelines.ts');
+  if (run === undefined) return pastEventsOf(await openCluster(name));
   const { findHistory } = await import('../src/lab/runs/history-file.ts');
   const { recordedTimeline } = await import('../src/lab/runs/run-timeline.ts');
   return recordedTimeline(await findHistory(run, name)).events;

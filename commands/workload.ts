@@ -12,7 +12,7 @@ import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
 import { countsText } from '../src/verification/checkers/evidence.ts';
-import { disturbances, parseDisturbances } from '../src/verification/faults/generate-faults.ts';
+import { parseFaultKinds, randomFaultKinds } from '../src/verification/faults/generate-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const timeMsDefault = 10_000;
@@ -38,7 +38,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
     time: durationFlag({ description: 'duration (default 10s)' }),
     consistency: consistencyFlag(),
     faults: Flags.string({
-      description: `random faults: all, or some of ${disturbances.join(',')}`,
+      description: `random faults: all, or some of ${randomFaultKinds.join(',')}`,
       helpValue: 'KINDS',
     }),
     seed: Flags.string({ description: 'seed for operations and faults' }),
@@ -55,7 +55,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
       clients: flags.clients,
       timeMs: flags.time ?? timeMsDefault,
       consistency: flags.consistency,
-      faults: parseDisturbances(flags.faults),
+      faults: parseFaultKinds(flags.faults),
       seed: flags.seed ?? String(freshSeed()),
     };
     const cluster = await openCluster(flags.name);

@@ -1,4 +1,4 @@
-// Property-based tests draw the same examples in every run. FAST_CHECK_SEED=N draws others.
+// Property-based tests generate the same examples in every run. FAST_CHECK_SEED=N generates others.
 
 import fc from 'fast-check';
 

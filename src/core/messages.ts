@@ -70,7 +70,7 @@ export interface AnnounceStart {
 }
 
 /** A message between failure detectors. */
-export interface MembershipNews {
+export interface MembershipEnvelope {
   readonly kind: 'membership';
   readonly message: MembershipMessage;
 }
@@ -94,7 +94,7 @@ export interface AddressBook {
 export interface AskStanding {
   readonly kind: 'ask-standing';
   readonly group: GroupId;
-  /** Unique for the sender's process. Only the answer to the last question counts. */
+  /** Unique for the sender's process. Only the response to the last question counts. */
   readonly question: number;
 }
 
@@ -145,7 +145,7 @@ export interface ReportReleased {
 }
 
 /** Sent to the leader of `group`. Another replica that receives it passes it on once. */
-export interface TransactionMail {
+export interface TransactionEnvelope {
   readonly kind: 'transaction';
   readonly group: GroupId;
   readonly message: TransactionMessage;
@@ -153,7 +153,7 @@ export interface TransactionMail {
 }
 
 /** Between the nodes of a PBFT cluster, which send no other messages. */
-export interface PbftMail {
+export interface PbftEnvelope {
   readonly kind: 'pbft';
   readonly message: PbftMessage;
 }
@@ -166,15 +166,15 @@ export type PeerMessage =
   | ProposeMerge
   | ProposeWatermark
   | AnnounceStart
-  | MembershipNews
+  | MembershipEnvelope
   | AddressBook
   | AskStanding
   | NotAMember
   | AskRelease
   | Released
   | ReportReleased
-  | TransactionMail
-  | PbftMail;
+  | TransactionEnvelope
+  | PbftEnvelope;
 
 export interface PeerEnvelope {
   readonly to: NodeId;

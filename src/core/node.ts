@@ -217,7 +217,7 @@ export class Node {
     return this.#touched.size > 0 || !isQuiet || this.#rebalancer.hasNews;
   }
 
-  /** The number of requests that wait for an answer. */
+  /** The number of requests that wait for a response. */
   get openCalls(): number {
     return this.#parts.calls.open;
   }
@@ -243,7 +243,7 @@ export class Node {
     return this.#rebalancer.isRemoved;
   }
 
-  /** The answer to the query `status`. */
+  /** The response to the query `status`. */
   status(): NodeStatus {
     return this.#status.status();
   }

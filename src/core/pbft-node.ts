@@ -1,6 +1,6 @@
 // A node of a PBFT cluster as one machine without I/O. It has the same contract as the node of a Raft cluster
 // (contract.ts), so hosts, faults and the simulator drive both alike, but it consists of other parts: one
-// order for all keys, fixed members, and an answer from every node instead of one from a leader
+// order for all keys, fixed members, and a response from every node instead of one from a leader
 // (docs/internals/decisions/013).
 //
 //   request ─► pbft: a place in the order ─► execute on the partition ─► answer from every node
@@ -8,10 +8,10 @@
 
 import {
   executeOrdered,
-  faultInOrdered,
   onlyPartition,
   type PbftReplica,
   PbftStatusQueries,
+  validateOrdered,
 } from './calls/pbft-calls.ts';
 import { clientClockAhead } from './calls/writes.ts';
 import type { Input, NodeOptions, Ready } from './contract.ts';
@@ -117,7 +117,7 @@ export class PbftNode {
       seals,
       // With twice the margin, honest nodes agree although their clocks differ.
       mayBeOrdered: (request) =>
-        faultInOrdered(request) === null &&
+        validateOrdered(request) === null &&
         seals.isAuthentic(request) &&
         this.#isInTime(request, 2 * limits.issuedAheadMsMax),
       rows,
@@ -278,7 +278,7 @@ export class PbftNode {
 
   #refusalOf(request: Request): Result | null {
     const isAuthentic = this.#options.seals.isAuthentic(request);
-    const message = faultInOrdered(request) ?? (isAuthentic ? null : 'the request is not signed');
+    const message = validateOrdered(request) ?? (isAuthentic ? null : 'the request is not signed');
     const facts = { effect: 'none', reach: nowhere } as const;
     if (message !== null) return refuse({ reason: 'invalid', message, ...facts });
     const isInTime = this.#isInTime(request, limits.issuedAheadMsMax);
@@ -405,7 +405,7 @@ export class PbftNode {
   }
 }
 
-/** The size of the values in an answer. */
+/** The size of the values in a response. */
 function bytesOf(result: Result): number {
   if (result.kind === 'read') return result.value?.length ?? 0;
   if (result.kind !== 'scanned') return 0;

@@ -10,25 +10,32 @@ import type { LiveEffect } from '../database/faults/fault.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
 
 /** `cut-power`: everything that is not synced is lost. */
-export type StageAction = 'kill' | 'cut-power' | 'stop' | 'start' | 'restart' | 'pause' | 'resume';
+export type ProcessAction =
+  | 'kill'
+  | 'cut-power'
+  | 'stop'
+  | 'start'
+  | 'restart'
+  | 'pause'
+  | 'resume';
 
 /** What random faults need: nodes that can be broken, whatever they do. */
-export interface BareStage {
+export interface SystemUnderTest {
   /** Absent: dsys cannot ask the nodes anything, so it knows no leader. */
   readonly db?: Db;
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
-  /** The nodes that are ready, on a stage without `db`. */
+  /** The nodes that are ready, on a system under test without `db`. */
   ready?(): Promise<readonly string[]>;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
   /** Resolves when the effect can be seen. `all`: every node to which the action applies. */
-  act(action: StageAction, node: string): Promise<void>;
+  act(action: ProcessAction, node: string): Promise<void>;
   /** Returns what ends the fault. With `forMs`, it ends by itself if nobody does. */
-  disturb(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
+  inject(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
   /** Ends all faults. */
   heal(): Promise<void>;
-  /** False if a fault that `disturb` has started has met no traffic so far. */
+  /** False if a fault that `inject` has started has met no traffic so far. */
   hasHit?(effect: LiveEffect): boolean;
   /** Why the faults so far may have missed their target, in sentences. */
   warnings?(): readonly string[];
@@ -36,52 +43,52 @@ export interface BareStage {
 
 /**
  * The nodes of a store confirm each fault, and never stop sending to each other. So a fault takes effect
- * unless it needs a link and there is only one node, or the stage has seen that it missed.
+ * unless it needs a link and there is only one node, or the system under test has seen that it missed.
  */
-export function tookEffect(stage: BareStage, effect: LiveEffect): boolean {
-  return (stage.nodes.length > 1 || !needsLink(effect)) && (stage.hasHit?.(effect) ?? true);
+export function tookEffect(system: SystemUnderTest, effect: LiveEffect): boolean {
+  return (system.nodes.length > 1 || !needsLink(effect)) && (system.hasHit?.(effect) ?? true);
 }
 
 export function needsLink(effect: LiveEffect): boolean {
   return 'from' in effect || effect.kind === 'partition' || effect.kind === 'isolate';
 }
 
-/** A stage whose nodes are a store. */
-export interface Stage extends BareStage {
+/** A system under test whose nodes are a store. */
+export interface StoreUnderTest extends SystemUnderTest {
   readonly db: Db;
-  /** Another client, which has not seen what the others did. It is closed with the stage. */
+  /** Another client, which has not seen what the others did. It is closed with the system under test. */
   connect(): Promise<Db>;
   /** Adds a node. Resolves when it has its replicas. */
   join(node: string): Promise<void>;
 }
 
 /** For steps that need a store. Whoever plays them has checked that there is one. */
-export function storeOf(stage: BareStage): Stage {
-  assert(stage.db !== undefined, 'this step needs a store');
-  return stage as Stage;
+export function storeOf(system: SystemUnderTest): StoreUnderTest {
+  assert(system.db !== undefined, 'this step needs a store');
+  return system as StoreUnderTest;
 }
 
 const retryMs = 50;
 
 /** Returns the first result that is good, or the last one when `ms` have passed. */
 export async function repeatUntil<Result>(
-  stage: BareStage,
+  system: SystemUnderTest,
   ms: number,
   work: () => Promise<Result>,
   isGood: (result: Result) => boolean,
 ): Promise<Result> {
-  const endMs = stage.nowMs() + ms;
+  const endMs = system.nowMs() + ms;
   for (;;) {
     const result = await work();
-    if (isGood(result) || stage.nowMs() >= endMs) return result;
-    await stage.sleep(retryMs);
+    if (isGood(result) || system.nowMs() >= endMs) return result;
+    await system.sleep(retryMs);
   }
 }
 
 /** What the nodes that answer say about their part in the control group. */
 export async function controlStatuses({
   db,
-}: BareStage): Promise<ReadonlyMap<string, GroupStatus>> {
+}: SystemUnderTest): Promise<ReadonlyMap<string, GroupStatus>> {
   const statuses = ((await db?.status({ timeoutMs: 500 })) ?? []).flatMap((answer) => {
     const control = answer.ok ? answer.answer.groups.find(({ group }) => group === 0) : undefined;
     return control === undefined ? [] : [[answer.node, control] as const];
@@ -90,28 +97,28 @@ export async function controlStatuses({
 }
 
 /** The leader of the control group, by its own account; the latest one if there are two. */
-export async function leaderOf(stage: BareStage): Promise<string | null> {
-  const claims = [...(await controlStatuses(stage))].filter(([, { role }]) => role === 'leader');
+export async function leaderOf(system: SystemUnderTest): Promise<string | null> {
+  const claims = [...(await controlStatuses(system))].filter(([, { role }]) => role === 'leader');
   return claims.sort(([, a], [, b]) => b.term - a.term)[0]?.[0] ?? null;
 }
 
-export async function answering(stage: BareStage): Promise<readonly string[]> {
-  if (stage.db === undefined) return stage.ready?.() ?? stage.nodes;
-  const answers = await stage.db.status({ timeoutMs: 1000 });
+export async function respondingNodes(system: SystemUnderTest): Promise<readonly string[]> {
+  if (system.db === undefined) return system.ready?.() ?? system.nodes;
+  const answers = await system.db.status({ timeoutMs: 1000 });
   return answers.filter(({ ok }) => ok).map(({ node }) => node);
 }
 
 /** The replicas of all partitions, beginning with partition 1. */
-export async function placementOf({ db }: Stage): Promise<readonly (readonly string[])[]> {
+export async function placementOf({ db }: StoreUnderTest): Promise<readonly (readonly string[])[]> {
   const { row } = await db.control({ timeoutMs: 5000 });
   return row.placement.slice(1);
 }
 
 export async function placeOf(
-  stage: Stage,
+  system: StoreUnderTest,
   key: string,
 ): Promise<{ readonly partition: number; readonly replicas: readonly string[] }> {
-  const placement = await placementOf(stage);
+  const placement = await placementOf(system);
   const partition = groupOfKey(key, placement.length);
   return { partition, replicas: [...(placement[partition - 1] ?? [])].sort() };
 }
@@ -124,17 +131,19 @@ export function isGoal(word: string): word is Goal {
 }
 
 /** What is missing until the goal is reached; empty when it is. */
-export async function missingFor(stage: BareStage, goal: Goal): Promise<string> {
-  if (goal === 'leader') return (await leaderOf(stage)) === null ? 'there is no leader' : '';
+export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promise<string> {
+  if (goal === 'leader') return (await leaderOf(system)) === null ? 'there is no leader' : '';
   if (goal === 'all-up')
-    return (await answering(stage)).length < stage.nodes.length ? 'a node does not answer' : '';
-  const store = storeOf(stage);
+    return (await respondingNodes(system)).length < system.nodes.length
+      ? 'a node does not answer'
+      : '';
+  const store = storeOf(system);
   // In this order: a write that is merged in between could be missing on a replica.
   if ((await pendingWrites(store)) > 0) return 'writes at `one` are not merged yet';
   return disagreement(await store.db.hashes({ timeoutMs: 1000 }));
 }
 
-async function pendingWrites({ db }: Stage): Promise<number> {
+async function pendingWrites({ db }: StoreUnderTest): Promise<number> {
   const answers = await db.status({ timeoutMs: 1000 });
   return answers.reduce((sum, each) => sum + (each.ok ? each.answer.pendingOneWrites : 0), 0);
 }

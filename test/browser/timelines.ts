@@ -6,7 +6,7 @@ import type { Fault } from '../../src/database/faults/fault.ts';
 import type { OperationEvent, TimelineEvent } from '../../src/database/timeline/event.ts';
 import { Quota } from '../../src/database/timeline/operations.ts';
 import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
-import { drawPlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../src/simulation/cluster/simulator.ts';
 
 const nodes = (...numbers: readonly number[]) => numbers.map((id) => nodeId(`node${id}`));
@@ -37,7 +37,7 @@ const faults: readonly Fault[] = [
 
 /** The leader is killed, and the next one is separated from the majority. */
 export async function simulatedStory(): Promise<readonly TimelineEvent[]> {
-  const drawn = drawPlan('story', { nodes: 5, ticks: 3000, members: 'fixed' });
+  const drawn = generatePlan('story', { nodes: 5, ticks: 3000, members: 'fixed' });
   const plan = {
     ...drawn,
     partitions: 8,

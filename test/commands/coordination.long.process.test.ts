@@ -206,7 +206,7 @@ describe('watch', () => {
   });
 });
 
-describe('a value with a time limit', () => {
+describe('a value with a TTL', () => {
   it('is deleted on all nodes', async () => {
     expect((await lab.run(['put', 'token', 'x', '--ttl', '300ms'])).code).toBe(0);
     await vi.waitFor(async () => expect((await lab.run(['get', 'token'])).code).toBe(4), patiently);

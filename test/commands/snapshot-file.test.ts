@@ -1,4 +1,4 @@
-// Tests snapshot files that come from elsewhere: other spellings are accepted, mistakes name their line.
+// Tests snapshot files that come from elsewhere: other spellings are accepted, errors name their line.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -61,7 +61,7 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
   expect(siblings.map(({ text }) => text).sort()).toEqual(['pears', 'plums']);
 });
 
-test('mistakes are explained', async () => {
+test('errors are explained', async () => {
   expect(await lab.run(['snapshot', 'save', 'prepared'])).toMatchObject({
     code: 5,
     stderr: expect.stringContaining('dsys snapshot rm prepared'),

@@ -51,7 +51,7 @@ describe('dsys explain', () => {
 });
 
 describe('a transaction whose outcome does not arrive', () => {
-  it('is named as the cause when a write of its key gets no answer', async () => {
+  it('is named as the cause when a write of its key gets no response', async () => {
     for (const node of ['node1', 'node2', 'node3'])
       expect((await lab.run(['drop', node, '--kind', 'resolve'])).code).toBe(0);
     const keys = Array.from({ length: 12 }, (_, at) => `t${at}`);

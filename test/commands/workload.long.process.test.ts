@@ -55,7 +55,7 @@ describe('dsys workload', () => {
   });
 });
 
-it('dsys record judges what people do', async () => {
+it('dsys record checks what people do', async () => {
   await lab.run(['record', 'on']);
   await lab.run(['put', 'a', '1']);
   await lab.run(['put', 'a', '2']);

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { InvariantName } from '../../src/simulation/cluster/outcome.ts';
-import type { DrawOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import type { GeneratorOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
 
 /** The content of the file. Source text is a list of lines. */
 interface BugFile {
@@ -14,7 +14,7 @@ interface BugFile {
    * The section of a paper, a public report, or a page in docs/ that describes the violated rule.
    */
   readonly source: string;
-  readonly consensus?: DrawOptions['consensus'];
+  readonly consensus?: GeneratorOptions['consensus'];
   readonly firstSeed?: number;
   readonly file: string;
   readonly replace: readonly string[];
@@ -28,7 +28,7 @@ export interface Bug {
   readonly story: string;
   readonly source: string;
   /** The clusters in which the bug can be found. Default: Raft. */
-  readonly consensus?: DrawOptions['consensus'];
+  readonly consensus?: GeneratorOptions['consensus'];
   /** The pinned seed, which finds the bug. Default: 1. */
   readonly firstSeed?: number;
   /** Relative to the root of the repository. */

@@ -11,7 +11,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { DrawOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import type { GeneratorOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';
@@ -42,8 +42,8 @@ const isMeasurement = start !== null && !flags.pin;
 const usualSeeds = flags.pin ? '200' : isMeasurement ? '50' : '1';
 const seedCount = positiveInteger('seeds', flags.seeds ?? usualSeeds);
 
-/** What the simulator draws to find the bug. */
-function optionsFor({ consensus }: Bug): DrawOptions {
+/** What the simulator generates to find the bug. */
+function optionsFor({ consensus }: Bug): GeneratorOptions {
   return consensus === undefined ? {} : { consensus };
 }
 
@@ -57,7 +57,7 @@ class RunsWithoutBug {
   }
 
   /** Returns the failure of the seed, or null. */
-  run(seed: number, options: DrawOptions): Promise<FoundFailure | null> {
+  run(seed: number, options: GeneratorOptions): Promise<FoundFailure | null> {
     const name = `${options.consensus} ${seed}`;
     const known = this.#runs.get(name);
     if (known !== undefined) return known;

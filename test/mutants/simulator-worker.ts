@@ -3,13 +3,16 @@
 
 import { parentPort } from 'node:worker_threads';
 import type { Failure } from '../../src/simulation/cluster/outcome.ts';
-import { type DrawOptions, drawAnyPlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
+import {
+  type GeneratorOptions,
+  generateAnyPlan,
+} from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../src/simulation/cluster/simulator.ts';
 
 /** What the worker is asked to run. */
 export interface SeedsRequest {
   readonly seeds: readonly number[];
-  readonly options: DrawOptions;
+  readonly options: GeneratorOptions;
 }
 
 /** The result of one seed. */
@@ -20,7 +23,7 @@ export interface SeedResult {
 
 parentPort?.on('message', async ({ seeds, options }: SeedsRequest) => {
   for (const seed of seeds) {
-    const { failure } = await simulate(drawAnyPlan(String(seed), options));
+    const { failure } = await simulate(generateAnyPlan(String(seed), options));
     parentPort?.postMessage({ seed, failure } satisfies SeedResult);
     if (failure !== null) return;
   }

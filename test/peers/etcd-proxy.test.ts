@@ -40,7 +40,7 @@ async function metric(address: string, name: string, label = ''): Promise<number
   return found.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 }
 
-test('etcd as a foreign program is split, slowed and killed, and judged valid', async () => {
+test('etcd as a foreign program is split, slowed and killed, and checked valid', async () => {
   const flags = ['--json', '--timeout', '200s', '--ready', 'GET /health'];
   const running = lab.start(['run', ...flags, '--', ...etcd.split(/\s+/)]);
   onTestFinished(() => void running.kill('SIGKILL'));
@@ -126,7 +126,7 @@ test('no message crosses a cut in either direction, by the counters of etcd itse
   expect(after.outward).toBeGreaterThan(before.outward);
 });
 
-test('a workload with splits is judged valid', async () => {
+test('a workload with splits is checked valid', async () => {
   expect(await lab.up('--engine', 'etcd')).toMatchObject({ code: 0 });
   const run = ['workload', 'register', '--faults', 'partition', '--time', '5s'];
   const { code, json } = await lab.json(run);

@@ -1,4 +1,4 @@
-// Commands on etcd: a cluster of `dsys up --engine etcd` is broken and judged, others are attached,
+// Commands on etcd: a cluster of `dsys up --engine etcd` is broken and checked, others are attached,
 // copied and exported. Needs `etcd` and `openssl` on PATH.
 
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -38,7 +38,7 @@ function startEtcd(flags: readonly string[]): void {
   });
 }
 
-test('a workload with faults is judged valid', async () => {
+test('a workload with faults is checked valid', async () => {
   const run = ['workload', 'register', '--faults', 'kill,pause', '--time', '10s'];
   expect(await lab.run(run)).toMatchObject({ code: 0 });
   expect((await lab.run(['check'])).stdout).toMatch(/^VALID/);

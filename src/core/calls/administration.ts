@@ -197,7 +197,7 @@ export class Leases {
     const holder = () => this.#locks?.holderOf(name) ?? null;
     const isOver = () => after === null || (holder()?.token ?? 0) !== after;
     const answer = (): Result => ({ kind: 'holder', holder: holder() });
-    // Confirmed, so that the answer is not older than the question.
+    // Confirmed, so that the response is not older than the question.
     const next = () => this.#reads.ask({ call, replica, writers: () => [], answer });
     // Nothing has changed.
     const atDeadline = () => this.#calls.answer(call, answer());

@@ -21,7 +21,7 @@ import type { Outbox } from '../replicas/durability.ts';
 import { describeReach, hasQuorum, type Liveness, nameOf, reachOf } from '../replicas/liveness.ts';
 import type { Replica } from '../replicas/replica.ts';
 
-/** Who receives the answer: a client, or the node that forwarded the request. */
+/** Who receives the response: a client, or the node that forwarded the request. */
 export type Caller =
   | { readonly kind: 'client'; readonly connection: ConnectionId }
   | { readonly kind: 'node'; readonly node: NodeId };
@@ -39,7 +39,7 @@ interface News {
   readonly disk: undefined;
   /** The round of heartbeats `id` has confirmed that this node led at this index; null: it has not. */
   readonly confirmation: LogIndex | null;
-  /** The index of a confirmed read is applied, and so are the transactions that change its answer. */
+  /** The index of a confirmed read is applied, and so are the transactions that change its response. */
   readonly state: undefined;
   /** Every replica has applied a write. */
   readonly copies: undefined;
@@ -144,7 +144,7 @@ const endings: { readonly [Each in Event]: Ending } = {
 /** What an applied entry, or a snapshot, may have brought. */
 const stateEvents = ['state', 'key', 'turn', 'change', 'holder'] as const;
 /**
- * What the Raft machine has begun goes on when the caller has its answer: with consistency `all`, the other
+ * What the Raft machine has begun goes on when the caller has its response: with consistency `all`, the other
  * replicas are told at once what is committed.
  */
 const raftEvents: ReadonlySet<Event> = new Set(['entry', 'confirmation', 'state']);
@@ -244,7 +244,7 @@ export class Calls {
     return call;
   }
 
-  /** Only the first answer counts: several events may settle the same call. */
+  /** Only the first response counts: several events may settle the same call. */
   answer(call: Call, result: Result): void {
     if (call.answered) return;
     call.answered = true;
@@ -458,7 +458,7 @@ export class Calls {
   /**
    * After an idle or paused period a node counts many ticks at once. They passed before it read the
    * newest requests, so only the last tick counts against their deadlines. A busy node counts few at once.
-   * Then deadlines may be a little early, so that the client still waits for the answer.
+   * Then deadlines may be a little early, so that the client still waits for the response.
    */
   #extendRecent(ticks: number): void {
     const recent = this.#recent;

@@ -21,7 +21,7 @@ const idsPerIncarnation = 2 ** 32;
 interface Forwarded {
   readonly call: Call;
   readonly route: Route;
-  /** One id per attempt, so that an answer tells the outcome of that attempt. */
+  /** One id per attempt, so that a response tells the outcome of that attempt. */
   readonly ids: number[];
   /** The attempt that is waited for; null while no leader is known. */
   current: { readonly id: number; readonly target: NodeId } | null;
@@ -42,7 +42,7 @@ export class Forwarding {
   readonly #options: ForwardingOptions;
   readonly #forwarded = new Set<Forwarded>();
   readonly #byId = new Map<number, Forwarded>();
-  /** Unique across restarts: a late answer to an earlier process must not match a new attempt. */
+  /** Unique across restarts: a late response to an earlier process must not match a new attempt. */
   #nextId: number;
   #ticks = 0;
 

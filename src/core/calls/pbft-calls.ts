@@ -19,7 +19,7 @@ import { nowhere, type RefusalFacts, refuse } from '../model/refusal.ts';
 import type { GroupStatus, NodeStatus } from '../model/status.ts';
 import type { PbftView } from '../pbft/contract.ts';
 import { readResult } from './reads.ts';
-import { faultIn } from './router.ts';
+import { validateRequest } from './router.ts';
 import { refusalOf } from './writes.ts';
 
 interface PbftFacts {
@@ -196,14 +196,14 @@ function leaderOf({ view }: PbftFacts): NodeId | null {
 export const onlyPartition = groupId(1);
 
 /** What is wrong with the request; null: nothing. */
-export function faultInOrdered(request: Request): string | null {
+export function validateOrdered(request: Request): string | null {
   const { operation, consistency, fence } = request;
   if (!isOf(operation, 'read', 'write') || operation.kind === 'conflicts')
     return `a PBFT cluster does not support ${operation.kind}`;
   const hasTimeLimit = operation.kind === 'put' && operation.ttlMs !== undefined;
   if (consistency !== 'quorum' || fence !== undefined || hasTimeLimit)
     return 'a PBFT cluster supports only the consistency level quorum, without locks and time limits';
-  return faultIn(request, operation, { partitions: 1, groupOf: () => onlyPartition });
+  return validateRequest(request, operation, { partitions: 1, groupOf: () => onlyPartition });
 }
 
 interface ExecutionOptions {
@@ -219,7 +219,7 @@ interface ExecutionOptions {
  */
 export function executeOrdered(request: Request, options: ExecutionOptions): Result {
   const { partition, self: via } = options;
-  const fault = faultInOrdered(request);
+  const fault = validateOrdered(request);
   if (fault !== null) return refused({ reason: 'invalid', message: fault });
   const { operation } = request;
   switch (operation.kind) {

@@ -28,7 +28,7 @@ interface Question {
   readonly call: Call;
   readonly replica: Replica;
   readonly answer: () => Result;
-  /** The transactions that may be about to change the answer. */
+  /** The transactions that may be about to change the response. */
   readonly writers: () => readonly string[];
 }
 

@@ -184,7 +184,7 @@ export class Router {
   #faultOf(request: Request, operation: GroupOperation) {
     const { partitions, replicas } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
-    const fault = faultIn(request, operation, { partitions, groupOf });
+    const fault = validateRequest(request, operation, { partitions, groupOf });
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
     const level = replicas.controlRow?.featureLevel ?? 0;
     if (!needsCoordination(request) || hasFeature(level, 'coordination')) return null;
@@ -207,7 +207,7 @@ interface Partitioning {
  * What is wrong with a request itself. The client library checks the same before it sends anything; these
  * checks protect the log from other clients. null: nothing is wrong.
  */
-export function faultIn(
+export function validateRequest(
   request: Request,
   operation: GroupOperation,
   partitioning: Partitioning,

@@ -144,7 +144,7 @@ export class StatusQueries {
   }
 }
 
-/** A joining node knows no members yet; a client would believe an answer without any. */
+/** A joining node knows no members yet; a client would believe a response without any. */
 function notJoinedYet(): Result {
   const message = 'this node is joining and has not heard from the control group yet';
   return refuse({ reason: 'unavailable', effect: 'none', message, reach: nowhere });

@@ -5,7 +5,7 @@
 import type { ClusterTime, HybridClock } from '../clocks/hlc.ts';
 import type { ApplyResult, Partition } from '../data/partition.ts';
 import type { Decided } from '../data/transactions.ts';
-import type { TransactionMail } from '../messages.ts';
+import type { TransactionEnvelope } from '../messages.ts';
 import { assertNever } from '../model/assert.ts';
 import type { TransactionCommand } from '../model/command.ts';
 import type { GroupId, NodeId } from '../model/ids.ts';
@@ -102,7 +102,7 @@ export class TransactionCalls {
   }
 
   /** A message for the leader of a partition. Another replica passes it on, but only once. */
-  onMail({ group, message, isRelayed }: TransactionMail): void {
+  onMail({ group, message, isRelayed }: TransactionEnvelope): void {
     const replica = this.#options.replicas.get(group);
     const led = replica === undefined ? null : this.#ledOf(replica);
     if (led !== null) this.#onMessage(led, message);
@@ -196,7 +196,7 @@ export class TransactionCalls {
         return;
       case 'resolve': {
         const { anchor, outcome } = message;
-        // There is nothing to drop, and nobody waits for an answer.
+        // There is nothing to drop, and nobody waits for a response.
         const isKnown = partition.transactions.isPrepared(transactionName(txn));
         if (outcome === 'aborted' && !isKnown) return;
         this.#proposeOnce(led, { kind: 'resolve', txn, anchor, outcome, hlc: clock.now() });

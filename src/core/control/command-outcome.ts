@@ -1,4 +1,4 @@
-// The outcome of a command: the next row, and the answer to the client. Every replica computes both
+// The outcome of a command: the next row, and the response to the client. Every replica computes both
 // from the log alone.
 
 import type { ControlRow } from '../model/control-row.ts';
@@ -11,7 +11,7 @@ export interface CommandOutcome {
 }
 
 /**
- * The outcome of a command: the next row, and the answer to the client. Every replica computes both
+ * The outcome of a command: the next row, and the response to the client. Every replica computes both
  * from the log alone.
  */
 export type ControlResult =

@@ -178,7 +178,7 @@ export function expiryOf(operation: WriteOperation, wallMs = 0): number | null |
   return timeAfter(operation.kind === 'put' ? (operation.ttlMs ?? 0) : 0, wallMs);
 }
 
-/** null: no time limit. */
+/** null: no timeout. */
 export function timeAfter(ttlMs: number, wallMs: number): number | null {
   return ttlMs === 0 ? null : Math.min(wallMs + ttlMs, Number.MAX_SAFE_INTEGER);
 }

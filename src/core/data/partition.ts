@@ -71,7 +71,7 @@ import {
   rowsByKind,
   type Table,
 } from './rows.ts';
-import { type Recollection, type SessionBounds, Sessions } from './sessions.ts';
+import { type SessionBounds, type SessionLookup, Sessions } from './sessions.ts';
 import { Owners } from './tombstones.ts';
 import { type TransactionBounds, type TransactionResult, Transactions } from './transactions.ts';
 
@@ -92,7 +92,7 @@ export type PartitionBounds = SessionBounds &
 
 export type ApplyResult =
   /** `session-expired`: this attempt was not executed; an earlier one may have been. */
-  | Exclude<Recollection, null>
+  | Exclude<SessionLookup, null>
   /** A transaction uses the key or the lock. Nothing has changed. */
   | { readonly kind: 'locked' }
   | TransactionResult

@@ -28,7 +28,7 @@ export interface SessionExpired {
 /**
  * The stored result, or that the session has expired; null: the write is new and may be executed.
  */
-export type Recollection = SessionResult | SessionExpired | null;
+export type SessionLookup = SessionResult | SessionExpired | null;
 
 interface Session {
   readonly clientId: ClientId;
@@ -89,7 +89,7 @@ export class Sessions {
   }
 
   /** What is known of this write. Counts as a use of the session. */
-  recall(ref: SessionRef, hlc: Timestamp): Recollection {
+  recall(ref: SessionRef, hlc: Timestamp): SessionLookup {
     const known = this.find(ref);
     const session = this.#byClient.get(ref.clientId);
     if (session !== undefined) this.#use(session, ref, hlc);
@@ -97,7 +97,7 @@ export class Sessions {
   }
 
   /** What is known of this write. Changes nothing. */
-  find(ref: SessionRef): Recollection {
+  find(ref: SessionRef): SessionLookup {
     const session = this.#byClient.get(ref.clientId);
     const result = session?.results.find(ref.seq) ?? null;
     if (result !== null) return result;

@@ -44,7 +44,7 @@ import {
 import { type Keys, timeAfter } from './keys.ts';
 import type { Position } from './merges.ts';
 import type { RowsByKind, Table } from './rows.ts';
-import type { Recollection, Sessions } from './sessions.ts';
+import type { SessionLookup, Sessions } from './sessions.ts';
 export type TransactionBounds = Pick<Bounds, 'preparedMax' | 'decidedMax' | 'marksMax'>;
 
 interface Vote {
@@ -292,7 +292,7 @@ const overloaded = because('overloaded');
 const unconditional = { ifVersion: null, context: null } as const;
 
 /** Why the partition cannot vote for a transaction that it may have seen before. */
-function causeOf(known: Exclude<Recollection, null>): AbortCause {
+function causeOf(known: Exclude<SessionLookup, null>): AbortCause {
   if (known.kind !== 'session-expired') return because('timeout');
   return { reason: 'expired', name: '', issueAfter: known.horizon };
 }

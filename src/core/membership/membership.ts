@@ -196,7 +196,7 @@ export class Membership {
     arrivals.heard(this.#now);
   }
 
-  /** Answers if asked to. An answer shows that this member is known to the others. */
+  /** Answers if asked to. A response shows that this member is known to the others. */
   #onSync(from: NodeId, wantsAnswer: boolean): void {
     if (wantsAnswer) {
       this.#sendSync(from, false);

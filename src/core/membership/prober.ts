@@ -1,5 +1,5 @@
 // Probing (SWIM, section 3.1; Lifeguard, section IV). In each period one member is pinged. If it
-// does not answer in time, a few others are asked to ping it; if none of them has an answer by the
+// does not answer in time, a few others are asked to ping it; if none of them has a response by the
 // end of the period, it is suspected. An ack counts only for an open probe, and only from the
 // target or a member that was asked.
 //
@@ -34,7 +34,7 @@ export interface ProberOptions {
   readonly send: (to: NodeId, message: Bare) => void;
   /** Other members that are believed to be alive. */
   readonly alive: () => readonly NodeId[];
-  /** Nobody received an answer from the target. */
+  /** Nobody received a response from the target. */
   readonly onSilent: (target: NodeId) => void;
 }
 
@@ -168,7 +168,7 @@ export class Prober {
     this.#settle(probe);
   }
 
-  /** No answer can arrive any more. */
+  /** No response can arrive any more. */
   #settle(probe: Probe): void {
     const { asked, nacks, target } = probe;
     if (asked !== null && nacks.size === asked.size && this.#cutOff.has(target)) this.#fail(probe);

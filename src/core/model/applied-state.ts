@@ -52,7 +52,7 @@ export interface KeyRow extends ItemRow {
   readonly siblings?: readonly Sibling[];
 }
 
-/** The result of a write, so that the answer can be repeated. */
+/** The result of a write, so that the response can be repeated. */
 export type SessionResult =
   | { readonly kind: 'written'; readonly version: Version; readonly number: number | null }
   | {
@@ -349,7 +349,7 @@ export interface StoredItems {
 }
 
 /** For items that are already in memory. */
-export function itemsInHand(items: readonly ItemRow[]): StoredItems {
+export function inMemoryItems(items: readonly ItemRow[]): StoredItems {
   return new ItemsInHand(items);
 }
 

@@ -27,7 +27,7 @@ export const limits = {
    */
   lateTicksMax: 15,
   /**
-   * The election timeout is drawn from [min, max), which is wide enough to make split votes rare.
+   * The election timeout is generated from [min, max), which is wide enough to make split votes rare.
    */
   electionTicksMin: 30,
   electionTicksMax: 60,
@@ -36,7 +36,7 @@ export const limits = {
 
   /** Protocol period of the failure detector. */
   probeTicks: 100,
-  /** After this time without an answer, other members are asked to probe. */
+  /** After this time without a response, other members are asked to probe. */
   probeTimeoutTicks: 20,
   /** How many other members are asked. */
   indirectProbes: 3,

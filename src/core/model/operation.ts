@@ -311,7 +311,7 @@ export type Result =
       /** null when it was committed. */
       readonly why: AbortCause | null;
       /**
-       * The values of the keys that were read with version null. Empty when the answer is repeated.
+       * The values of the keys that were read with version null. Empty when the response is repeated.
        */
       readonly values: readonly ReadValue[];
     }

@@ -8,7 +8,7 @@ export interface TransactionRead {
   readonly key: string;
   /**
    * The log index of the value that the client has read; 0: there was none; null: any value, which
-   * the answer contains.
+   * the response contains.
    */
   readonly version: LogIndex | null;
 }
@@ -17,7 +17,7 @@ export interface TransactionWrite {
   readonly key: string;
   /** null: delete the key. */
   readonly value: Uint8Array | null;
-  /** How long the value exists; 0: without limit; null: the time limit of the key stays. */
+  /** How long the value exists; 0: without limit; null: the TTL of the key stays. */
   readonly ttlMs: number | null;
 }
 

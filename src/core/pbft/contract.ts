@@ -69,7 +69,7 @@ export interface PbftOptions {
   /** 3f + 1 nodes, sorted. They never change. */
   readonly members: readonly NodeId[];
   readonly seals: Seals;
-  /** May the request of a client be ordered, as far as one node can judge? Its signature must be valid. */
+  /** May the request of a client be ordered, as far as one node can check? Its signature must be valid. */
   readonly mayBeOrdered: (request: Request) => boolean;
   /** What was stored before a restart. */
   readonly rows: readonly OrderRow[];

@@ -17,7 +17,7 @@ import type { Seals } from './contract.ts';
 const checkedMax = 4096;
 
 /** What a new view begins with. */
-export interface Beginning {
+export interface ViewStart {
   readonly stable: Signed<Checkpoint> | null;
   /** The batches that may have been committed, without gaps. null: certainly none was. */
   readonly places: readonly { readonly sequence: number; readonly digest: Digest | null }[];
@@ -76,7 +76,7 @@ export class Proofs {
       return isForView && this.isFrom(signature.node, change) && this.isJustified(change);
     });
     if (!areJoining) return false;
-    const { places } = beginningOf(changes);
+    const { places } = viewStartOf(changes);
     return (
       places.length === votes.length &&
       votes.every((vote, i) => {
@@ -112,7 +112,7 @@ function nameOf(node: NodeId, statement: Statement, signature: Uint8Array): stri
 }
 
 /** Every node derives the same from the same statements. */
-export function beginningOf(changes: readonly Signed<ViewChange>[]): Beginning {
+export function viewStartOf(changes: readonly Signed<ViewChange>[]): ViewStart {
   let stable: Signed<Checkpoint> | null = null;
   const latest = new Map<LogIndex, PbftVote>();
   for (const { statement } of changes) {

@@ -6,7 +6,7 @@
 import { logIndex, type NodeId, type Term, term } from '../model/ids.ts';
 import type { NewView, PbftVote, Signed, ViewChange } from '../model/statement.ts';
 import { accept, executeCommitted } from './ordering.ts';
-import { type Beginning, beginningOf, sequenceOf } from './proofs.ts';
+import { sequenceOf, type ViewStart, viewStartOf } from './proofs.ts';
 import type { PbftState } from './replica-state.ts';
 
 export function startViewChange(state: PbftState, view: Term): void {
@@ -61,7 +61,7 @@ function beginIfReady(state: PbftState): void {
   const joined = [...state.changes.values()].filter(({ statement }) => statement.view === view);
   if (joined.length < state.quorum) return;
   const changes = joined.slice(0, state.quorum);
-  const beginning = beginningOf(changes);
+  const beginning = viewStartOf(changes);
   const votes = beginning.places.map(({ sequence, digest }) =>
     state.sign<PbftVote>({
       kind: 'prepare',
@@ -81,10 +81,10 @@ export function onNewView(state: PbftState, signed: Signed<NewView>): void {
   const primary = state.primaryOf(view);
   if (isPast || !state.proofs.isFrom(primary, signed)) return;
   if (!state.proofs.isLegitimate(signed.statement, primary, state.emptyDigest)) return;
-  enter(state, signed, beginningOf(changes));
+  enter(state, signed, viewStartOf(changes));
 }
 
-function enter(state: PbftState, signed: Signed<NewView>, { stable }: Beginning): void {
+function enter(state: PbftState, signed: Signed<NewView>, { stable }: ViewStart): void {
   const { view, votes } = signed.statement;
   state.view = view;
   state.isChanging = false;

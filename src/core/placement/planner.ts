@@ -21,13 +21,13 @@
 import { assert } from '../model/assert.ts';
 import { compareIds, type NodeId } from '../model/ids.ts';
 import {
-  crowdAround,
   failTogether,
   firstBy,
   type Hash,
   type PlacementTable,
   Ring,
   type RingMember,
+  sharedZoneCount,
 } from './ring.ts';
 
 /** The highest load of a member, relative to the mean. */
@@ -65,7 +65,7 @@ export function planPlacement(options: PlanOptions): PlacementTable {
 function trim(draft: Draft, row: DraftRow, replicas: number): void {
   while (row.replicas.length > replicas) {
     const one = firstBy(row.replicas, (each) => [
-      -crowdAround(each, row.replicas),
+      -sharedZoneCount(each, row.replicas),
       each === row.leader ? 1 : 0,
       -draft.loadOf(each),
       -rankIn(row, each),
@@ -78,7 +78,7 @@ function fill(draft: Draft, row: DraftRow, replicas: number): void {
   while (row.replicas.length < replicas) {
     const others = draft.members.filter((member) => !row.replicas.includes(member));
     const one = firstBy(others, (each) => [
-      crowdAround(each, row.replicas),
+      sharedZoneCount(each, row.replicas),
       draft.loadOf(each),
       rankIn(row, each),
     ]);
@@ -90,18 +90,18 @@ function fill(draft: Draft, row: DraftRow, replicas: number): void {
 function spread(draft: Draft, row: DraftRow): void {
   for (;;) {
     const giver = firstBy(row.replicas, (each) => [
-      -crowdAround(each, row.replicas),
+      -sharedZoneCount(each, row.replicas),
       each === row.leader ? 1 : 0,
       -draft.loadOf(each),
     ]);
     const others = draft.members.filter((member) => !row.replicas.includes(member));
     const taker = firstBy(others, (each) => [
-      crowdAround(each, row.replicas),
+      sharedZoneCount(each, row.replicas),
       draft.loadOf(each),
       rankIn(row, each),
     ]);
     if (giver === null || taker === null) return;
-    if (crowdAround(giver, row.replicas) - crowdAround(taker, row.replicas) < 2) return;
+    if (sharedZoneCount(giver, row.replicas) - sharedZoneCount(taker, row.replicas) < 2) return;
     replace(draft, { row, giver }, taker);
   }
 }
@@ -253,7 +253,7 @@ export class Draft {
 function mayReplace(row: DraftRow, giver: RingMember, taker: RingMember): boolean {
   if (row.replicas.includes(taker) || !row.replicas.includes(giver)) return false;
   if (failTogether(giver, taker)) return true;
-  return crowdAround(taker, row.replicas) < crowdAround(giver, row.replicas);
+  return sharedZoneCount(taker, row.replicas) < sharedZoneCount(giver, row.replicas);
 }
 
 function rankIn(row: DraftRow, { node }: RingMember): number {
@@ -301,7 +301,7 @@ export function electorate(options: {
 /** The last of the voters that share their zone with the most others. */
 function mostCrowded(voters: readonly RingMember[]): RingMember {
   return voters.reduce((most, voter) =>
-    crowdAround(voter, voters) >= crowdAround(most, voters) ? voter : most,
+    sharedZoneCount(voter, voters) >= sharedZoneCount(most, voters) ? voter : most,
   );
 }
 
@@ -313,7 +313,7 @@ function leastCrowded(
   return candidates
     .filter((candidate) => !voters.includes(candidate))
     .reduce((least, candidate) =>
-      crowdAround(candidate, voters) < crowdAround(least, voters) ? candidate : least,
+      sharedZoneCount(candidate, voters) < sharedZoneCount(least, voters) ? candidate : least,
     );
 }
 

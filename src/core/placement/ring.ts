@@ -130,7 +130,7 @@ export function failTogether(one: RingMember, other: RingMember): boolean {
 }
 
 /** How many of `members` are in the zone of `member`, including itself if it is among them. */
-export function crowdAround(member: RingMember, members: readonly RingMember[]): number {
+export function sharedZoneCount(member: RingMember, members: readonly RingMember[]): number {
   return members.reduce((crowd, each) => (failTogether(member, each) ? crowd + 1 : crowd), 0);
 }
 

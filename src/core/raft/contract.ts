@@ -86,7 +86,7 @@ export interface RaftOutput {
 }
 
 /** What a node has decided in an election, and why. For observers: it is neither sent nor stored. */
-export type ElectionDecision = Campaign | Verdict | Victory;
+export type ElectionDecision = Campaign | Verdict | ElectionWon;
 
 /** The node asks for votes. */
 export interface Campaign extends Pick<RequestVote, 'term' | 'pre'> {
@@ -134,7 +134,7 @@ export type VoteRule =
   | 'goes-first';
 
 /** The node becomes the leader with these votes. */
-export interface Victory {
+export interface ElectionWon {
   readonly kind: 'victory';
   readonly term: Term;
   readonly votes: readonly NodeId[];
@@ -217,7 +217,7 @@ export interface MemberProgress {
   readonly nextIndex: LogIndex;
   /** The number of unanswered appends, not counting probes. */
   readonly inFlight: number;
-  /** True when nothing more is sent until an answer arrives. */
+  /** True when nothing more is sent until a response arrives. */
   readonly paused: boolean;
 }
 
@@ -299,7 +299,7 @@ export interface Heartbeat {
   readonly term: Term;
   /** Never higher than the index up to which the logs are known to agree. */
   readonly commitIndex: LogIndex;
-  /** An answer confirms the reads of this round; 0 when none are waiting. */
+  /** A response confirms the reads of this round; 0 when none are waiting. */
   readonly readRound: number;
   /**
    * True when the group is idle: a receiver whose log ends at `commitIndex` stops its election

@@ -277,7 +277,7 @@ class ElectionTimer {
     this.#moved = false;
   }
 
-  /** Keeps the drawn timeout, so that heartbeats do not consume random numbers. */
+  /** Keeps the generated timeout, so that heartbeats do not consume random numbers. */
   leaderHeard(): void {
     if (this.#moved) this.restart();
     else this.#elapsed = 0;

@@ -106,7 +106,7 @@ function leaveMode(state: RaftState, progress: Progress, index: LogIndex): void 
 }
 
 /**
- * How a leader handles the answers of its members (Raft paper, section 5.3): they show up to where
+ * How a leader handles the responses of its members (Raft paper, section 5.3): they show up to where
  * the logs agree, and advance the commit index. Any answer also proves that its sender is alive and
  * follows this leader.
  *
@@ -139,9 +139,9 @@ function repeatAppend(state: RaftState, leadership: Leadership, progress: Progre
   }
 }
 
-type Answer = Appended | HeartbeatAck | SnapshotAck;
+type FollowerResponse = Appended | HeartbeatAck | SnapshotAck;
 
-export function onAnswer(state: RaftState, from: NodeId, answer: Answer): void {
+export function onAnswer(state: RaftState, from: NodeId, answer: FollowerResponse): void {
   const { leadership } = state;
   const progress = leadership?.progress.get(from);
   if (leadership === null || progress === undefined) return;

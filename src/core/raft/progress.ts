@@ -75,7 +75,7 @@ export class Progress {
     return this.#inFlight.length;
   }
 
-  /** True when nothing more is sent until an answer arrives. */
+  /** True when nothing more is sent until a response arrives. */
   get isPaused(): boolean {
     return this.mode === 'replicate' ? this.isWindowFull : this.paused || this.mode === 'snapshot';
   }
@@ -105,7 +105,7 @@ export class Progress {
   }
 
   /**
-   * After a snapshot transfer, probes whether the snapshot was installed although the answer is
+   * After a snapshot transfer, probes whether the snapshot was installed although the response is
    * missing.
    */
   becomeProbe(): void {
@@ -172,7 +172,7 @@ export class Progress {
 
   /**
    * The member refused an append after the index `refused`; `guess` is where the logs may agree.
-   * Returns false when the answer belongs to an earlier append.
+   * Returns false when the response belongs to an earlier append.
    */
   refused(refused: number, guess: number): boolean {
     if (refused <= this.match) return false;

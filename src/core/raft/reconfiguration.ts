@@ -79,7 +79,7 @@ function notifyRemoved(state: RaftState, leadership: Leadership): void {
   const isGone = ({ node }: Progress) => !state.configurations.isMember(node);
   const gone = [...leadership.progress.values()].filter(isGone);
   if (gone.length === 0) return;
-  // Do not wait for an answer: a former leader may still need the outcome of its proposals.
+  // Do not wait for a response: a former leader may still need the outcome of its proposals.
   for (const progress of gone) if (progress.mode === 'probe') progress.paused = false;
   replicateToAll(state, leadership);
   for (const progress of gone) sendCommit(state, progress);

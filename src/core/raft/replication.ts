@@ -137,7 +137,7 @@ export function sendCommit(state: RaftState, progress: Progress): void {
   if (!progress.cut && progress.mode === 'replicate') sendAppend(state, progress, 0);
 }
 
-/** A chunk is repeated after two heartbeats without an answer. */
+/** A chunk is repeated after two heartbeats without a response. */
 const resendTicks = 2 * limits.heartbeatTicks;
 
 /**

@@ -170,7 +170,7 @@ export class Rebalancer {
 
   #createFor(group: GroupId, message: RaftMessage): Replica | null {
     const { factory, durability, replicas, onCreated, outbox } = this.#options;
-    // Heartbeats count too: the first append may be lost, and is only repeated after an answer.
+    // Heartbeats count too: the first append may be lost, and is only repeated after a response.
     if (committedBy(message) === null) return null;
     const isStale = message.term < factory.promiseOf(group).term;
     if (this.#isRemoved || isStale || !factory.knows(group) || durability.isDropping(group)) {

@@ -161,7 +161,7 @@ export interface RemovalCheckOptions {
  *   in doubt ─► ask-standing ─► not-a-member ─► retired: accepts no writes, offers its journal
  *                                                  └─► dropped: data removed, term and vote kept
  *
- * The answer must belong to the last question, and no leader may have been heard since then. So no entry
+ * The response must belong to the last question, and no leader may have been heard since then. So no entry
  * that adds this node again can have been acknowledged here in between.
  */
 export class RemovalCheck {
@@ -183,7 +183,7 @@ export class RemovalCheck {
     this.#sinceAsked = 0;
   }
 
-  /** A leader sent a message to the replica: it is a member, or an answer may be out of date. */
+  /** A leader sent a message to the replica: it is a member, or a response may be out of date. */
   onLeaderHeard(replica: Replica): void {
     const doubt = this.#doubts.get(replica);
     if (doubt !== undefined) doubt.question = null;
@@ -249,7 +249,7 @@ export class RemovalCheck {
     if (replica.raft.isLeader || this.#doubts.get(replica)?.question !== question) return false;
     const { configurationIndex, configuration } = replica.raft.view();
     const { self } = this.#options;
-    // A later entry than that of the answer may have added this node again. After a snapshot the index is
+    // A later entry than that of the response may have added this node again. After a snapshot the index is
     // that of the snapshot, so only the members tell.
     return configurationIndex < index || !membersOf(configuration).includes(self);
   }

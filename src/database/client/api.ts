@@ -261,7 +261,7 @@ export interface ConflictingWrite {
   readonly version: Pick<Version, 'index' | 'hlc'>;
 }
 
-/** The answer of one node, or the reason why there is none. */
+/** The response of one node, or the reason why there is none. */
 export type NodeAnswer<What> =
   | { readonly node: string; readonly ok: true; readonly answer: What; readonly tookMs: number }
   | { readonly node: string; readonly ok: false; readonly error: DsysError };

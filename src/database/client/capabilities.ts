@@ -1,10 +1,10 @@
 // What the kinds of clusters cannot do, as data. The library and the commands ask here before anything is
-// sent or changed, and the answer "no" is the error `unsupported`. A cluster of dsys nodes with Raft can do
+// sent or changed, and the response "no" is the error `unsupported`. A cluster of dsys nodes with Raft can do
 // everything.
 
 import type { Consistency, Operation } from '../../core/model/operation.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { type Asked, isWrite } from './dispatch/call.ts';
+import { type CallRequest, isWrite } from './dispatch/call.ts';
 
 /**
  * `attached`: servers of etcd that others have started. They can do what etcd can. `servers`: a program of
@@ -105,25 +105,25 @@ const missing = {
   },
 } as const satisfies Record<string, Partial<Record<ClusterKind, Missing>>>;
 
-export type Ability = keyof typeof missing;
+export type Capability = keyof typeof missing;
 
-/** All other abilities need a store. */
-const ofServers: readonly Ability[] = ['processes', 'network faults'];
+/** All other capabilities need a store. */
+const ofServers: readonly Capability[] = ['processes', 'network faults'];
 
-function missingIn(kind: ClusterKind, ability: Ability): Missing | undefined {
-  const found: Partial<Record<ClusterKind, Missing>> = missing[ability];
-  if (kind === 'servers' && !ofServers.includes(ability))
+function missingIn(kind: ClusterKind, capability: Capability): Missing | undefined {
+  const found: Partial<Record<ClusterKind, Missing>> = missing[capability];
+  if (kind === 'servers' && !ofServers.includes(capability))
     return found.servers ?? missing.store.servers;
   return found[kind] ?? (kind === 'attached' ? found.etcd : undefined);
 }
 
-export function can(kind: ClusterKind, ability: Ability): boolean {
-  return missingIn(kind, ability) === undefined;
+export function can(kind: ClusterKind, capability: Capability): boolean {
+  return missingIn(kind, capability) === undefined;
 }
 
 /** Throws `unsupported`. */
-export function expectAbility(kind: ClusterKind, ability: Ability): void {
-  const found = missingIn(kind, ability);
+export function expectCapability(kind: ClusterKind, capability: Capability): void {
+  const found = missingIn(kind, capability);
   if (found === undefined) return;
   const [what, instead = elsewhere] = typeof found === 'string' ? [found] : found;
   throw unsupported(kind, what, instead);
@@ -139,7 +139,7 @@ export function unsupported(kind: ClusterKind, what: string, instead: Advice): D
   });
 }
 
-const faultAbilities: Readonly<Record<string, Ability>> = {
+const faultCapabilities: Readonly<Record<string, Capability>> = {
   kill: 'processes',
   pause: 'processes',
   restart: 'processes',
@@ -153,11 +153,11 @@ const faultAbilities: Readonly<Record<string, Ability>> = {
 };
 
 /** `fault`: as commands, workloads or scenarios call it. */
-export function abilityFor(fault: string): Ability {
-  return faultAbilities[fault] ?? 'inner faults';
+export function capabilityFor(fault: string): Capability {
+  return faultCapabilities[fault] ?? 'inner faults';
 }
 
-const abilities: Readonly<Partial<Record<Operation['kind'], Ability>>> = {
+const capabilities: Readonly<Partial<Record<Operation['kind'], Capability>>> = {
   transact: 'transactions',
   watch: 'watching',
   conflicts: 'conflicts',
@@ -173,19 +173,19 @@ const abilities: Readonly<Partial<Record<Operation['kind'], Ability>>> = {
 };
 
 /** Throws `unsupported` if the cluster can never do what is asked. */
-export function expectOperation(kind: ClusterKind, asked: Asked): void {
+export function expectOperation(kind: ClusterKind, asked: CallRequest): void {
   const { operation, consistency = 'quorum', via, fence } = asked;
-  const level: Readonly<Partial<Record<Consistency, Ability>>> = {
+  const level: Readonly<Partial<Record<Consistency, Capability>>> = {
     one: isWrite(asked) ? 'writes at one' : 'reads at one',
     all: 'all',
   };
   const needed = [
-    abilities[operation.kind],
+    capabilities[operation.kind],
     level[consistency],
     via ? 'single nodes' : undefined,
     fence === undefined ? undefined : 'fences',
     'ttlMs' in operation ? 'expiry' : undefined,
     'context' in operation && operation.context !== null ? 'contexts' : undefined,
   ] as const;
-  for (const ability of needed) if (ability !== undefined) expectAbility(kind, ability);
+  for (const capability of needed) if (capability !== undefined) expectCapability(kind, capability);
 }

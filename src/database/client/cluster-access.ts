@@ -12,7 +12,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
 import type { ConnectOptions, KeyPair, NodeAddress } from './api.ts';
-import { expectAbility } from './capabilities.ts';
+import { expectCapability } from './capabilities.ts';
 import { invalid } from './dispatch/requests.ts';
 
 export interface ClusterAccess {
@@ -60,7 +60,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
   const home = options.home === undefined ? undefined : resolve(options.home);
   const paths = await resolveCluster(options.cluster, home);
   const cluster = readClusterFile(paths);
-  if (cluster.servers !== undefined) expectAbility('servers', 'store');
+  if (cluster.servers !== undefined) expectCapability('servers', 'store');
   return {
     clusterId: cluster.clusterId,
     nodes: addressesIn(cluster),

@@ -10,7 +10,7 @@
 import type { ConnectOptions, Db } from './api.ts';
 import { checkName } from './dispatch/requests.ts';
 import { openClient } from './open-client.ts';
-import { detour } from './platform/platform.ts';
+import { connectOverride } from './platform/platform.ts';
 import { anArray, anObject, aString, optionsOf } from './validation/arguments.ts';
 import { withCallerErrors } from './validation/caller-errors.ts';
 import { checkedDb } from './validation/checked-client.ts';
@@ -78,7 +78,7 @@ const checkOptions = optionsOf<ConnectOptions>({
  */
 export async function connect(options: ConnectOptions = {}): Promise<Db> {
   checkName(options?.name);
-  const simulated = detour.connect?.();
+  const simulated = connectOverride.connect?.();
   if (simulated !== undefined) return simulated;
   checkOptions(options, 'options', 'connect');
   return withCallerErrors(checkedDb(await openClient(options)));

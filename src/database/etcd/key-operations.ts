@@ -136,7 +136,7 @@ export class KeyOperations {
         else if (ttlMs === 0) transaction.put(key, value);
         else if (ttlMs !== null) await transaction.putFor(ttlMs, key, value);
         else {
-          // The time limit stays, if nobody changes it meanwhile.
+          // The TTL stays, if nobody changes it meanwhile.
           const { found } = await this.#read(call, key);
           const isExpected = part.reads.some((read) => read.key === key && read.version !== null);
           if (!isExpected) transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n)));

@@ -18,9 +18,9 @@ import { hasReason, withoutPermission } from './rpc-failures.ts';
 import { type EtcdCall, type EtcdMember, expectSupported, Servers } from './servers.ts';
 import { lockRange } from './values.ts';
 
-/** How long the first answer may take. */
+/** How long the first response may take. */
 const contactMs = 5000;
-/** How much longer than the first answer those of other addresses may take. */
+/** How much longer than the first response those of other addresses may take. */
 const othersMs = 250;
 /** The same for published addresses, when the result will be stored. */
 const publishedMs = 1000;

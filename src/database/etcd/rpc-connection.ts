@@ -1,4 +1,4 @@
-// The connection to one etcd server. Calls end with an answer or an RpcError.
+// The connection to one etcd server. Calls end with a response or an RpcError.
 
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
@@ -32,7 +32,7 @@ interface CallLimits {
 /**
  * The request was not sent, because there is no connection (`unreachable`), nobody has answered yet
  * (`silent`), or the server belongs to another cluster (`foreign`). `refused`: the server did not execute it.
- * `oversized`: the answer is too large. `lost`: anything else, so it may have been executed.
+ * `oversized`: the response is too large. `lost`: anything else, so it may have been executed.
  */
 export class RpcError extends Error {
   override readonly name = 'RpcError';
@@ -119,7 +119,7 @@ export class RpcConnection {
     });
   }
 
-  /** Sends one request on a stream, and takes the first answer. */
+  /** Sends one request on a stream, and takes the first response. */
   async exchange<Ask, Answer>(
     method: Method<Ask, Answer>,
     request: Ask,

@@ -104,7 +104,7 @@ export function notExecutedWhenFull(call: Call): DsysError {
   });
 }
 
-/** Did etcd refuse a request for this reason, or was the answer `oversized`? */
+/** Did etcd refuse a request for this reason, or was the response `oversized`? */
 export function hasReason(error: unknown, reason: RegExp): boolean {
   return error instanceof DsysError && reason.test(String(error.details.reason));
 }

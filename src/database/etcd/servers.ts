@@ -2,8 +2,8 @@
 //
 //   a change, on a new connection               first ask which cluster answers there
 //   not sent, or refused for lack of a leader   ask again until the time is over
-//   a read without an answer                    ask another server
-//   a write without an answer                   its outcome is unknown
+//   a read without a response                    ask another server
+//   a write without a response                   its outcome is unknown
 
 import { type LogIndex, logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -26,7 +26,7 @@ import { type Method, RpcConnection, RpcError, type Stream } from './rpc-connect
 import { failureOf, isFull } from './rpc-failures.ts';
 
 /** A silent server may be paused, so another one is asked then. Doubles with each attempt. */
-const patienceMs = 500;
+const attemptTimeoutMs = 500;
 /** Between two rounds to all servers. */
 const retryMs = 50;
 /** How long all servers may refuse connections. */
@@ -48,14 +48,14 @@ export interface EtcdCall extends Call {
   revisionBefore: LogIndex;
 }
 
-interface How {
-  /** An attempt without an answer may have changed something. */
+interface SendOptions {
+  /** An attempt without a response may have changed something. */
   readonly isWrite?: boolean;
   /** The server answers from its own state, also without a leader. */
   readonly isLocal?: boolean;
-  /** The method is a stream, of which only the first answer matters. */
+  /** The method is a stream, of which only the first response matters. */
   readonly isStream?: boolean;
-  /** The caller can do without an answer, so there is only one attempt. */
+  /** The caller can do without a response, so there is only one attempt. */
   readonly isOptional?: boolean;
 }
 
@@ -69,7 +69,7 @@ interface Server {
   readonly node: NodeId;
   readonly connection: RpcConnection;
   readonly greeting: SharedWork<void>;
-  /** Of etcd; empty before the first answer. */
+  /** Of etcd; empty before the first response. */
   version: string;
 }
 
@@ -82,7 +82,7 @@ export class Servers {
   /** The newest that a server has reported. */
   #revision = logIndex(0);
 
-  /** `members`: at least one. `clusterId`: null: that of the first answer. */
+  /** `members`: at least one. `clusterId`: null: that of the first response. */
   constructor(
     { tls, login }: Pick<EtcdAddress, 'tls' | 'login'>,
     members: readonly EtcdMember[],
@@ -111,7 +111,7 @@ export class Servers {
   async ask<Ask, Answer extends Signed>(
     call: EtcdCall,
     [method, request]: readonly [Method<Ask, Answer>, Ask],
-    how: How = {},
+    how: SendOptions = {},
   ): Promise<{ readonly answer: Answer; readonly via: NodeId }> {
     return this.#anywhere(call, how, async (server) => {
       const answer = await this.#send(server, { call, method, request, how });
@@ -143,7 +143,7 @@ export class Servers {
   /** Repeats the work, also with other servers, as long as that is safe and may help. */
   async #anywhere<Result>(
     call: EtcdCall,
-    how: How,
+    how: SendOptions,
     work: (server: Server) => Promise<Result>,
   ): Promise<Result> {
     let said: unknown = null;
@@ -182,22 +182,22 @@ export class Servers {
   }
 
   /** How long the call waits for one server. */
-  #patienceWith(call: EtcdCall): number {
+  #timeoutFor(call: EtcdCall): number {
     const leftMs = leftMsOf(call);
     if (this.#candidates(call).length === 1) return leftMs;
-    return Math.min(patienceMs * 2 ** call.tries, leftMs);
+    return Math.min(attemptTimeoutMs * 2 ** call.tries, leftMs);
   }
 
   async #send<Ask, Answer extends Signed>(
     server: Server,
-    attempt: { call: EtcdCall; method: Method<Ask, Answer>; request: Ask; how: How },
+    attempt: { call: EtcdCall; method: Method<Ask, Answer>; request: Ask; how: SendOptions },
   ): Promise<Answer> {
     const { call, method, request, how } = attempt;
     const { connection } = server;
     // The password and the token are only for servers of this cluster.
     const isHarmless = readOnly.includes(method.path) && !this.#login.hasUser;
     const token = isHarmless ? null : await this.#greet(server, call);
-    const timeoutMs = how.isWrite ? leftMsOf(call) : this.#patienceWith(call);
+    const timeoutMs = how.isWrite ? leftMsOf(call) : this.#timeoutFor(call);
     const limits = { timeoutMs, token, needsLeader: !how.isLocal };
     if (how.isWrite && call.hasEnded) throw new RpcError('unreachable', 'the operation has ended');
     if (how.isWrite) {
@@ -230,7 +230,7 @@ export class Servers {
   ): Promise<string | null> {
     const { connection, greeting } = server;
     if (!isKnown) {
-      const waitMs = this.#patienceWith(call);
+      const waitMs = this.#timeoutFor(call);
       await greeting.join(() => this.#identify(server, waitMs), waitMs);
     }
     return this.#login.tokenFrom(connection, leftMsOf(call));
@@ -274,7 +274,7 @@ export class Servers {
     throw new RpcError('foreign', message);
   }
 
-  #mayRepeat(error: unknown, call: EtcdCall, { isWrite, isOptional }: How): boolean {
+  #mayRepeat(error: unknown, call: EtcdCall, { isWrite, isOptional }: SendOptions): boolean {
     const now = monotonicMs();
     if (!(error instanceof RpcError) || isOptional) return false;
     if (call.hasEnded || now + retryMs >= call.deadline) return false;
@@ -313,7 +313,7 @@ export class Servers {
   }
 }
 
-/** These change nothing, so it is enough when their answer shows the cluster. */
+/** These change nothing, so it is enough when their response shows the cluster. */
 const readOnly: readonly string[] = [
   KVService.range,
   ClusterService.memberList,
@@ -425,7 +425,7 @@ class Login {
   }
 }
 
-/** What comes before a request has got no answer, so the request itself was not sent. */
+/** What comes before a request has got no response, so the request itself was not sent. */
 function notSent(error: unknown): unknown {
   const isLost = error instanceof RpcError && error.kind === 'lost';
   return isLost ? new RpcError('silent', error.message) : error;

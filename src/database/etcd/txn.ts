@@ -170,7 +170,7 @@ export async function beginLease(servers: Servers, call: EtcdCall, ttlMs: number
     TTL: BigInt(Math.ceil(ttlMs / 1000)),
   });
   await servers.ask(call, [LeaseService.leaseGrant, request]).catch((error: unknown) => {
-    // The answer to an earlier attempt was lost.
+    // The response to an earlier attempt was lost.
     if (!hasReason(error, /lease already exists/)) throw error;
   });
   return id;

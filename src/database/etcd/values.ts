@@ -49,7 +49,7 @@ export function endOfPrefix(prefix: string): Buffer {
   return end;
 }
 
-/** What a read knows of a key that is missing: how new its answer is. */
+/** What a read knows of a key that is missing: how new its response is. */
 export function missingAt(header: ResponseHeader | undefined): Version {
   return { ...versionAt(header?.revision ?? 0n), index: logIndex(0) };
 }

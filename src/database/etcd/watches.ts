@@ -24,7 +24,7 @@ import { bytesOf, endOfPrefix, isReserved, keyText, revisionIn, versionOf } from
 const idleMsMax = 30_000;
 /** More changes stay with etcd until these are taken. */
 const bufferedMax = 4096;
-/** The answer must arrive before the caller gives up. */
+/** The response must arrive before the caller gives up. */
 const answerShare = 0.8;
 /** How often an idle watch asks for its progress. */
 const progressMs = 10_000;

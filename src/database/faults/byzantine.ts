@@ -250,7 +250,7 @@ const replayedBytesMax = 64 << 10;
 
 export type SentFrame = Parameters<Transport['sendToPeer']>[0];
 
-interface TraitorOptions {
+interface ByzantineSenderOptions {
   readonly self: NodeId;
   readonly clusterId: ClusterId;
   readonly random: Random;
@@ -258,20 +258,20 @@ interface TraitorOptions {
   readonly forge: Forge;
 }
 
-export class Traitor {
-  readonly #options: TraitorOptions;
+export class ByzantineSender {
+  readonly #options: ByzantineSenderOptions;
   /** The latest frames to each peer, oldest first. */
   readonly #sent = new Map<NodeId, SentFrame[]>();
   #hows: ReadonlySet<Corruption> = new Set();
   /** Every second peer, by name. An equivocating node lies to these, and not to the others. */
   #deceived: readonly NodeId[] = [];
 
-  constructor(options: TraitorOptions) {
+  constructor(options: ByzantineSenderOptions) {
     this.#options = options;
     this.setMembers(options.members);
   }
 
-  setMembers(members: TraitorOptions['members']): void {
+  setMembers(members: ByzantineSenderOptions['members']): void {
     const names = new Set(members.map(({ node }) => node));
     names.delete(this.#options.self);
     this.#deceived = [...names].sort(compareIds).filter((_, at) => at % 2 === 0);

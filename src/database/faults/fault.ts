@@ -124,7 +124,7 @@ export interface ClientFault extends Lasting, AtNode {
   /**
    * `refuse`: they cannot connect. `reset`: their connections break when they send something.
    * `ignore`: the node never sees their requests. `slow`: it sees them late. `lose`: it executes them,
-   * but its answers get lost. `readonly`: the open connections of the Redis gateway refuse writes.
+   * but its responses get lost. `readonly`: the open connections of the Redis gateway refuse writes.
    */
   readonly how: (typeof clientWays)[number];
   /** Only for `slow`, otherwise 0. */
@@ -137,7 +137,7 @@ export interface ClientFault extends Lasting, AtNode {
 
 export const lossesMax = 100_000;
 
-/** Loses the answers to some operations (losses.ts). Only running clusters play it. */
+/** Loses the responses to some operations (losses.ts). Only running clusters play it. */
 export interface LossRule {
   readonly kind: 'lose';
   /** Empty: all nodes and the gateway. */
@@ -167,7 +167,7 @@ export const corruptions = [
 ] as const;
 export type Corruption = (typeof corruptions)[number];
 
-/** The node lies (a Byzantine fault). Raft does not survive that, so the simulator never draws it. */
+/** The node lies (a Byzantine fault). Raft does not survive that, so the simulator never generates it. */
 export interface Corrupt extends Lasting, AtNode {
   readonly kind: 'corrupt';
   readonly how: Corruption;
@@ -331,8 +331,8 @@ export const faultKinds = [
   'revive',
 ] as const satisfies readonly FaultKind[];
 
-/** What the simulator draws. */
-export const drawnFaultKinds = faultKinds.filter((kind) => kind !== 'corrupt');
+/** What the simulator generates. */
+export const generatedFaultKinds = faultKinds.filter((kind) => kind !== 'corrupt');
 
 export const membershipFaultKinds = [
   'join',

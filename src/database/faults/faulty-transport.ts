@@ -12,9 +12,9 @@ import { limits } from '../../core/model/limits.ts';
 import type { Random } from '../../core/model/random.ts';
 import type { ClientFrame, Clock, Transport, TransportEvents } from '../../foundation/ports.ts';
 import { decodePeerFrame, encodePeerFrame, senderOfFrame } from '../../foundation/wire/frame.ts';
-import { type Forge, raftForge, type SentFrame, Traitor } from './byzantine.ts';
+import { ByzantineSender, type Forge, raftForge, type SentFrame } from './byzantine.ts';
 import type { Effect, MessageKind, NetworkEffect } from './fault.ts';
-import { type LinkState, linkState, undisturbed } from './links.ts';
+import { healthyLink, type LinkState, linkState } from './links.ts';
 import type { LossyFrames } from './losses.ts';
 
 interface FaultyTransportOptions {
@@ -34,7 +34,7 @@ interface FaultyTransportOptions {
 export class FaultyTransport implements Transport, TransportEvents {
   readonly #options: FaultyTransportOptions;
   readonly #clients: ClientFaults;
-  readonly #traitor: Traitor;
+  readonly #byzantine: ByzantineSender;
   /** Peers to which the inner transport is connected. */
   readonly #connected = new Set<NodeId>();
   readonly #lines = new Map<string, DelayLine>();
@@ -46,7 +46,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     this.#options = options;
     this.#clients = new ClientFaults(options);
     const random = options.random.stream('traitor');
-    this.#traitor = new Traitor({ forge: raftForge, ...options, random });
+    this.#byzantine = new ByzantineSender({ forge: raftForge, ...options, random });
   }
 
   start(events: TransportEvents): Promise<void> {
@@ -71,12 +71,12 @@ export class FaultyTransport implements Transport, TransportEvents {
     }
     for (const line of this.#lines.values()) line.flush();
     this.#clients.change(effects);
-    this.#traitor.change(effects);
+    this.#byzantine.change(effects);
     this.#options.lossy?.change(effects);
   }
 
   setMembers(members: readonly Member[]): void {
-    this.#traitor.setMembers(members);
+    this.#byzantine.setMembers(members);
     this.#options.inner.setMembers(members);
   }
 
@@ -87,7 +87,7 @@ export class FaultyTransport implements Transport, TransportEvents {
   sendToPeer(sent: SentFrame): void {
     if (this.#effects.length === 0) this.#options.inner.sendToPeer(sent);
     else if (!this.#linkTo(sent.peer).isForged) this.#play(sent);
-    else for (const forged of this.#traitor.toPeer(sent)) this.#play(forged);
+    else for (const forged of this.#byzantine.toPeer(sent)) this.#play(forged);
   }
 
   sendToClient(sent: ClientFrame): void {
@@ -131,7 +131,7 @@ export class FaultyTransport implements Transport, TransportEvents {
   }
 
   #answer(sent: ClientFrame): void {
-    const frame = this.#clients.losesAnswers ? null : this.#traitor.toClient(sent.frame);
+    const frame = this.#clients.losesAnswers ? null : this.#byzantine.toClient(sent.frame);
     if (frame === null) sent.onLost();
     else this.#options.inner.sendToClient({ ...sent, frame });
   }
@@ -176,7 +176,7 @@ export class FaultyTransport implements Transport, TransportEvents {
   }
 
   #linkTo(peer: NodeId): LinkState {
-    if (this.#effects.length === 0) return undisturbed;
+    if (this.#effects.length === 0) return healthyLink;
     const known = this.#outbound.get(peer);
     if (known !== undefined) return known;
     const state = linkState(this.#effects, { from: this.#options.self, to: peer });
@@ -205,7 +205,7 @@ interface Active {
 
 /**
  * Between clients and the node, which refuses or breaks their connections, ignores their requests, sees them
- * late, or loses its answers.
+ * late, or loses its responses.
  */
 class ClientFaults {
   readonly #self: NodeId;

@@ -95,7 +95,7 @@ function readLiveEffect(field: JsonField): LiveEffect {
 // Checks faults that were read from a file. Errors name the field, what was expected, and what
 // was found.
 
-interface Place {
+interface FieldContext {
   /** null: any name is valid. */
   readonly members: readonly NodeId[] | null;
 }
@@ -113,7 +113,7 @@ const zoneCharsMax = 40;
 /** A day. */
 export const delayMsMax = 86_400_000;
 
-type Check = (value: unknown, place: Place) => string | null;
+type Check = (value: unknown, place: FieldContext) => string | null;
 type Fields = Readonly<Record<string, Check>>;
 
 const whole =
@@ -237,12 +237,12 @@ const liveFieldsOf: Readonly<Record<Effect['kind'], Fields>> = {
 };
 
 /** Throws MalformedFault, also for unknown fields, so that misspelled names are not ignored. */
-export function readFault(value: unknown, place: Place): Fault {
+export function readFault(value: unknown, place: FieldContext): Fault {
   return readWith(value, place, fieldsOf, (fields) => fields) as unknown as Fault;
 }
 
 /** Reads a fault without its times. */
-function readEffect(value: unknown, place: Place): Effect {
+function readEffect(value: unknown, place: FieldContext): Effect {
   return readWith(
     value,
     place,
@@ -253,7 +253,7 @@ function readEffect(value: unknown, place: Place): Effect {
 
 function readWith(
   value: unknown,
-  place: Place,
+  place: FieldContext,
   kinds: Readonly<Record<string, Fields>>,
   expectedOf: (fields: Fields) => Fields,
 ): Readonly<Record<string, unknown>> {

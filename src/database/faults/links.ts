@@ -22,7 +22,7 @@ export interface LinkState {
   readonly isForged: boolean;
 }
 
-export const undisturbed: LinkState = {
+export const healthyLink: LinkState = {
   isCut: false,
   isBroken: false,
   delayMs: 0,
@@ -40,9 +40,9 @@ interface Direction {
   readonly to: NodeId;
 }
 
-/** Combines all effects. Returns `undisturbed` itself if there is none. */
+/** Combines all effects. Returns `healthyLink` itself if there is none. */
 export function linkState(effects: readonly NetworkEffect[], link: Direction): LinkState {
-  return effects.reduce((state, effect) => withEffect(state, effect, link), undisturbed);
+  return effects.reduce((state, effect) => withEffect(state, effect, link), healthyLink);
 }
 
 function withEffect(state: LinkState, effect: NetworkEffect, link: Direction): LinkState {

@@ -36,13 +36,13 @@ export interface Attempt {
 }
 
 /** Counts an operation, and says whether it is among the first `times` of the rule. */
-export type Tally = (identity: string | undefined) => boolean;
+export type LossCounter = (identity: string | undefined) => boolean;
 
 export class Losses {
-  readonly #tallyOf: (rule: LossRule) => Tally;
-  #rules = new Map<LossRule, { readonly pattern: Pattern; readonly tally: Tally }>();
+  readonly #tallyOf: (rule: LossRule) => LossCounter;
+  #rules = new Map<LossRule, { readonly pattern: Pattern; readonly tally: LossCounter }>();
 
-  constructor(tallyOf: (rule: LossRule) => Tally) {
+  constructor(tallyOf: (rule: LossRule) => LossCounter) {
     this.#tallyOf = tallyOf;
   }
 
@@ -59,7 +59,7 @@ export class Losses {
     this.#rules = new Map(rules.map((rule) => [rule, this.#rules.get(rule) ?? start(rule)]));
   }
 
-  /** Ask for an answer only if the operation has succeeded. */
+  /** Ask for a response only if the operation has succeeded. */
   loses(what: 'request' | 'answer', { node, accesses, identity }: Attempt): boolean {
     return [...this.#rules].some(([{ nodes, before, operation }, { pattern, tally }]) => {
       const isMeant = ({ operations, key }: Access): boolean =>

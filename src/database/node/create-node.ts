@@ -46,13 +46,13 @@ interface AssemblyOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-interface Assembled {
+interface OpenedNode {
   readonly loop: Loop;
   readonly log: NodeLog;
   readonly monitoring: MonitoringOptions;
 }
 
-export async function assemble(options: AssemblyOptions): Promise<Assembled> {
+export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const cluster = await readCluster(options.home);
   const self = nodeId(options.name);
   const member = memberOf(cluster, self);

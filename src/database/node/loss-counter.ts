@@ -6,14 +6,14 @@ import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from '
 import { join } from 'node:path';
 import type { LossRule } from '../faults/fault.ts';
 import { tallyFileOf } from '../faults/file.ts';
-import { Losses, type Tally } from '../faults/losses.ts';
+import { type LossCounter, Losses } from '../faults/losses.ts';
 
 /** `home`: the directory of the cluster. */
 export function lossesIn(home: string): Losses {
   return new Losses((rule) => tallyIn(join(home, tallyFileOf(rule)), rule));
 }
 
-function tallyIn(path: string, { times }: LossRule): Tally {
+function tallyIn(path: string, { times }: LossRule): LossCounter {
   const hit = new Set<string>();
   let readBytes = 0;
   return (identity = randomUUID()) => {

@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { encodeLogRecord } from '../../foundation/wire/entry.ts';
 import { openFileStorage } from '../storage/storage.ts';
-import { assemble } from './create-node.ts';
+import { openNode } from './create-node.ts';
 import { cleanExit, type ExitReport, isRemoval, reportOf, writeReport } from './exit-report.ts';
 import { countStop } from './identity.ts';
 
@@ -68,7 +68,7 @@ async function run(): Promise<void> {
       stop(reportOf(error)).catch(fail);
     }
   };
-  const { loop, log, monitoring } = await assemble({ home, name, onFatal });
+  const { loop, log, monitoring } = await openNode({ home, name, onFatal });
   // After the recovery, because nothing that it loads is garbage.
   limitGarbage();
   const onSignal = async (signal: string): Promise<void> => {

@@ -8,8 +8,15 @@
 import { limits } from '../../core/model/limits.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Waiters } from './blocking.ts';
-import { Patience } from './key-order.ts';
-import { evaluate, type Keyspace, Spoiled, type Store, storeKeyOf, TooMuch } from './keyspace.ts';
+import { Deadline } from './key-order.ts';
+import {
+  BatchAborted,
+  evaluate,
+  type Keyspace,
+  LimitExceeded,
+  type Store,
+  storeKeyOf,
+} from './keyspace.ts';
 import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
 
 export interface Job<Result> {
@@ -19,15 +26,15 @@ export interface Job<Result> {
   readonly use?: 'write' | 'more' | undefined;
   /** Jobs with the same owner keep their order. */
   readonly owner?: object;
-  /** The ends of other work that comes first (Patience.endOf). */
+  /** The ends of other work that comes first (Deadline.endOf). */
   readonly after?: readonly Promise<number>[];
   readonly run: (space: Keyspace) => Result;
 }
 
 /** Gives the caller of a job its result. */
-type Answer = () => void;
+type Respond = () => void;
 
-interface Entry extends Job<Answer> {
+interface Entry extends Job<Respond> {
   readonly reject: (cause: unknown) => void;
 }
 
@@ -36,7 +43,7 @@ interface Batch {
   /** Keys and owners. */
   readonly names: Set<string | object>;
   readonly after: Set<Promise<number>>;
-  readonly patience: Patience;
+  readonly deadline: Deadline;
   readonly end: Promise<number>;
   /** For how many more keys it has room. */
   room: number;
@@ -63,7 +70,7 @@ export class Batches {
   /** Settles after the commit. As in Redis, a job that refuses does not disturb the others. */
   run<Result>(job: Job<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const run = (space: Keyspace): Answer => {
+      const run = (space: Keyspace): Respond => {
         const ended = replyOf(() => ({ result: job.run(space) }));
         return () =>
           'error' in ended ? reject(new RedisError(ended.error)) : resolve(ended.result);
@@ -85,7 +92,7 @@ export class Batches {
     const batch = fits ? waiting : this.#open();
     batch.room -= sizeIn(batch);
     batch.entries.push(entry);
-    batch.patience.renew(performance.now());
+    batch.deadline.renew(performance.now());
     for (const end of after) batch.after.add(end);
     for (const other of before) if (other !== batch) batch.after.add(other.end);
     for (const name of names) {
@@ -99,7 +106,7 @@ export class Batches {
       entries: [],
       names: new Set(),
       after: new Set(),
-      patience: new Patience(),
+      deadline: new Deadline(),
       end: Promise.resolve().then(() => this.#execute(batch)),
       room: limits.transactionKeysMax,
       hasBegun: false,
@@ -108,34 +115,34 @@ export class Batches {
   }
 
   async #execute(batch: Batch): Promise<number> {
-    const { after, patience, entries, names } = batch;
-    for (const end of after) patience.renew(await end);
+    const { after, deadline, entries, names } = batch;
+    for (const end of after) deadline.renew(await end);
     batch.hasBegun = true;
-    await this.#settle(entries, patience);
+    await this.#settle(entries, deadline);
     for (const name of names) if (this.#latest.get(name) === batch) this.#latest.delete(name);
-    return patience.since;
+    return deadline.since;
   }
 
-  async #settle(entries: readonly Entry[], patience: Patience): Promise<void> {
+  async #settle(entries: readonly Entry[], deadline: Deadline): Promise<void> {
     try {
-      const { space, answers, changed } = await this.#commit(entries, patience);
-      patience.renew(performance.now());
+      const { space, answers, changed } = await this.#commit(entries, deadline);
+      deadline.renew(performance.now());
       for (const effect of space.afterCommit) effect();
       // As in Redis, blocked clients are served before the writer can send its next command.
       void this.#waiters.wake(changed).then(() => {
         for (const answer of answers) answer();
       });
     } catch (cause) {
-      if (!isOutage(cause)) patience.renew(performance.now());
-      for (const part of partsAfter(cause, entries)) await this.#settle(part, patience);
+      if (!isOutage(cause)) deadline.renew(performance.now());
+      for (const part of partsAfter(cause, entries)) await this.#settle(part, deadline);
     }
   }
 
-  #commit(entries: readonly Entry[], patience: Patience) {
+  #commit(entries: readonly Entry[], deadline: Deadline) {
     const db = this.#db;
     const named = new Set(entries.flatMap(({ keys, use }) => (use === 'write' ? [] : keys)));
     const keys = [...named].slice(0, limits.transactionKeysMax).filter(isStorable);
-    return patience.limit((limit) =>
+    return deadline.limit((limit) =>
       db.transaction(async (tx) => {
         const source = { get: (key: string) => tx.get(key), scan: db.scan.bind(db) };
         const { space, result } = await evaluate(source, keys, (each) => runAll(entries, each));
@@ -149,21 +156,21 @@ function isStorable(key: string): boolean {
   return typeof replyOf(() => storeKeyOf(key)) === 'string';
 }
 
-function runAll(entries: readonly Entry[], space: Keyspace): Answer[] {
+function runAll(entries: readonly Entry[], space: Keyspace): Respond[] {
   const endsAt = performance.now() + computeMsMax;
   return entries.map((entry, at) => {
-    if (at > 0 && performance.now() > endsAt) throw new TooMuch();
+    if (at > 0 && performance.now() > endsAt) throw new LimitExceeded();
     try {
       return entry.run(space);
     } catch (cause) {
-      throw cause instanceof TooMuch ? cause : new Spoiled(entry, space, cause);
+      throw cause instanceof LimitExceeded ? cause : new BatchAborted(entry, space, cause);
     }
   });
 }
 
 /** Rejects the jobs that have failed for good, and returns those that get other transactions. */
 function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[])[] {
-  if (cause instanceof Spoiled)
+  if (cause instanceof BatchAborted)
     return [entries.flatMap((entry) => (entry === cause.job ? secondChance(entry, cause) : entry))];
   const isTooLarge =
     cause instanceof Aborted || (cause instanceof DsysError && cause.code === 'invalid-argument');
@@ -174,7 +181,7 @@ function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[
 }
 
 /** A script may have run endlessly only because a key looked absent. */
-function secondChance(entry: Entry, { missedKeys, cause }: Spoiled): Entry[] {
+function secondChance(entry: Entry, { missedKeys, cause }: BatchAborted): Entry[] {
   const unknown = missedKeys.filter((key) => !entry.keys.includes(key));
   const keys = [...entry.keys, ...unknown];
   if (unknown.length > 0 && keys.length <= limits.transactionKeysMax) return [{ ...entry, keys }];

@@ -39,11 +39,11 @@ export interface Command {
   /** Makes one reply of those of several parts. Without it, a command cannot be divided. */
   readonly join?: (replies: readonly Reply[]) => Reply;
   /** The same as a single operation of the store. null: not with these arguments. */
-  readonly shortcut?: (args: Words) => Shortcut | null;
+  readonly fastPath?: (args: Words) => FastPath | null;
 }
 
 /** Resolves to undefined if the command needs a transaction after all. */
-export type Shortcut = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
+export type FastPath = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
 
 export type Commands = Readonly<Record<string, Command>>;
 
@@ -58,7 +58,7 @@ export interface Call {
 /** What commands know of a connection. */
 export interface Client extends Subscriber {
   readonly id: number;
-  readonly shared: Shared;
+  readonly shared: SharedState;
   readonly isBlocked: boolean;
   /** Since a failover, it is connected to a replica. */
   readonly isReadOnly: boolean;
@@ -68,12 +68,12 @@ export interface Client extends Subscriber {
   facts(): Readonly<Record<string, string | number>>;
   /** Ends its blocking command, with this error or as if the time were over. False: it has none. */
   unblock(error?: RedisError): boolean;
-  /** Closes the connection after the answers so far. */
+  /** Closes the connection after the responses so far. */
   end(): void;
 }
 
 /** What all clients have in common, besides the keys. It ends with the process. */
-export interface Shared {
+export interface SharedState {
   readonly clients: Set<Client>;
   readonly channels: Channels;
   readonly scripts: Scripts;

@@ -6,9 +6,9 @@ import { limits } from '../../core/model/limits.ts';
 import { bytesOf } from '../../foundation/wire/key-pattern.ts';
 import { Batches, type Job } from './batches.ts';
 import { Waiter, Waiters, withoutWaiting } from './blocking.ts';
-import { type Call, type Client, keysOf, type Shortcut } from './command.ts';
-import { KeyOrder, Patience } from './key-order.ts';
-import { evaluate, Inputs, isExpired, Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import { type Call, type Client, type FastPath, keysOf } from './command.ts';
+import { Deadline, KeyOrder } from './key-order.ts';
+import { evaluate, isExpired, Keyspace, ReadSet, type Store, storeKeyOf } from './keyspace.ts';
 import { errorReply, RedisError, type Reply, type Words } from './resp.ts';
 
 /** The keys, as all clients share them. */
@@ -16,13 +16,13 @@ export class Database {
   readonly db: Store;
   readonly waiters = new Waiters();
   readonly batches: Batches;
-  /** For shortcuts that have failed. They cannot join `batches`, which may be waiting for them. */
-  readonly detours: Batches;
+  /** For fast paths that have failed. They cannot join `batches`, which may be waiting for them. */
+  readonly fallbacks: Batches;
 
   constructor(db: Store) {
     this.db = db;
     this.batches = new Batches(db, this.waiters);
-    this.detours = new Batches(db, this.waiters);
+    this.fallbacks = new Batches(db, this.waiters);
   }
 }
 
@@ -38,7 +38,7 @@ export class Execution {
   waiter: Waiter | null = null;
   readonly #database: Database;
   readonly #client: Client;
-  readonly #shortcuts = new KeyOrder();
+  readonly #fastPaths = new KeyOrder();
   /** The unfinished jobs, and the latest of them with each key. */
   readonly #jobs = new Set<Promise<unknown>>();
   readonly #latestJobs = new Map<string | symbol, Promise<unknown>>();
@@ -51,7 +51,7 @@ export class Execution {
   run(call: Call): Reply | Promise<Reply> {
     const { kind, mayBlock, join } = call.command;
     const run = this.#workOf(call);
-    const isIdle = this.#jobs.size === 0 && this.#shortcuts.isIdle;
+    const isIdle = this.#jobs.size === 0 && this.#fastPaths.isIdle;
     if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
     if (kind === 'setting') return this.alone(async () => withoutKeys(run));
     if (kind === 'listing')
@@ -63,7 +63,7 @@ export class Execution {
   }
 
   transact<Result>(job: Job<Result>): Promise<Result> {
-    const after = this.#shortcuts.takeEnds();
+    const after = this.#fastPaths.takeEnds();
     const result = this.#database.batches.run({ ...job, owner: this, after });
     const keys = job.use === 'more' ? [anyKey] : job.keys;
     const forget = (): void => {
@@ -79,7 +79,7 @@ export class Execution {
 
   /** Runs after all earlier commands of the client, and before all later ones. */
   alone<Result>(work: () => Promise<Result>): Promise<Result> {
-    const earlier = [...this.#jobs, ...this.#shortcuts.takeEnds()];
+    const earlier = [...this.#jobs, ...this.#fastPaths.takeEnds()];
     return this.holdBack(Promise.allSettled(earlier).then(work));
   }
 
@@ -94,8 +94,8 @@ export class Execution {
 
   async versionOf(key: string): Promise<number> {
     const { db } = this.#database;
-    const stored = await new Patience().limit((limit) => db.get(storeKeyOf(key), limit));
-    const inputs = new Inputs();
+    const stored = await new Deadline().limit((limit) => db.get(storeKeyOf(key), limit));
+    const inputs = new ReadSet();
     inputs.keys.set(key, stored);
     return new Keyspace(inputs).versionOf(key);
   }
@@ -110,17 +110,17 @@ export class Execution {
     const [key = ''] = keys;
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
     const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
-    const shortcut = isFree && (isRead ? singleRead(key, run) : command.shortcut?.(args));
-    if (!shortcut) return this.transact({ keys, use: useOf([call]), run });
-    const { db, detours } = this.#database;
-    const patience = new Patience();
-    return this.#shortcuts.run({
+    const fastPath = isFree && (isRead ? singleRead(key, run) : command.fastPath?.(args));
+    if (!fastPath) return this.transact({ keys, use: useOf([call]), run });
+    const { db, fallbacks } = this.#database;
+    const deadline = new Deadline();
+    return this.#fastPaths.run({
       key,
-      patience,
+      deadline,
       read: name === 'get' ? name : null,
       run: async () => {
-        const reply = await patience.limit((limit) => shortcut(db, storeKeyOf(key), limit));
-        return reply === undefined ? detours.run({ keys, run }) : reply;
+        const reply = await deadline.limit((limit) => fastPath(db, storeKeyOf(key), limit));
+        return reply === undefined ? fallbacks.run({ keys, run }) : reply;
       },
     });
   }
@@ -181,10 +181,10 @@ function withoutKeys(run: Work): Reply {
   return reply;
 }
 
-function singleRead(key: string, run: Work): Shortcut {
+function singleRead(key: string, run: Work): FastPath {
   return async (db, storeKey, limit) => {
     const stored = await db.get(storeKey, limit);
-    const inputs = new Inputs();
+    const inputs = new ReadSet();
     if (isExpired(stored, inputs.now)) return undefined;
     inputs.keys.set(key, stored);
     return run(new Keyspace(inputs));
@@ -200,7 +200,7 @@ function partlyDone(count: string, cause: unknown): RedisError {
 const bytesPerWord = 16;
 
 /**
- * The command for some of its keys at a time, as many as fit into one transaction. A mistake in any of them
+ * The command for some of its keys at a time, as many as fit into one transaction. An error in any of them
  * is found before the first part begins.
  */
 function partsOf(call: Call): readonly Call[] {

@@ -9,10 +9,10 @@ import { nullArray, type Reply } from './resp.ts';
 /** `break`: the connection is closed. `silence`: it stays open until the fault ends. */
 export type Loss = 'break' | 'silence';
 
-export interface Fate {
+export interface CommandFaults {
   /** The command is not executed. */
   readonly request?: Loss;
-  /** Called when the answer is due. */
+  /** Called when the response is due. */
   readonly answer?: (reply: Reply) => Promise<Loss | undefined>;
 }
 
@@ -25,7 +25,7 @@ export class GatewayFaults {
   readonly #losses: Losses;
   /** How many more commands the fault affects. */
   #left = 0;
-  /** Each ends the delay of an answer. */
+  /** Each ends the delay of a response. */
   readonly #delays = new Set<() => void>();
 
   constructor(self: string, losses: Losses) {
@@ -51,7 +51,7 @@ export class GatewayFaults {
   }
 
   /** `calls`: what the request would execute. */
-  fateOf(calls: readonly Call[]): Fate {
+  faultsOf(calls: readonly Call[]): CommandFaults {
     const attempt = { node: this.#self, accesses: accessesOf(calls) };
     const fault = this.#strike(calls.some(usesData));
     if (fault?.how === 'ignore') return { request: 'silence' };

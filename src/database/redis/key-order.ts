@@ -9,13 +9,13 @@ import { hadNoEffect, isOutage, NotSent } from './resp.ts';
 const pausedMsMin = 500;
 
 /** How long a command may go without any progress. */
-const patienceMs = 2000;
+const deadlineMs = 2000;
 
 /**
- * The time limit of a command. It starts when the command arrives, and again when a command that it waits
+ * The timeout of a command. It starts when the command arrives, and again when a command that it waits
  * for has been answered. So nobody fails in a line that moves, and all fail together if the cluster is down.
  */
-export class Patience {
+export class Deadline {
   #since = performance.now();
 
   get since(): number {
@@ -23,7 +23,7 @@ export class Patience {
   }
 
   get leftMs(): number {
-    return this.#since + patienceMs - performance.now();
+    return this.#since + deadlineMs - performance.now();
   }
 
   renew(since: number): void {
@@ -42,7 +42,7 @@ export class Patience {
     } catch (cause) {
       if (this.leftMs > -pausedMsMin || !hadNoEffect(cause)) throw cause;
       this.renew(performance.now());
-      return work({ timeoutMs: patienceMs });
+      return work({ timeoutMs: deadlineMs });
     }
   }
 
@@ -61,7 +61,7 @@ export interface TimeLimit {
 
 interface Work<Result> {
   readonly key: string;
-  readonly patience: Patience;
+  readonly deadline: Deadline;
   readonly run: () => Promise<Result>;
   /** Reads with the same name share a result while the first of them waits. */
   readonly read?: string | null;
@@ -91,17 +91,17 @@ export class KeyOrder {
     return ends;
   }
 
-  run<Result>({ key, patience, run, read = null }: Work<Result>): Promise<Result> {
+  run<Result>({ key, deadline, run, read = null }: Work<Result>): Promise<Result> {
     const before = this.#latest.get(key);
     if (before?.waitingRead?.name === read) return before.waitingRead.result as Promise<Result>;
     const result: Promise<Result> =
       before?.end.then((end) => {
         entry.waitingRead = null;
-        patience.renew(end);
+        deadline.renew(end);
         return run();
       }) ?? run();
     const waitingRead = before === undefined || read === null ? null : { name: read, result };
-    const entry: Entry = { end: patience.endOf(result), waitingRead };
+    const entry: Entry = { end: deadline.endOf(result), waitingRead };
     this.#latest.set(key, entry);
     this.#ends.add(entry.end);
     void entry.end.then(() => {

@@ -1,6 +1,6 @@
 // What commands work on: a private copy of some keys, in memory, so that no command has to await anything.
 // A key that was not loaded looks absent. `evaluate` then loads it and runs the commands again on a new copy,
-// until they have missed nothing. Commands therefore take time and chance from here, and leave all other
+// until they have missed nothing. Commands therefore take time and randomness from here, and leave all other
 // effects to `afterCommit`.
 
 import { setImmediate } from 'node:timers/promises';
@@ -70,7 +70,7 @@ interface Page {
 }
 
 /** What is the same each time that the commands run. */
-export class Inputs {
+export class ReadSet {
   now = timeOfDay();
   readonly seed = Math.floor(Math.random() * 2 ** 32);
   readonly keys = new Map<string, Stored>();
@@ -82,11 +82,11 @@ export class Keyspace {
   readonly missedKeys = new Set<string>();
   readonly missedPages = new Map<string, KeyRange>();
   readonly afterCommit: (() => void)[] = [];
-  readonly #inputs: Inputs;
+  readonly #inputs: ReadSet;
   readonly #slots = new Map<string, Slot>();
   #seed: number;
 
-  constructor(inputs = new Inputs()) {
+  constructor(inputs = new ReadSet()) {
     this.#inputs = inputs;
     this.now = inputs.now;
     this.#seed = inputs.seed;
@@ -138,7 +138,7 @@ export class Keyspace {
     this.#add(key, isOver ? deleted() : { value, expiresAt, state: 'written' });
   }
 
-  /** Keeps the time limit. */
+  /** Keeps the TTL. */
   replace<Of extends Type>(key: string, type: Of, content: Contents[Of]): void {
     this.set(key, { type, content }, this.expiryOf(key));
   }
@@ -223,17 +223,17 @@ export class Keyspace {
     storeKeyOf(key);
     this.#slots.set(key, slot);
     if (this.#slots.size <= limits.transactionKeysMax) return slot;
-    throw new TooMuch(
+    throw new LimitExceeded(
       `ERR a transaction can have ${limits.transactionKeysMax} keys in dsys: nothing was changed`,
     );
   }
 }
 
 /** The commands may succeed if they do not share a transaction. */
-export class TooMuch extends Aborted {}
+export class LimitExceeded extends Aborted {}
 
 /** A job was aborted halfway, perhaps after a long time, so its transaction must begin again. */
-export class Spoiled extends Error {
+export class BatchAborted extends Error {
   readonly job: object;
   readonly missedKeys: readonly string[];
 
@@ -263,7 +263,7 @@ export async function evaluate<Result>(
   keys: Iterable<string>,
   work: (space: Keyspace) => Result,
 ): Promise<{ space: Keyspace; result: Result }> {
-  const inputs = new Inputs();
+  const inputs = new ReadSet();
   const load = async (key: string) => inputs.keys.set(key, await source.get(storeKeyOf(key)));
   await Promise.all([...keys].map(load));
   // The reads may have waited for an election.
@@ -275,14 +275,14 @@ export async function evaluate<Result>(
       if (space.isComplete) return { space, result };
     } catch (cause) {
       // With the true values, it may not fail.
-      if (space.isComplete || (cause instanceof Spoiled && space.missedPages.size === 0))
+      if (space.isComplete || (cause instanceof BatchAborted && space.missedPages.size === 0))
         throw cause;
     }
     for (const [name, range] of space.missedPages)
       inputs.pages.set(name, await readPage(source, range));
     await Promise.all([...space.missedKeys].map(load));
   }
-  throw new TooMuch(
+  throw new LimitExceeded(
     `ERR a transaction can read ${runsMax} pages of keys in dsys: nothing was changed`,
   );
 }

@@ -6,7 +6,7 @@
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { bytesOf } from '../../foundation/wire/key-pattern.ts';
 
-/** The version of Redis whose answers these are. */
+/** The version of Redis whose responses these are. */
 export const redisVersion = '7.0.15';
 
 type Resp2Reply =
@@ -244,7 +244,7 @@ export class NotSent extends RedisError {
   }
 }
 
-/** True if the cluster has not answered, so the next command has the same fate. */
+/** True if the cluster has not answered, so the next command would fail too. */
 export function isOutage(cause: unknown): boolean {
   if (cause instanceof NotSent) return true;
   return cause instanceof DsysError && silences.includes(cause.code);

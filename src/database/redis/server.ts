@@ -1,10 +1,10 @@
-// Accepts Redis clients on the loopback interface, reads their requests and sends the answers.
+// Accepts Redis clients on the loopback interface, reads their requests and sends the responses.
 
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import type { NetworkEffect } from '../faults/fault.ts';
-import type { Fate, GatewayFaults, Loss } from './faults.ts';
+import type { CommandFaults, GatewayFaults, Loss } from './faults.ts';
 import {
   encode,
   errorReply,
@@ -18,7 +18,7 @@ import { type Gateway, type Link, Session } from './session.ts';
 const loopback = '127.0.0.1';
 /** As in Redis. */
 const clientsMax = 10_000;
-/** How long a client may still send after its last answer. */
+/** How long a client may still send after its last response. */
 const lingerMs = 1000;
 /** Requests are read ahead, because only the end of them shows that a blocked client has gone. */
 const readAheadBytes = 1 << 20;
@@ -103,7 +103,7 @@ class Connection implements Link {
   }
 
   end(): void {
-    // A blocked client gets no answer.
+    // A blocked client gets no response.
     if (this.#session.isBlocked) this.#socket.destroy();
     this.#session.close();
     this.#input.destroy();
@@ -117,12 +117,14 @@ class Connection implements Link {
 
   #execute(words: Words): void {
     const session = this.#session;
-    const fate: Fate = this.#faults.isQuiet ? {} : this.#faults.fateOf(session.preview(words));
-    this.#isDeaf = fate.request !== undefined;
+    const commandFaults: CommandFaults = this.#faults.isQuiet
+      ? {}
+      : this.#faults.faultsOf(session.preview(words));
+    this.#isDeaf = commandFaults.request !== undefined;
     const reply = this.#isDeaf ? null : session.execute(words);
     const bytes = words.reduce((sum, { length }) => sum + length, 0);
-    // The answer to HELLO uses the version that it has chosen.
-    this.#answers.add(reply, session.protocol, bytes, fate);
+    // The response to HELLO uses the version that it has chosen.
+    this.#answers.add(reply, session.protocol, bytes, commandFaults);
   }
 
   /** Until the client stops sending. */
@@ -160,7 +162,7 @@ const openBytesMax = 8 << 20;
 /** A subscriber that leaves more unread is disconnected, as in Redis. */
 const unreadBytesMax = 32 << 20;
 
-/** The answers to one client, in the order of its requests, although the commands run side by side. */
+/** The responses to one client, in the order of its requests, although the commands run side by side. */
 class Answers {
   readonly #socket: Socket;
   #open = 0;
@@ -171,7 +173,7 @@ class Answers {
   #messages: string[] | null = null;
   #messageBytes = 0;
   #isGathering = false;
-  /** An answer was lost, so no later one is sent. */
+  /** A response was lost, so no later one is sent. */
   isMute = false;
   /** Resolves when all answers so far have been sent, or cannot be sent any more. */
   sent: Promise<void> = Promise.resolve();
@@ -184,14 +186,22 @@ class Answers {
     return this.#open >= openMax || this.#openBytes >= openBytesMax;
   }
 
-  add(reply: Reply | Promise<Reply>, protocol: Protocol, requestBytes = 0, fate: Fate = {}): void {
+  add(
+    reply: Reply | Promise<Reply>,
+    protocol: Protocol,
+    requestBytes = 0,
+    commandFaults: CommandFaults = {},
+  ): void {
     const bytes = requestBytes + this.#answerBytes;
     this.#open += 1;
     this.#openBytes += bytes;
     this.#messages = null;
     this.sent = this.sent.then(async () => {
       const given = await reply;
-      if (!this.isMute) this.#lose(fate.answer ? await fate.answer(given) : fate.request);
+      if (!this.isMute)
+        this.#lose(
+          commandFaults.answer ? await commandFaults.answer(given) : commandFaults.request,
+        );
       const answer = encodeOrRefuse(given, protocol);
       this.#answerBytes = answer.length;
       await this.#send(answer);
@@ -210,7 +220,7 @@ class Answers {
 
   #lose(loss: Loss | undefined): void {
     this.isMute = loss !== undefined;
-    // The answers before this one still arrive.
+    // The responses before this one still arrive.
     if (loss === 'break') this.#socket.destroySoon();
   }
 

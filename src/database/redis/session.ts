@@ -2,7 +2,7 @@
 
 import { withoutWaiting } from './blocking.ts';
 import { Channels } from './channels.ts';
-import { assertAllowed, type Call, type Client, keysOf, type Shared } from './command.ts';
+import { assertAllowed, type Call, type Client, keysOf, type SharedState } from './command.ts';
 import { callOf } from './commands/commands.ts';
 import { Database, Execution, useOf } from './execution.ts';
 import { Cursors, type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
@@ -18,7 +18,7 @@ import {
   type Words,
 } from './resp.ts';
 
-export class Gateway implements Shared {
+export class Gateway implements SharedState {
   readonly database: Database;
   readonly clients = new Set<Client>();
   readonly channels = new Channels();

@@ -49,7 +49,7 @@ async function segmentNames({ files, directory, onWarning }: LogScanOptions): Pr
   return names.filter((name) => segmentPattern.test(name));
 }
 
-interface Place {
+interface LogPosition {
   readonly path: string;
   readonly at: number;
 }
@@ -155,7 +155,7 @@ class LogScan {
     );
   }
 
-  #corrupt({ path, at }: Place, why: string, cause?: unknown): DsysError {
+  #corrupt({ path, at }: LogPosition, why: string, cause?: unknown): DsysError {
     const directory = dirname(this.#options.directory);
     return corrupt(directory, `${path} is damaged at offset ${at}: ${why}`, cause);
   }

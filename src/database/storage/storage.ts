@@ -7,7 +7,7 @@
 // engine after a crash, the recovery ignores the old log of the group.
 
 import { join } from 'node:path';
-import { itemsInHand } from '../../core/model/applied-state.ts';
+import { inMemoryItems } from '../../core/model/applied-state.ts';
 import { type GroupId, type LogIndex, logIndex } from '../../core/model/ids.ts';
 import {
   type GroupDrop,
@@ -235,7 +235,7 @@ class FileStorage implements Storage {
       throw corrupt(directory, `entries of group ${group} are missing in ${place}: ${joined.why}`);
     }
     const { kind: _, ...log } = joined;
-    const { rows, items } = state ?? { rows: [], items: itemsInHand([]) };
+    const { rows, items } = state ?? { rows: [], items: inMemoryItems([]) };
     return { group, point, rows, items, ...log };
   }
 

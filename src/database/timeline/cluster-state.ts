@@ -9,15 +9,15 @@ import type {
   FaultEvent,
   GatewayEvent,
   NodeCondition,
-  Opening,
   Role,
   RoleEvent,
   TimelineEvent,
+  TimelineHeader,
 } from './event.ts';
 
 type Replica = Pick<RoleEvent, 'role' | 'term' | 'leader'>;
 
-export interface NodePicture {
+export interface ObservedNode {
   readonly name: string;
   condition: NodeCondition;
   /** By group; 0 is the control group. */
@@ -31,10 +31,10 @@ export interface NodePicture {
 /** Conditions in which a node has forgotten its roles, beliefs and connections. */
 const ended: readonly NodeCondition[] = ['stopped', 'killed', 'crashed', 'removed'];
 
-export class Picture {
-  opening: Opening | null = null;
+export class ClusterState {
+  opening: TimelineHeader | null = null;
   t = 0;
-  readonly nodes = new Map<string, NodePicture>();
+  readonly nodes = new Map<string, ObservedNode>();
   readonly faults = new Map<string, FaultEvent>();
   /** For Redis clients; null: there is none, or it was stopped. */
   gateway: Pick<GatewayEvent, 'address' | 'condition'> | null = null;
@@ -60,7 +60,7 @@ export class Picture {
     return vocabularyOf(this.opening?.consensus);
   }
 
-  /** True if the picture shows already what the event says. */
+  /** True if the state already shows what the event says. */
   shows(event: TimelineEvent): boolean {
     if (event.kind === 'gateway') return this.#showsGateway(event);
     if (!('node' in event) || event.node === null) return false;
@@ -128,9 +128,9 @@ export class Picture {
     }
   }
 
-  /** Changes of the copy do not change this picture. */
-  clone(): Picture {
-    const copy = new Picture();
+  /** Changes of the copy do not change this state. */
+  clone(): ClusterState {
+    const copy = new ClusterState();
     copy.opening = this.opening;
     copy.t = this.t;
     copy.gateway = this.gateway;
@@ -169,7 +169,7 @@ export class Picture {
   }
 
   /** Sorted by name, node2 before node10. */
-  get sortedNodes(): readonly NodePicture[] {
+  get sortedNodes(): readonly ObservedNode[] {
     return [...this.nodes.values()].sort((a, b) => byNumber(a.name, b.name));
   }
 
@@ -183,10 +183,10 @@ export class Picture {
     node.lost.clear();
   }
 
-  #nodeOf(name: string): NodePicture {
+  #nodeOf(name: string): ObservedNode {
     const known = this.nodes.get(name);
     if (known !== undefined) return known;
-    const node: NodePicture = {
+    const node: ObservedNode = {
       name,
       condition: 'up',
       replicas: new Map(),
@@ -199,23 +199,23 @@ export class Picture {
 }
 
 /** After all events until `t`, which must be in order. */
-export function pictureAt(events: readonly TimelineEvent[], t: number): Picture {
-  const picture = new Picture();
+export function clusterStateAt(events: readonly TimelineEvent[], t: number): ClusterState {
+  const clusterState = new ClusterState();
   for (const event of events) {
     if (event.t > t) break;
-    picture.apply(event);
+    clusterState.apply(event);
   }
-  return picture;
+  return clusterState;
 }
 
-/** The fewest events that lead to a picture. A timeline whose beginning was dropped starts with them. */
-export function eventsOfPicture({
+/** The fewest events that lead to a state. A timeline whose beginning was dropped starts with them. */
+export function eventsOfState({
   opening,
   t,
   nodes,
   faults,
   gateway,
-}: Picture): readonly TimelineEvent[] {
+}: ClusterState): readonly TimelineEvent[] {
   if (opening === null) return [];
   return [
     { ...opening, t },
@@ -225,7 +225,7 @@ export function eventsOfPicture({
   ];
 }
 
-function eventsOfNode(node: NodePicture, t: number): readonly TimelineEvent[] {
+function eventsOfNode(node: ObservedNode, t: number): readonly TimelineEvent[] {
   const { name, condition, replicas, beliefs, lost } = node;
   const at = { t, node: name };
   return [

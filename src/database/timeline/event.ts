@@ -12,11 +12,11 @@ import type { NodeId } from '../../core/model/ids.ts';
 import type { Consistency } from '../../core/model/operation.ts';
 import type { ElectionDecision } from '../../core/raft/contract.ts';
 import { describeEffect, type Effect, isNetworkEffect } from '../faults/fault.ts';
-import { linkState, undisturbed } from '../faults/links.ts';
+import { healthyLink, linkState } from '../faults/links.ts';
 import type { Passage } from './passage.ts';
 
 interface Moment {
-  /** Milliseconds, with decimals, on the clock of the timeline (see `Opening`). */
+  /** Milliseconds, with decimals, on the clock of the timeline (see `TimelineHeader`). */
   readonly t: number;
 }
 
@@ -25,7 +25,7 @@ interface AtNode extends Moment {
 }
 
 /** The first event. */
-export interface Opening extends Moment {
+export interface TimelineHeader extends Moment {
   readonly kind: 'opening';
   readonly source: 'live' | 'recorded' | 'simulated';
   readonly cluster: string;
@@ -105,7 +105,7 @@ export interface MessageEvent extends AtNode {
     readonly isLost: boolean;
     /** The beginning of its body, without type and ids. */
     readonly fields: string;
-    /** The same for the request of a client and its answer. */
+    /** The same for the request of a client and its response. */
     readonly request?: number;
   };
 }
@@ -242,7 +242,7 @@ export type NodeRecord =
   | SkippedEvent;
 
 export type TimelineEvent =
-  | Opening
+  | TimelineHeader
   | ConditionEvent
   | GatewayEvent
   | NodeRecord
@@ -303,7 +303,7 @@ function isEvent(value: unknown): value is TimelineEvent {
   return typeof t === 'number' && typeof kind === 'string' && Object.hasOwn(kinds, kind);
 }
 
-/** A fault as an event, with the links that it cuts or disturbs. */
+/** A fault as an event, with the links that it cuts or degrades. */
 export function faultEvent(options: {
   readonly t: number;
   readonly id: string;
@@ -320,7 +320,7 @@ export function faultEvent(options: {
       if (from === to || !isNetworkEffect(effect)) continue;
       const state = linkState([effect], { from, to });
       if (state.isCut) cuts.push([from, to]);
-      else if (state !== undisturbed) disturbed.push([from, to]);
+      else if (state !== healthyLink) disturbed.push([from, to]);
     }
   }
   const text = describeEffect(effect);

@@ -3,7 +3,7 @@
 
 import { byNumber } from '../../core/model/ids.ts';
 import { describeEffect, type Effect, scopeOf } from '../faults/fault.ts';
-import type { Picture } from './cluster-state.ts';
+import type { ClusterState } from './cluster-state.ts';
 import type {
   ConditionEvent,
   EntryEvent,
@@ -17,7 +17,7 @@ import type {
 } from './event.ts';
 
 /** Events with the same topic become one sentence: `node1 and node3 believe that node2 is dead`. */
-interface Told {
+interface Statement {
   readonly topic: string;
   /** Sentences with the same state contradict each other, such as killed and started. */
   readonly state: string;
@@ -25,7 +25,7 @@ interface Told {
   readonly compose: (items: readonly string[]) => string;
 }
 
-export interface Line {
+export interface EventLine {
   /** When the first of its events happened. */
   readonly t: number;
   readonly text: string;
@@ -34,12 +34,12 @@ export interface Line {
 }
 
 /** `before`: the cluster just before the event. null: not worth telling. */
-export function sentenceOf(event: TimelineEvent, before: Picture): string | null {
+export function sentenceOf(event: TimelineEvent, before: ClusterState): string | null {
   const told = toldOf(event, before);
   return told === null ? null : told.compose([told.item]);
 }
 
-interface Open extends Told {
+interface Open extends Statement {
   readonly line: { t: number; text: string; event: TimelineEvent };
   readonly items: string[];
 }
@@ -48,11 +48,11 @@ const togetherMs = 500;
 const openMax = 32;
 
 /** Tells events one after the other, and puts those together that belong together. */
-export class Narrator {
+export class EventFormatter {
   #open: Open[] = [];
 
   /** Returns a new line, or null: there is nothing to tell, or an earlier line says it now. */
-  tell(event: TimelineEvent, before: Picture): Line | null {
+  describe(event: TimelineEvent, before: ClusterState): EventLine | null {
     const told = toldOf(event, before);
     if (told === null) return null;
     this.#open = this.#open.filter(({ line }) => event.t < line.t + togetherMs);
@@ -71,14 +71,14 @@ export class Narrator {
   }
 }
 
-/** True if `told` must come after this sentence: in an earlier one, it would change the story. */
-function isTurn({ state, item, items, line }: Open, told: Told): boolean {
+/** True if `told` must come after this sentence: in an earlier one, it would change the meaning. */
+function isTurn({ state, item, items, line }: Open, told: Statement): boolean {
   if (told.state !== 'condition') return state === told.state && items.includes(told.item);
   const isElection = line.event.kind === 'role' && item === '';
   return state === 'condition' || isElection;
 }
 
-function toldOf(event: TimelineEvent, before: Picture): Told | null {
+function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
   switch (event.kind) {
     case 'condition':
       return ofCondition(event, before);
@@ -130,11 +130,11 @@ const beliefWords: Readonly<Record<string, string>> = {
   left: 'has left',
 };
 
-function single(text: string): Told {
+function single(text: string): Statement {
   return { topic: text, state: text, item: '', compose: () => text };
 }
 
-function ofCondition({ node, condition }: ConditionEvent, before: Picture): Told | null {
+function ofCondition({ node, condition }: ConditionEvent, before: ClusterState): Statement | null {
   const previous = before.nodes.get(node)?.condition;
   if (previous === condition) return null;
   const words = condition === 'up' ? upWords(previous) : conditionWords[condition];
@@ -166,7 +166,7 @@ const conditionWords: Readonly<Partial<Record<NodeCondition, Words>>> = {
   removed: ['was removed from the cluster', 'were removed from the cluster'],
 };
 
-function ofControlRole({ node, role, term }: RoleEvent, before: Picture): Told | null {
+function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): Statement | null {
   const previous = before.nodes.get(node)?.replicas.get(0);
   if (role === 'leader') {
     if (previous?.role === 'leader' && previous.term === term) return null;
@@ -186,7 +186,10 @@ function ofControlRole({ node, role, term }: RoleEvent, before: Picture): Told |
 }
 
 /** A PBFT cluster moves from view to view. Each has another primary, in a fixed order. */
-function ofView({ node, role, term: view, leader }: RoleEvent, before: Picture): Told | null {
+function ofView(
+  { node, role, term: view, leader }: RoleEvent,
+  before: ClusterState,
+): Statement | null {
   const latest = before.elected.get(0);
   if (leader !== null && view > (latest?.term ?? -1)) {
     const cause =
@@ -200,7 +203,7 @@ function ofView({ node, role, term: view, leader }: RoleEvent, before: Picture):
 }
 
 /** Why the cluster needed a leader other than `old`. */
-function causeOf(old: string, { nodes, faults }: Picture): string {
+function causeOf(old: string, { nodes, faults }: ClusterState): string {
   const condition = nodes.get(old)?.condition ?? 'removed';
   const words = conditionWords[condition];
   if (words !== undefined) return `, because ${old} ${words[0]}`;
@@ -208,7 +211,7 @@ function causeOf(old: string, { nodes, faults }: Picture): string {
   return isCut ? `, because ${old} is cut off` : `, after ${old}`;
 }
 
-function ofPartitionRole({ node, role, group }: RoleEvent): Told | null {
+function ofPartitionRole({ node, role, group }: RoleEvent): Statement | null {
   if (role !== 'leader') return null;
   const compose = (groups: readonly string[]): string => {
     if (groups.length === 1) return `${node} leads partition ${groups[0]}`;
@@ -218,9 +221,9 @@ function ofPartitionRole({ node, role, group }: RoleEvent): Told | null {
   return { topic: `leads ${node}`, state: 'leads', item: String(group), compose };
 }
 
-function ofFault(event: FaultEvent): Told | null {
+function ofFault(event: FaultEvent): Statement | null {
   const { phase, effect, text } = event;
-  if (isToldByCondition(event)) return null;
+  if (isImpliedByCondition(event)) return null;
   if (phase === 'end') {
     if (effect?.kind === 'wipe') return null;
     return single(
@@ -231,7 +234,7 @@ function ofFault(event: FaultEvent): Told | null {
 }
 
 /** Killing a node, for example, also changes its condition. */
-export function isToldByCondition({ effect }: FaultEvent): boolean {
+export function isImpliedByCondition({ effect }: FaultEvent): boolean {
   return effect !== undefined && ['kill', 'restart', 'pause'].includes(effect.kind);
 }
 
@@ -284,7 +287,7 @@ export function messageText({ what, program }: MessageEvent): string {
 /** What a client or a log did with a key. */
 export function activityOf(
   event: OperationEvent | EntryEvent,
-  { isPbft }: Pick<Picture, 'isPbft'>,
+  { isPbft }: Pick<ClusterState, 'isPbft'>,
 ): string {
   const what = [event.what, ...event.keys].join(' ');
   if (event.kind === 'entry') {

@@ -89,7 +89,7 @@ class SpanWriter {
     this.#add(node, { name: what, kind: kinds.server, from: t - ms, to: t, attributes, status });
   }
 
-  /** From the moment when the replica has the entry until the client gets its answer. */
+  /** From the moment when the replica has the entry until the client gets its response. */
   addEntry({ node, group, index, t }: EntryEvent, answeredAt: number): void {
     const attributes = [
       attribute('dsys.partition', String(group)),

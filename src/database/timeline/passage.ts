@@ -64,9 +64,9 @@ export type Passage =
   | CheckedPassage;
 
 /** Whoever plays waits for it. */
-export type Tell = (passage: Passage) => void | Promise<void>;
+export type PassageListener = (passage: Passage) => void | Promise<void>;
 
-/** What stands before the text of a judgment. */
+/** What stands before the text of a verdict. */
 export function openingOf(passage: VerdictPassage | CheckedPassage): string {
   if (passage.kind === 'checked') return passage.isSolved ? 'Solved.' : 'Not yet.';
   if (passage.isRight === null) return 'The answer:';

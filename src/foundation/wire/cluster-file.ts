@@ -53,7 +53,7 @@ export interface ClusterFile {
   /** Invariant: at least one member; names are unique. */
   readonly members: readonly Member[];
   /** The initial state of every node, which never changes. Older files do not have it. */
-  readonly birth: Birth;
+  readonly birth: InitialConfiguration;
   /** Only if the nodes are etcd servers. */
   readonly etcd?: EtcdFacts;
   /** Only if the nodes are a program of the user (`dsys run`). */
@@ -83,7 +83,7 @@ export interface ServerFacts {
   readonly readyPath?: string;
 }
 
-export type Birth = Omit<Bootstrap, 'clusterId'>;
+export type InitialConfiguration = Omit<Bootstrap, 'clusterId'>;
 
 export interface RemovedMember {
   readonly node: NodeId;
@@ -100,7 +100,7 @@ const hint = [
 
 export function newClusterFile(
   file: Omit<ClusterFile, 'schema' | 'birth' | 'removed'>,
-  { conflicts = {}, pbft }: Pick<Birth, 'conflicts' | 'pbft'> = {},
+  { conflicts = {}, pbft }: Pick<InitialConfiguration, 'conflicts' | 'pbft'> = {},
 ): ClusterFile {
   const { members, settings } = file;
   const rules = Object.keys(conflicts).length === 0 ? {} : { conflicts };
@@ -165,7 +165,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   } as const;
   const { members, settings } = file;
   const initial = { members, settings, featureLevel: features.baseline };
-  const birth = root.at('birth').ifPresent(readBirth) ?? initial;
+  const birth = root.at('birth').ifPresent(readInitialConfiguration) ?? initial;
   const etcd = root.at('etcd').ifPresent(readEtcd);
   const servers = root.at('servers').ifPresent(readServers);
   const metricsPort = root.at('metricsPort').ifPresent((field) => field.whole(1, 65_535));
@@ -243,7 +243,7 @@ function readOthers(field: JsonField): NonNullable<EtcdFacts['others']> {
   return Object.fromEntries(nodes.map((node) => [node, addressesOf(node)]));
 }
 
-function readBirth(field: JsonField): Birth {
+function readInitialConfiguration(field: JsonField): InitialConfiguration {
   const conflicts = field.at('conflicts').ifPresent(readRules);
   const members = readMembers(field.at('members'));
   const pbft = field.at('pbft').ifPresent((keys) => readSigningKeys(keys, members));
@@ -256,7 +256,10 @@ function readBirth(field: JsonField): Birth {
   };
 }
 
-function readSigningKeys(field: JsonField, members: readonly Member[]): NonNullable<Birth['pbft']> {
+function readSigningKeys(
+  field: JsonField,
+  members: readonly Member[],
+): NonNullable<InitialConfiguration['pbft']> {
   const names = Object.keys((field.value ?? {}) as object);
   if (!isPbftSize(members.length) || names.length !== members.length)
     field.refuse('one key for each of 4, 7, 10, … members');

@@ -14,11 +14,11 @@ export interface Pattern {
 }
 
 /** Contains 1 for each byte that may stand at a place. */
-type Place = Uint8Array;
+type ByteSet = Uint8Array;
 /** `*`: any number of bytes. */
-const anything: Place = new Uint8Array(0);
-const anyByte: Place = new Uint8Array(256).fill(1);
-const singleBytes: readonly Place[] = Array.from({ length: 256 }, (_, byte) => placeOf([byte]));
+const anything: ByteSet = new Uint8Array(0);
+const anyByte: ByteSet = new Uint8Array(256).fill(1);
+const singleBytes: readonly ByteSet[] = Array.from({ length: 256 }, (_, byte) => placeOf([byte]));
 
 const [star, question, open, close, caret, dash, backslash] = Buffer.from('*?[]^-\\');
 
@@ -36,7 +36,7 @@ export function patternOf(source: string): Pattern {
 }
 
 /** A `*` first stands for nothing, then for one more byte each time that the rest does not fit. */
-function fits(text: string, places: readonly Place[]): boolean {
+function fits(text: string, places: readonly ByteSet[]): boolean {
   let [at, next] = [0, 0];
   let [lastStar, starEnd] = [-1, 0];
   while (at < text.length) {
@@ -55,8 +55,8 @@ function fits(text: string, places: readonly Place[]): boolean {
   return places.slice(next).every((place) => place === anything);
 }
 
-function placesIn(source: Uint8Array): readonly Place[] {
-  const places: Place[] = [];
+function placesIn(source: Uint8Array): readonly ByteSet[] {
+  const places: ByteSet[] = [];
   for (let at = 0; at < source.length; at++) {
     let byte = source[at] ?? 0;
     if (byte === open) {
@@ -73,7 +73,7 @@ function placesIn(source: Uint8Array): readonly Place[] {
 }
 
 /** `from`: after the `[`. A bracket that is not closed ends with the pattern. */
-function bracketAt(source: Uint8Array, from: number): { place: Place; end: number } {
+function bracketAt(source: Uint8Array, from: number): { place: ByteSet; end: number } {
   const isNegated = source[from] === caret;
   const members: number[] = [];
   let at = isNegated ? from + 1 : from;
@@ -94,7 +94,7 @@ function between(a: number, b: number): number[] {
   return Array.from({ length: Math.abs(a - b) + 1 }, (_, at) => first + at);
 }
 
-function placeOf(members: readonly number[]): Place {
+function placeOf(members: readonly number[]): ByteSet {
   const place = new Uint8Array(256);
   for (const member of members) place[member] = 1;
   return place;

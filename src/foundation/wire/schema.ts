@@ -85,7 +85,7 @@ interface AnyLeaf {
   /** `head` and `from` are only for `rest`. */
   readonly write: (value: never, head?: unknown[]) => unknown;
   readonly read: (field: unknown, name: string, from?: number) => unknown;
-  /** The tests draw random values from it. */
+  /** The tests generate random values from it. */
   readonly range: Range;
 }
 export type Range =

@@ -3,7 +3,7 @@
 
 import { nodeId } from '../../core/model/ids.ts';
 import type { Db } from '../../database/client/api.ts';
-import { expectAbility } from '../../database/client/capabilities.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
 import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -54,7 +54,7 @@ export async function compareLevels(
   plan: LevelsPlan,
   { signal, progress }: { readonly signal: AbortSignal; readonly progress: WaitProgress },
 ): Promise<readonly LevelResult[]> {
-  expectAbility(kindOf(cluster), 'levels');
+  expectCapability(kindOf(cluster), 'levels');
   const results: LevelResult[] = [];
   for (const isQuiet of [true, false]) {
     for (const level of levels) {

@@ -2,7 +2,7 @@
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import { byNumber } from '../../core/model/ids.ts';
-import { type ClusterKind, expectAbility } from '../../database/client/capabilities.ts';
+import { type ClusterKind, expectCapability } from '../../database/client/capabilities.ts';
 import { writeFileDurably } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import {
@@ -49,7 +49,7 @@ export async function openCluster(name: string | undefined): Promise<Cluster> {
 /** Like `openCluster`; rejects with `unsupported` if its nodes are servers of the user. */
 export async function openStore(name: string | undefined): Promise<Cluster> {
   const cluster = await openCluster(name);
-  expectAbility(kindOf(cluster), 'store');
+  expectCapability(kindOf(cluster), 'store');
   return cluster;
 }
 

@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
-import { can, expectAbility } from '../../database/client/capabilities.ts';
+import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
@@ -35,7 +35,7 @@ export async function withRunningNodes<Result>(
   work: (db: Db) => Promise<Result>,
 ): Promise<Result> {
   const { openClient } = await import('../../database/client/open-client.ts');
-  expectAbility(kindOf(cluster), 'store');
+  expectCapability(kindOf(cluster), 'store');
   const addresses = runningAddresses(cluster);
   const isEtcd = cluster.file.etcd !== undefined;
   if (addresses.length === 0 || isEtcd) return withConnection(cluster, work);

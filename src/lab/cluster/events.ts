@@ -4,7 +4,7 @@ import { appendFileSync } from 'node:fs';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { WorldEvent } from '../../verification/checkers/history/write-history.ts';
+import type { HistoryEvent } from '../../verification/checkers/history/write-history.ts';
 import { followLines } from './processes/logs.ts';
 
 export interface ClusterEvent {
@@ -41,13 +41,13 @@ export function readEvents(cluster: ClusterPaths): ClusterEvent[] {
 }
 
 /** For a history with the operations of clients, whose times are microseconds since `startedAt`. */
-export function worldEvents(
+export function historyEvents(
   events: readonly ClusterEvent[],
   startedAt: number,
-): readonly WorldEvent[] {
+): readonly HistoryEvent[] {
   return events.flatMap(({ at, kind: f, node, detail }) => {
     const time = (Date.parse(at) - startedAt) * 1000;
-    return time < 0 ? [] : [{ time, f, value: { node, ...detail } as WorldEvent['value'] }];
+    return time < 0 ? [] : [{ time, f, value: { node, ...detail } as HistoryEvent['value'] }];
   });
 }
 

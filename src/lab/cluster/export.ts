@@ -4,14 +4,14 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
-import { expectAbility } from '../../database/client/capabilities.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
 import { tracesOf } from '../../database/timeline/open-telemetry.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { type Cluster, kindOf } from './cluster.ts';
 import { metricsAddress } from './status/probe.ts';
-import { pastOf } from './status/timelines.ts';
+import { pastEventsOf } from './status/timelines.ts';
 
 export interface Exported {
   /** By name. */
@@ -181,7 +181,7 @@ function fill(
 // OpenTelemetry show them (`dsys export`).
 
 export function forPrometheus(cluster: Cluster): Exported {
-  expectAbility(kindOf(cluster), 'metrics');
+  expectCapability(kindOf(cluster), 'metrics');
   const { name } = cluster.paths;
   const targets = cluster.nodes.flatMap((node) => [
     `      - targets: ['${expectAddress(cluster, node)}']`,
@@ -199,15 +199,15 @@ export function forPrometheus(cluster: Cluster): Exported {
 }
 
 export function forGrafana(cluster: Cluster): Exported {
-  expectAbility(kindOf(cluster), 'metrics');
+  expectCapability(kindOf(cluster), 'metrics');
   const text = JSON.stringify(dashboardOf(cluster.paths.name), null, 2);
   return { files: { 'dashboard.json': `${text}\n` }, steps: [], url: null };
 }
 
 /** The operations that the nodes remember, for any program that reads OTLP. */
 export async function forTraces(cluster: Cluster): Promise<Exported> {
-  expectAbility(kindOf(cluster), 'memory');
-  const traces = tracesOf(await pastOf(cluster));
+  expectCapability(kindOf(cluster), 'memory');
+  const traces = tracesOf(await pastEventsOf(cluster));
   return { files: { 'traces.json': `${JSON.stringify(traces)}\n` }, steps: [], url: null };
 }
 

@@ -1,4 +1,4 @@
-// How commands wait: polling with a time limit, and reports of their progress.
+// How commands wait: polling with a timeout, and reports of their progress.
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { monotonicMs, setImmediate, setTimeout } from '../../foundation/real-time.ts';
@@ -27,17 +27,17 @@ export async function waitUntil<Answer>(options: {
 }
 
 /** Lets pending events run first: signals, input, the spinner's next frame. */
-export function breathe(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-export interface Limit {
+export interface WaitLimit {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** The error for a wait that timed out or was interrupted by Ctrl-C. */
-export function notReady(limit: Limit, missing: readonly string[]): DsysError {
+export function notReady(limit: WaitLimit, missing: readonly string[]): DsysError {
   assertNotInterrupted(limit);
   const shown = missing.slice(0, 4).join('; ');
   return new DsysError({
@@ -49,7 +49,7 @@ export function notReady(limit: Limit, missing: readonly string[]): DsysError {
   });
 }
 
-export function assertNotInterrupted({ signal }: Pick<Limit, 'signal'>): void {
+export function assertNotInterrupted({ signal }: Pick<WaitLimit, 'signal'>): void {
   if (signal?.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
 }
 

@@ -9,15 +9,15 @@ import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate, templateNames } from '../../foundation/package.ts';
 import { roles } from '../../verification/scenarios/bindings.ts';
 import {
-  type Heading,
   headingKeys,
   headingOf,
   proseKeys,
+  type ScenarioHeader,
   type Step,
   StepReader,
 } from '../../verification/scenarios/scenario.ts';
 
-export interface Lesson extends Heading {
+export interface Lesson extends ScenarioHeader {
   /** The name of a lesson of dsys, or the absolute path of a file. */
   readonly id: string;
   readonly conflicts: ConflictRules;

@@ -13,20 +13,20 @@ import {
   usedCluster,
 } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { filled } from '../../verification/scenarios/bindings.ts';
+import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Cluster, readCluster } from '../cluster/cluster.ts';
 import { makeHome } from '../cluster/lifecycle/create.ts';
 import {
   destroyCluster,
-  freshName,
-  guardCluster,
-  startFresh,
+  reapOnExit,
+  startTemporaryCluster,
+  temporaryName,
 } from '../cluster/lifecycle/temporary-cluster.ts';
 import { lockAtOnce } from '../cluster/lock-files.ts';
 import { liveProcess } from '../cluster/processes/node-process.ts';
 import { recordPassage } from '../cluster/status/timelines.ts';
-import { assertNotInterrupted, type Limit } from '../cluster/wait-until.ts';
-import { withStage } from '../runs/live-system.ts';
+import { assertNotInterrupted, type WaitLimit } from '../cluster/wait-until.ts';
+import { withLiveStore } from '../runs/live-system.ts';
 import { type Lesson, readLesson } from './lesson.ts';
 import {
   type Answer,
@@ -43,7 +43,7 @@ interface LessonOptions {
   readonly seed: string;
   /** Also ask the questions that were answered before. */
   readonly again: boolean;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
   /** Called when the cluster runs. */
   readonly learnerAt: (cluster: Cluster) => Promise<Learner>;
   readonly note: (text: string) => void;
@@ -54,10 +54,10 @@ const deadNodeTimeout = 24 * 3_600_000;
 
 /** Resolves when the task is ready. If it rejects, the cluster is gone, but the answers are kept. */
 export async function holdLesson(lesson: Lesson, options: LessonOptions): Promise<void> {
-  const paths = clusterPaths(freshName('lesson'));
+  const paths = clusterPaths(temporaryName('lesson'));
   makeHome(paths);
   const unlock = lockLessons();
-  const guard = guardCluster(paths);
+  const reaper = reapOnExit(paths);
   try {
     const closed = await closeLesson();
     if (closed !== null && closed.lesson !== lesson.id)
@@ -69,7 +69,7 @@ export async function holdLesson(lesson: Lesson, options: LessonOptions): Promis
     await closeLesson();
     throw resumable(cause, lesson);
   } finally {
-    guard.dismiss();
+    reaper.dismiss();
     unlock();
   }
 }
@@ -82,7 +82,7 @@ async function askQuestions(
   const { nodes, consensus, conflicts } = lesson;
   const settings =
     consensus === 'pbft' ? { nodes, consensus } : { nodes, conflicts, deadNodeTimeout };
-  await startFresh(name, settings, { seed, limit });
+  await startTemporaryCluster(name, settings, { seed, limit });
   useCluster(name);
   const cluster = readCluster(clusterPaths(name));
   const { answers: before, finishedAt } = attemptAt(lesson.id);
@@ -90,10 +90,10 @@ async function askQuestions(
   const learner = await learnerAt(cluster);
   const recorded: Learner = {
     proceed: () => learner.proceed(),
-    tell(passage) {
+    emit(passage) {
       assertNotInterrupted(limit);
       recordPassage(cluster.paths, passage);
-      return learner.tell(passage);
+      return learner.emit(passage);
     },
     async choose(question, at) {
       const choice = await learner.choose(question, at);
@@ -106,7 +106,7 @@ async function askQuestions(
     },
   };
   const how = { signal: limit.signal, leavesFaults: true };
-  return withStage(cluster, (stage) => teach(lesson, stage, recorded, answers.length), how);
+  return withLiveStore(cluster, (system) => teach(lesson, system, recorded, answers.length), how);
 }
 
 function resumable(cause: unknown, { id }: Lesson): unknown {
@@ -160,13 +160,13 @@ export async function openTask(): Promise<OpenTask> {
   // Without it, `dsys kill leader` would hit the cluster that DSYS_CLUSTER or ./dsys.yaml selects.
   const selection = (await selectedInstead(name)) === null ? [] : ['--name', name];
   const complete = ({ dsys: [verb = '', ...words] }: Command): Command => ({
-    dsys: [verb, ...selection, ...words.map((word) => filled(word, names))],
+    dsys: [verb, ...selection, ...words.map((word) => fillPlaceholders(word, names))],
   });
   return {
     lesson,
     cluster: readCluster(clusterPaths(name)),
     names,
-    text: filled(lesson.task.text, names),
+    text: fillPlaceholders(lesson.task.text, names),
     tools: lesson.task.tools.map(complete),
     solution: lesson.task.solution.map(complete),
   };
@@ -176,7 +176,7 @@ export async function openTask(): Promise<OpenTask> {
 export async function checkTask({ lesson, cluster, names }: OpenTask): Promise<string | null> {
   if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null))
     throw noneRuns(lesson, cluster);
-  const missing = await withStage(cluster, (stage) => missingOfTask(lesson, stage, names));
+  const missing = await withLiveStore(cluster, (system) => missingOfTask(lesson, system, names));
   if (missing !== null) return missing;
   const finishedAt = new Date(wallMs()).toISOString();
   await saveAttempt(lesson.id, { ...attemptAt(lesson.id), finishedAt });

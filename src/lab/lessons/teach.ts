@@ -1,15 +1,15 @@
-// Takes a learner through a lesson on a live or simulated stage. The cluster proves an answer only after the
-// learner has chosen one.
+// Takes a learner through a lesson on a live or simulated system under test. The cluster proves an answer
+// only after the learner has chosen one.
 
-import type { QuestionPassage, Tell } from '../../database/timeline/passage.ts';
+import type { PassageListener, QuestionPassage } from '../../database/timeline/passage.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Names } from '../../verification/scenarios/bindings.ts';
 import { Player } from '../../verification/scenarios/player.ts';
-import type { Stage } from '../../verification/system-under-test.ts';
+import type { StoreUnderTest } from '../../verification/system-under-test.ts';
 import type { Lesson, Question } from './lesson.ts';
 
 export interface Learner {
-  readonly tell: Tell;
+  readonly emit: PassageListener;
   /** The number of a choice, from 1; null: the learner only watches. `at`: the question, from 0. */
   choose(question: QuestionPassage, at: number): Promise<number | null>;
   /** Resolves when the learner has read an explanation. */
@@ -17,15 +17,15 @@ export interface Learner {
 }
 
 /** Somebody who has decided in advance, or only watches. */
-export function scriptedLearner(tell: Tell, answers: readonly number[] = []): Learner {
-  return { tell, choose: async (_, at) => answers[at] ?? null, proceed: async () => undefined };
+export function scriptedLearner(emit: PassageListener, answers: readonly number[] = []): Learner {
+  return { emit, choose: async (_, at) => answers[at] ?? null, proceed: async () => undefined };
 }
 
 /** Laptops in a classroom are slow at times. */
-const patienceMs = 20_000;
+const retryForMs = 20_000;
 /** A task that is not solved must not take long to say so. */
-const checkPatienceMs = 3000;
-const unseen: Tell = () => undefined;
+const checkTimeoutMs = 3000;
+const unseen: PassageListener = () => undefined;
 
 /**
  * Asks the questions, and prepares the task. The first `answered` ones only bring the cluster to where it
@@ -33,21 +33,21 @@ const unseen: Tell = () => undefined;
  */
 export async function teach(
   lesson: Lesson,
-  stage: Stage,
+  system: StoreUnderTest,
   learner: Learner,
   answered = 0,
 ): Promise<Names> {
-  const player = new Player(stage, { patienceMs });
+  const player = new Player(system, { retryForMs });
   try {
-    await learner.tell({ kind: 'title', of: 'lesson', text: lesson.name, about: lesson.about });
-    if (answered > 0) await learner.tell({ kind: 'prose', text: resumption });
+    await learner.emit({ kind: 'title', of: 'lesson', text: lesson.name, about: lesson.about });
+    if (answered > 0) await learner.emit({ kind: 'prose', text: resumption });
     for (const [at, question] of lesson.questions.entries()) {
       if (at >= answered) await ask(question, at, player, learner);
       else await player.play([...question.before, ...question.proof], onlySteps(learner));
     }
     await expectUntouched(player);
     await player.play(lesson.task.before, unseen);
-    return player.cast.names;
+    return player.bindings.names;
   } finally {
     await player.close();
   }
@@ -61,38 +61,38 @@ async function ask(
   player: Player,
   learner: Learner,
 ): Promise<void> {
-  const { cast } = player;
-  const tell = withoutChores(learner);
+  const { bindings } = player;
+  const emit = withoutChores(learner);
   await expectUntouched(player);
-  await player.play(question.before, tell);
-  const choices = question.choices.map((choice) => cast.fill(choice));
-  const asked = { kind: 'question', text: cast.fill(question.ask), choices } as const;
-  await tell(asked);
+  await player.play(question.before, emit);
+  const choices = question.choices.map((choice) => bindings.fill(choice));
+  const asked = { kind: 'question', text: bindings.fill(question.ask), choices } as const;
+  await emit(asked);
   const chosen = await learner.choose(asked, at);
-  if (chosen !== null) await tell({ kind: 'answer', text: choices[chosen - 1] ?? '' });
+  if (chosen !== null) await emit({ kind: 'answer', text: choices[chosen - 1] ?? '' });
   await expectUntouched(player);
-  await player.play(question.proof, tell);
-  await tell({
+  await player.play(question.proof, emit);
+  await emit({
     kind: 'verdict',
     text: choices[question.right - 1] ?? '',
     isRight: chosen === null ? null : chosen === question.right,
-    why: cast.fill(question.why),
+    why: bindings.fill(question.why),
     read: question.read,
   });
   await learner.proceed();
 }
 
 /** Choosing a node and waiting teach nothing, unless the lesson says why. */
-function withoutChores({ tell }: Learner): Tell {
+function withoutChores({ emit }: Learner): PassageListener {
   return (passage) => {
     const isChore = passage.kind === 'step' && ['choose', 'wait'].includes(passage.verb);
-    return isChore && passage.why === '' ? undefined : tell(passage);
+    return isChore && passage.why === '' ? undefined : emit(passage);
   };
 }
 
-function onlySteps(learner: Learner): Tell {
-  const tell = withoutChores(learner);
-  return (passage) => (passage.kind === 'step' ? tell({ ...passage, why: '' }) : undefined);
+function onlySteps(learner: Learner): PassageListener {
+  const emit = withoutChores(learner);
+  return (passage) => (passage.kind === 'step' ? emit({ ...passage, why: '' }) : undefined);
 }
 
 /** Anything can have happened while the lesson waited for the learner. */
@@ -109,16 +109,16 @@ async function expectUntouched(player: Player): Promise<void> {
 /** What is missing until the task is solved; null: nothing. */
 export async function missingOfTask(
   { task }: Lesson,
-  stage: Stage,
+  system: StoreUnderTest,
   names: Names,
 ): Promise<string | null> {
-  const player = new Player(stage, { patienceMs: checkPatienceMs, names });
+  const player = new Player(system, { retryForMs: checkTimeoutMs, names });
   for (const step of task.check) {
     try {
       await player.play([step], unseen);
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
-      return player.cast.fill(step.options.why ?? cause.message);
+      return player.bindings.fill(step.options.why ?? cause.message);
     }
   }
   return null;

@@ -1,12 +1,12 @@
 // The network between programs. It delays messages, and plays the faults of the links between nodes. Clients
-// reach nodes at once, because a delay there only hides mistakes. Services are as far away as other
+// reach nodes at once, because a delay there only hides bugs. Services are as far away as other
 // nodes, but no fault cuts them off.
 
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import type { Random } from '../../core/model/random.ts';
 import type { NetworkEffect } from '../../database/faults/fault.ts';
 import type { Timer } from '../../database/faults/faulty-transport.ts';
-import { type LinkState, linkState, undisturbed } from '../../database/faults/links.ts';
+import { healthyLink, type LinkState, linkState } from '../../database/faults/links.ts';
 import { isClient, type Message } from './protocol.ts';
 
 export const distributions = ['constant', 'uniform', 'exponential'] as const;
@@ -16,37 +16,40 @@ export interface Latency {
   readonly distribution: (typeof distributions)[number];
 }
 
-export interface Parcel {
+export interface Envelope {
   /** Who has really sent it. A node that passes a request on may keep the client as its `src`. */
   readonly from: string;
   readonly message: Message;
   readonly sentAt: number;
 }
 
-interface SwitchboardOptions {
+interface NetworkOptions {
   readonly nodes: readonly NodeId[];
   readonly latency: Latency;
   readonly timer: Timer;
   readonly random: Random;
-  readonly deliver: (parcel: Parcel) => void;
-  readonly lose: (parcel: Parcel) => void;
+  readonly deliver: (envelope: Envelope) => void;
+  readonly lose: (envelope: Envelope) => void;
 }
 
-export class Switchboard {
+export class Network {
   /** Messages that no client has sent or received, including lost ones. */
   sent = 0;
   /** The length of all lines that are on their way. */
   backlog = 0;
-  readonly #options: SwitchboardOptions;
+  readonly #options: NetworkOptions;
   /** By the millisecond at which they arrive. */
-  readonly #due = new Map<number, { readonly parcels: Parcel[]; readonly cancel: () => void }>();
+  readonly #due = new Map<
+    number,
+    { readonly envelopes: Envelope[]; readonly cancel: () => void }
+  >();
   #links = new Map<string, ReadonlyMap<string, LinkState>>();
   #deliveredUntil = 0;
   /** The active faults that have not changed a message yet. */
   #unused: readonly NetworkEffect[] = [];
   readonly #used = new WeakSet<object>();
 
-  constructor(options: SwitchboardOptions) {
+  constructor(options: NetworkOptions) {
     this.#options = options;
   }
 
@@ -68,9 +71,9 @@ export class Switchboard {
 
   send(from: string, message: Message): void {
     const { timer, deliver } = this.#options;
-    const parcel = { from, message, sentAt: timer.monotonicMs() };
-    if (isClient(from) || isClient(message.dest)) deliver(parcel);
-    else this.#carry(parcel);
+    const envelope = { from, message, sentAt: timer.monotonicMs() };
+    if (isClient(from) || isClient(message.dest)) deliver(envelope);
+    else this.#carry(envelope);
   }
 
   close(): void {
@@ -78,50 +81,50 @@ export class Switchboard {
     this.#due.clear();
   }
 
-  #carry(parcel: Parcel): void {
+  #carry(envelope: Envelope): void {
     this.sent += 1;
-    if (this.#meets(parcel, 'isCut') || this.#meets(parcel, 'loss')) {
-      this.#options.lose(parcel);
+    if (this.#meets(envelope, 'isCut') || this.#meets(envelope, 'loss')) {
+      this.#options.lose(envelope);
       return;
     }
-    this.#hold(parcel, this.#delayOf(parcel));
-    if (this.#meets(parcel, 'dup')) this.#hold(parcel, this.#delayOf(parcel));
+    this.#hold(envelope, this.#delayOf(envelope));
+    if (this.#meets(envelope, 'dup')) this.#hold(envelope, this.#delayOf(envelope));
   }
 
   /** Decides whether this happens to the message, and notes the faults that cause it. */
-  #meets(parcel: Parcel, what: 'isCut' | 'delayMs' | 'loss' | 'dup' | 'reorder'): boolean {
-    const amount = this.#linkOf(parcel)[what];
+  #meets(envelope: Envelope, what: 'isCut' | 'delayMs' | 'loss' | 'dup' | 'reorder'): boolean {
+    const amount = this.#linkOf(envelope)[what];
     const isCertain = what === 'isCut' || what === 'delayMs';
     if (!(isCertain ? amount : this.#options.random.chance(Number(amount)))) return false;
-    const link = { from: nodeId(parcel.from), to: nodeId(parcel.message.dest) };
+    const link = { from: nodeId(envelope.from), to: nodeId(envelope.message.dest) };
     for (const effect of this.#unused) if (linkState([effect], link)[what]) this.#used.add(effect);
     this.#unused = this.#unused.filter((effect) => !this.#used.has(effect));
     return true;
   }
 
-  #delayOf(parcel: Parcel): number {
+  #delayOf(envelope: Envelope): number {
     const { random, latency } = this.#options;
-    const { delayMs, jitterMs, windowMs } = this.#linkOf(parcel);
+    const { delayMs, jitterMs, windowMs } = this.#linkOf(envelope);
     const share = random.below(2 ** 32) / 2 ** 32;
     const factor = { constant: 1, uniform: 2 * share, exponential: -Math.log(1 - share) };
-    const late = this.#meets(parcel, 'reorder') ? random.between(1, windowMs) : 0;
-    const slow = (this.#meets(parcel, 'delayMs') ? delayMs : 0) + random.between(0, jitterMs);
+    const late = this.#meets(envelope, 'reorder') ? random.between(1, windowMs) : 0;
+    const slow = (this.#meets(envelope, 'delayMs') ? delayMs : 0) + random.between(0, jitterMs);
     return latency.meanMs * factor[latency.distribution] + slow + late;
   }
 
-  #hold(parcel: Parcel, delayMs: number): void {
+  #hold(envelope: Envelope, delayMs: number): void {
     const { timer, deliver } = this.#options;
     if (delayMs === 0) {
-      deliver(parcel);
+      deliver(envelope);
       return;
     }
-    const at = Math.max(Math.round(parcel.sentAt + delayMs), this.#deliveredUntil + 1);
+    const at = Math.max(Math.round(envelope.sentAt + delayMs), this.#deliveredUntil + 1);
     if (!this.#due.has(at)) {
-      const cancel = timer.after(Math.ceil(at - parcel.sentAt), () => this.#deliverUntil(at));
-      this.#due.set(at, { parcels: [], cancel });
+      const cancel = timer.after(Math.ceil(at - envelope.sentAt), () => this.#deliverUntil(at));
+      this.#due.set(at, { envelopes: [], cancel });
     }
-    this.#due.get(at)?.parcels.push(parcel);
-    this.backlog += parcel.message.line.length;
+    this.#due.get(at)?.envelopes.push(envelope);
+    this.backlog += envelope.message.line.length;
   }
 
   /** Timers that are late may fire in any order, but messages with the same delay must keep theirs. */
@@ -129,16 +132,16 @@ export class Switchboard {
     const { deliver, lose } = this.#options;
     while (this.#deliveredUntil < ms) {
       this.#deliveredUntil += 1;
-      for (const parcel of this.#due.get(this.#deliveredUntil)?.parcels ?? []) {
-        this.backlog -= parcel.message.line.length;
-        if (this.#meets(parcel, 'isCut')) lose(parcel);
-        else deliver(parcel);
+      for (const envelope of this.#due.get(this.#deliveredUntil)?.envelopes ?? []) {
+        this.backlog -= envelope.message.line.length;
+        if (this.#meets(envelope, 'isCut')) lose(envelope);
+        else deliver(envelope);
       }
       this.#due.delete(this.#deliveredUntil);
     }
   }
 
-  #linkOf({ from, message }: Parcel): LinkState {
-    return this.#links.get(from)?.get(message.dest) ?? undisturbed;
+  #linkOf({ from, message }: Envelope): LinkState {
+    return this.#links.get(from)?.get(message.dest) ?? healthyLink;
   }
 }

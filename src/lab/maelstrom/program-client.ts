@@ -1,12 +1,12 @@
-// A client of a program under test. It always talks to the same node, and checks the form of every answer.
+// A client of a program under test. It always talks to the same node, and checks the form of every response.
 
 import { DsysError } from '../../foundation/errors.ts';
 import { canonical, type Json, type JsonMap } from '../../verification/checkers/history/json.ts';
-import { Performer, type PerformerOptions } from '../../verification/workloads/workloads.ts';
-import { type ProgramStage, wrongType } from './program-system.ts';
+import { BaseClient, type BaseClientOptions } from '../../verification/workloads/workloads.ts';
+import { type ProgramSystem, wrongType } from './program-system.ts';
 import { certainErrors, errors } from './protocol.ts';
 
-/** A field that an answer must have. */
+/** A field that a response must have. */
 export interface Field {
   readonly name: string;
   /** For example `a list`. */
@@ -17,21 +17,21 @@ export interface Field {
 }
 
 /** What the clients of a test have seen, by the type of the request. */
-export type Tally = Map<
+export type RequestStats = Map<
   string,
   { asked: number; answered: number; trouble: string; extraField?: string }
 >;
 
-interface ProgramClientOptions extends PerformerOptions {
-  readonly stage: ProgramStage;
+interface ProgramClientOptions extends BaseClientOptions {
+  readonly system: ProgramSystem;
   readonly node: string;
   readonly timeoutMs: number;
-  readonly tally: Tally;
+  readonly tally: RequestStats;
 }
 
 const envelope = ['type', 'in_reply_to', 'msg_id'];
 
-export class ProgramClient extends Performer {
+export class ProgramClient extends BaseClient {
   readonly node: string;
   /** Its requests, the responses to them, and how many of those were no error. */
   readonly counts = { requests: 0, responses: 0, successes: 0 };
@@ -43,9 +43,9 @@ export class ProgramClient extends Performer {
     this.#options = options;
   }
 
-  /** Returns the field of the answer. Rejects with a DsysError that has the outcome. */
+  /** Returns the field of the response. Rejects with a DsysError that has the outcome. */
   async ask(body: JsonMap & { readonly type: string }, field?: Field): Promise<Json> {
-    const { stage, timeoutMs, tally } = this.#options;
+    const { system, timeoutMs, tally } = this.#options;
     const count = tally.get(body.type) ?? { asked: 0, answered: 0, trouble: '' };
     tally.set(body.type, count);
     count.asked += 1;
@@ -54,7 +54,7 @@ export class ProgramClient extends Performer {
       count.trouble = message;
       throw new DsysError({ code: 'unavailable', message, outcome });
     };
-    const reply = await stage.request(`c${this.process}`, this.node, body, timeoutMs);
+    const reply = await system.request(`c${this.process}`, this.node, body, timeoutMs);
     if (reply === 'refused') return fail(`${this.node} was down`, 'failed');
     if (reply === 'silent')
       return fail(`${this.node} did not answer within ${timeoutMs} ms (--timeout)`, 'unknown');
@@ -74,11 +74,11 @@ export class ProgramClient extends Performer {
     );
     if (extra[0] !== undefined) count.extraField ??= extra[0];
     const value = field === undefined ? null : fieldIn(answer, field, extra);
-    if (type !== `${body.type}_ok`) stage.blame(wrongType(reply, body));
+    if (type !== `${body.type}_ok`) system.blame(wrongType(reply, body));
     else if (value !== undefined) return value;
     else {
       const hint = `${type} needs "${field?.name}": ${field?.shape}`;
-      stage.blame({
+      system.blame({
         node: reply.from,
         what: `has answered ${body.type} in a wrong form`,
         line,

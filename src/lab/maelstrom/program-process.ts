@@ -4,17 +4,17 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setImmediate } from '../../foundation/real-time.ts';
-import { type Guard, gated } from '../cluster/processes/child-process.ts';
+import { gated, type Reaper } from '../cluster/processes/child-process.ts';
 import { signalIfAlive } from '../cluster/processes/processes.ts';
 
 export interface ProgramLaunch {
   readonly command: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly log: string;
-  readonly guard: Guard;
+  readonly reaper: Reaper;
 }
 
-export interface Listener {
+export interface ProcessListener {
   readonly onLine: (line: string) => void;
   /** Not after `kill`. For example `exit code 1`. */
   readonly onEnd: (how: string) => void;
@@ -22,7 +22,7 @@ export interface Listener {
 
 /** A real or a simulated process. */
 export interface NodeProcess {
-  readonly printout: Printout;
+  readonly stdoutLines: LineSplitter;
   /** The length of what it has not read yet, and of its unfinished line. */
   readonly backlog: number;
   send(line: string): void;
@@ -31,12 +31,12 @@ export interface NodeProcess {
 }
 
 /** Cuts the standard output of a process into lines. */
-export class Printout {
+export class LineSplitter {
   /** What it has printed since its last line ended. */
   unfinished = '';
-  readonly #onLine: Listener['onLine'];
+  readonly #onLine: ProcessListener['onLine'];
 
-  constructor(onLine: Listener['onLine']) {
+  constructor(onLine: ProcessListener['onLine']) {
     this.#onLine = onLine;
   }
 
@@ -49,15 +49,15 @@ export class Printout {
 }
 
 export class ProgramProcess implements NodeProcess {
-  readonly printout: Printout;
+  readonly stdoutLines: LineSplitter;
   readonly #child: ChildProcess;
   readonly #ended: Promise<void>;
   #unsent = '';
   #isOver = false;
 
-  constructor({ command, env, log, guard }: ProgramLaunch, { onLine, onEnd }: Listener) {
+  constructor({ command, env, log, reaper }: ProgramLaunch, { onLine, onEnd }: ProcessListener) {
     const file = openSync(log, 'a', 0o600);
-    // It begins only after the guard knows of it, so it cannot outlive dsys, whenever that dies.
+    // It begins only after the reaper knows of it, so it cannot outlive dsys, whenever that dies.
     const [shell = '', ...args] = gated(command);
     // In a process group of its own: `go run` and shell scripts start the real program as their child.
     const child = spawn(shell, args, {
@@ -67,11 +67,11 @@ export class ProgramProcess implements NodeProcess {
     });
     closeSync(file);
     this.#child = child;
-    const forget = child.pid === undefined ? null : guard.watchGroup(child.pid);
+    const forget = child.pid === undefined ? null : reaper.watchGroup(child.pid);
     // Its end says more than a broken pipe.
     child.stdin?.on('error', () => undefined).write('\n');
-    this.printout = new Printout((line) => this.#isOver || onLine(line));
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => this.printout.add(text));
+    this.stdoutLines = new LineSplitter((line) => this.#isOver || onLine(line));
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => this.stdoutLines.add(text));
     this.#ended = new Promise<string>((resolve) => {
       child.on('error', ({ message }) => resolve(message));
       child.on('exit', (code, signal) => resolve(signal ?? `exit code ${code}`));
@@ -83,7 +83,7 @@ export class ProgramProcess implements NodeProcess {
   }
 
   get backlog(): number {
-    return (this.#child.stdin?.writableLength ?? 0) + this.printout.unfinished.length;
+    return (this.#child.stdin?.writableLength ?? 0) + this.stdoutLines.unfinished.length;
   }
 
   /** The lines of one turn of the event loop are written together. */

@@ -1,8 +1,8 @@
-// Programs that read and write JSON lines, as a stage for workloads and random faults. Every message passes
-// through it, and the first one that breaks the protocol ends the test.
+// Programs that read and write JSON lines, as a system under test for workloads and random faults. Every
+// message passes through it, and the first one that breaks the protocol ends the test.
 //
 //   request ─┐                    ┌─► NodeProcess (n1, n2, …)
-//   a line ──┼─► Switchboard ─────┼─► Store (lin-kv, …)
+//   a line ──┼─► Network ─────────┼─► Service (lin-kv, …)
 //   a store ─┘                    └─► the request that it answers
 
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
@@ -16,22 +16,28 @@ import {
   rounded,
 } from '../../database/timeline/event.ts';
 import { type JsonMap, show } from '../../verification/checkers/history/json.ts';
-import type { BareStage, StageAction } from '../../verification/system-under-test.ts';
-import { type Latency, type Parcel, Switchboard } from './network.ts';
-import type { Listener, NodeProcess } from './program-process.ts';
-import { isClient, type Message, type Misconduct, messageOf, parseMessage } from './protocol.ts';
-import { newStores, type Store } from './services.ts';
-import type { Journal } from './timeline-writer.ts';
+import type { ProcessAction, SystemUnderTest } from '../../verification/system-under-test.ts';
+import { type Envelope, type Latency, Network } from './network.ts';
+import type { NodeProcess, ProcessListener } from './program-process.ts';
+import {
+  isClient,
+  type Message,
+  messageOf,
+  type ProtocolViolation,
+  parseMessage,
+} from './protocol.ts';
+import { createServices, type Service } from './services.ts';
+import type { TimelineWriter } from './timeline-writer.ts';
 
 /** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
 export interface ProgramHost extends Timer {
-  start(node: string, listener: Listener): NodeProcess;
+  start(node: string, listener: ProcessListener): NodeProcess;
   /** How long clients must wait before they send anything. */
   readonly quietMs?: number;
   onMessage?(node: string, message: Message): void;
 }
 
-interface ProgramStageOptions {
+interface ProgramSystemOptions {
   readonly nodes: readonly NodeId[];
   readonly host: ProgramHost;
   /** The requests that a node gets after `init`, whenever it starts. */
@@ -39,13 +45,13 @@ interface ProgramStageOptions {
   readonly startMs: number;
   readonly latency: Latency;
   readonly random: Random;
-  readonly journal: Journal | null;
+  readonly timeline: TimelineWriter | null;
   readonly signal: AbortSignal;
   readonly isMaelstrom?: boolean;
 }
 
-/** `refused`: the request has not reached the node. `silent`: there was no answer in time. */
-export type Reply = Parcel | 'refused' | 'silent';
+/** `refused`: the request has not reached the node. `silent`: there was no response in time. */
+export type Reply = Envelope | 'refused' | 'silent';
 
 /** The client that sends `init`. */
 const usher = 'c0';
@@ -60,17 +66,17 @@ export function nodeNames(plan: {
   return Array.from({ length: nodes }, (_, at) => nodeId(`n${firstNode + at}`));
 }
 
-export class ProgramStage implements BareStage {
+export class ProgramSystem implements SystemUnderTest {
   readonly nodes: readonly NodeId[];
   /** Random faults spare a majority. */
   readonly consensus = 'raft';
-  /** Aborts after Ctrl-C or a misconduct. */
+  /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;
-  misconduct: (Misconduct & { readonly atMs: number }) | null = null;
-  readonly #options: ProgramStageOptions;
+  protocolViolation: (ProtocolViolation & { readonly atMs: number }) | null = null;
+  readonly #options: ProgramSystemOptions;
   readonly #over = new AbortController();
-  readonly #switchboard: Switchboard;
-  readonly #stores: ReadonlyMap<string, Store>;
+  readonly #network: Network;
+  readonly #stores: ReadonlyMap<string, Service>;
   readonly #processes = new Map<string, NodeProcess>();
   /** Nodes that have answered their greetings. */
   readonly #ready = new Set<string>();
@@ -83,29 +89,29 @@ export class ProgramStage implements BareStage {
   #faultsEver = 0;
   #delivered = 0;
 
-  constructor(options: ProgramStageOptions) {
-    const { nodes, latency, random, journal } = options;
+  constructor(options: ProgramSystemOptions) {
+    const { nodes, latency, random, timeline } = options;
     this.#options = options;
     this.nodes = nodes;
     this.signal = AbortSignal.any([options.signal, this.#over.signal]);
     this.signal.addEventListener('abort', () => {
       for (const end of this.#open.values()) end('silent');
     });
-    this.#stores = newStores(random, options);
-    this.#switchboard = new Switchboard({
+    this.#stores = createServices(random, options);
+    this.#network = new Network({
       nodes,
       latency,
       random: random.stream('network'),
       timer: options.host,
-      deliver: (parcel) => this.#deliver(parcel),
-      lose: (parcel) => journal?.addMessage(this.nowMs(), parcel, true),
+      deliver: (envelope) => this.#deliver(envelope),
+      lose: (envelope) => timeline?.addMessage(this.nowMs(), envelope, true),
     });
     void this.#watchBacklog();
   }
 
   /** Between nodes and services. */
   get messages(): number {
-    return this.#switchboard.sent;
+    return this.#network.sent;
   }
 
   nowMs(): number {
@@ -116,7 +122,7 @@ export class ProgramStage implements BareStage {
     return new Promise((resolve) => this.#options.host.after(ms, resolve));
   }
 
-  async act(action: StageAction, node: string): Promise<void> {
+  async act(action: ProcessAction, node: string): Promise<void> {
     if (node === 'all') await Promise.all(this.nodes.map((each) => this.act(action, each)));
     else if (action === 'pause' || action === 'resume') {
       this.#processes.get(node)?.signal(action === 'pause' ? 'SIGSTOP' : 'SIGCONT');
@@ -127,7 +133,7 @@ export class ProgramStage implements BareStage {
     }
   }
 
-  async disturb(effect: LiveEffect): Promise<() => Promise<void>> {
+  async inject(effect: LiveEffect): Promise<() => Promise<void>> {
     this.#faultsEver += 1;
     const id = `f${this.#faultsEver}`;
     this.#changeFault(id, effect, 'start');
@@ -139,7 +145,7 @@ export class ProgramStage implements BareStage {
   }
 
   hasHit(effect: LiveEffect): boolean {
-    return this.#met.has(effect) || this.#switchboard.hasUsed(effect);
+    return this.#met.has(effect) || this.#network.hasUsed(effect);
   }
 
   /** Sends the request of a client. */
@@ -159,15 +165,15 @@ export class ProgramStage implements BareStage {
     return 'silent';
   }
 
-  /** Ends the test. Only the first misconduct counts, because it may cause others. */
-  blame(misconduct: Misconduct): void {
-    if (!this.signal.aborted) this.misconduct = { ...misconduct, atMs: this.nowMs() };
+  /** Ends the test. Only the first protocol violation counts, because it may cause others. */
+  blame(protocolViolation: ProtocolViolation): void {
+    if (!this.signal.aborted) this.protocolViolation = { ...protocolViolation, atMs: this.nowMs() };
     this.#over.abort();
   }
 
   async close(): Promise<void> {
     this.#over.abort();
-    this.#switchboard.close();
+    this.#network.close();
     await Promise.all([...this.#processes.values()].map((each) => each.kill()));
   }
 
@@ -201,14 +207,14 @@ export class ProgramStage implements BareStage {
   }
 
   #report(node: string, condition: NodeCondition): void {
-    this.#options.journal?.add({ t: this.nowMs(), kind: 'condition', node, condition });
+    this.#options.timeline?.add({ t: this.nowMs(), kind: 'condition', node, condition });
   }
 
   #changeFault(id: string, effect: LiveEffect, phase: 'start' | 'end'): void {
     if (phase === 'start') this.#faults.set(id, effect);
     else if (!this.#faults.delete(id)) return;
-    this.#switchboard.change([...this.#faults.values()].filter(isNetworkEffect));
-    this.#options.journal?.add(
+    this.#network.change([...this.#faults.values()].filter(isNetworkEffect));
+    this.#options.timeline?.add(
       faultEvent({ t: this.nowMs(), id, phase, effect, nodes: this.nodes }),
     );
   }
@@ -219,12 +225,12 @@ export class ProgramStage implements BareStage {
     const began = this.nowMs();
     const answered = new Promise<Reply>((resolve) => this.#open.set(id, resolve));
     const cancel = this.#options.host.after(timeoutMs, () => this.#open.get(id)?.('silent'));
-    this.#switchboard.send(client, messageOf(client, node, { ...body, msg_id: id }));
+    this.#network.send(client, messageOf(client, node, { ...body, msg_id: id }));
     const reply = await answered;
     cancel();
     this.#open.delete(id);
     if (client !== usher)
-      this.#options.journal?.add(operationOf(client, body, reply, [began, this.nowMs()]));
+      this.#options.timeline?.add(operationOf(client, body, reply, [began, this.nowMs()]));
     return reply;
   }
 
@@ -234,7 +240,7 @@ export class ProgramStage implements BareStage {
     if (typeof message === 'string') this.blame(garbage(node, line, message));
     else if (this.#exists(message.dest)) {
       this.#options.host.onMessage?.(node, message);
-      this.#switchboard.send(node, message);
+      this.#network.send(node, message);
     } else this.blame(unknownReceiver(node, message, [...this.#stores.keys()]));
   }
 
@@ -242,32 +248,32 @@ export class ProgramStage implements BareStage {
     return this.nodes.some((node) => node === name) || isClient(name) || this.#stores.has(name);
   }
 
-  #deliver(parcel: Parcel): void {
-    const { src, dest, body, line } = parcel.message;
+  #deliver(envelope: Envelope): void {
+    const { src, dest, body, line } = envelope.message;
     const [receiver, store] = [this.#processes.get(dest), this.#stores.get(dest)];
     const isLost = receiver === undefined && store === undefined && !isClient(dest);
-    this.#options.journal?.addMessage(this.nowMs(), parcel, isLost);
-    if (receiver !== undefined) receiver.send(numbered(parcel.message, this.#delivered++));
+    this.#options.timeline?.addMessage(this.nowMs(), envelope, isLost);
+    if (receiver !== undefined) receiver.send(numbered(envelope.message, this.#delivered++));
     else if (store !== undefined) {
       const answer = { ...store(body, src), in_reply_to: body.msg_id ?? null };
       if (this.#exists(src) && !this.#stores.has(src))
-        this.#switchboard.send(dest, messageOf(dest, src, answer));
-      else this.blame(garbage(parcel.from, line, '"src" is neither a node nor a client'));
-    } else if (!isLost) this.#onAnswer(parcel);
+        this.#network.send(dest, messageOf(dest, src, answer));
+      else this.blame(garbage(envelope.from, line, '"src" is neither a node nor a client'));
+    } else if (!isLost) this.#onAnswer(envelope);
   }
 
-  /** Late and repeated answers are no mistake, and neither is gossip that also goes to a client. */
-  #onAnswer(parcel: Parcel): void {
-    const { dest, body } = parcel.message;
+  /** Late and repeated responses are not an error, and neither is gossip that also goes to a client. */
+  #onAnswer(envelope: Envelope): void {
+    const { dest, body } = envelope.message;
     const { in_reply_to: id, type } = body;
-    if (typeof id === 'number' && this.#askers[id] === dest) this.#open.get(id)?.(parcel);
-    else if (/^error$|_ok$/.test(String(type))) this.blame(wrongRequest(parcel));
+    if (typeof id === 'number' && this.#askers[id] === dest) this.#open.get(id)?.(envelope);
+    else if (/^error$|_ok$/.test(String(type))) this.blame(wrongRequest(envelope));
   }
 
   async #watchBacklog(): Promise<void> {
     for (; !this.signal.aborted; await this.sleep(backlogEveryMs)) {
       const queues = [...this.#processes].sort(([, a], [, b]) => b.backlog - a.backlog);
-      const all = queues.reduce((sum, [, { backlog }]) => sum + backlog, this.#switchboard.backlog);
+      const all = queues.reduce((sum, [, { backlog }]) => sum + backlog, this.#network.backlog);
       if (all > backlogMax) this.blame(flooded(queues[0]?.[0] ?? ''));
     }
   }
@@ -301,7 +307,7 @@ function numbered({ line, hasId }: Message, id: number): string {
 
 const namesHint = 'with --nodes, names begin at n1; if the program expects n0, use --node-count';
 
-function ended(node: string, how: string, nodes: readonly string[]): Misconduct {
+function ended(node: string, how: string, nodes: readonly string[]): ProtocolViolation {
   const hints: Readonly<Record<string, string>> = {
     'exit code 0': 'a node reads lines from stdin in a loop, until stdin is closed',
     'exit code 126': 'make the program executable (chmod +x), or name its interpreter first',
@@ -317,8 +323,8 @@ function silent(
   node: string,
   { type }: JsonMap,
   ms: number,
-  { printout: { unfinished } }: NodeProcess,
-): Misconduct {
+  { stdoutLines: { unfinished } }: NodeProcess,
+): ProtocolViolation {
   const what = `has not answered ${type} within ${ms / 1000} s`;
   if (unfinished !== '')
     return { node, what, line: unfinished, hint: 'end each message with a newline' };
@@ -329,7 +335,7 @@ function silent(
   };
 }
 
-function garbage(node: string, line: string, why: string): Misconduct {
+function garbage(node: string, line: string, why: string): ProtocolViolation {
   const hint = 'print one {"src":…,"dest":…,"body":{…}} on each line, and log to stderr';
   return { node, what: `has printed a line that is no message: ${why}`, line, hint };
 }
@@ -338,24 +344,24 @@ function unknownReceiver(
   node: string,
   { dest, line }: Message,
   stores: readonly string[],
-): Misconduct {
+): ProtocolViolation {
   const known = `use a name from node_ids, the src of a request, or one of ${stores.join(', ')}`;
   const hint = dest === 'n0' ? namesHint : known;
   return { node, what: `has sent a message to ${show(dest)}, which does not exist`, line, hint };
 }
 
-function wrongRequest({ from: node, message: { dest, line } }: Parcel): Misconduct {
+function wrongRequest({ from: node, message: { dest, line } }: Envelope): ProtocolViolation {
   const hint =
     'send an answer to the src of its request, with the msg_id of the request as in_reply_to';
   return { node, what: `has answered a request that ${dest} has never sent`, line, hint };
 }
 
-export function wrongType({ from: node, message }: Parcel, { type }: JsonMap): Misconduct {
+export function wrongType({ from: node, message }: Envelope, { type }: JsonMap): ProtocolViolation {
   const what = `has answered ${type} with ${show(message.body.type ?? null)}`;
   return { node, what, line: message.line, hint: `answer with the type ${type}_ok` };
 }
 
-function flooded(node: string): Misconduct {
+function flooded(node: string): ProtocolViolation {
   const what = `and the other nodes are ${backlogMax >> 20} MiB of messages behind`;
   return { node, what, hint: 'keep reading stdin, and do not pass on what a node has seen before' };
 }

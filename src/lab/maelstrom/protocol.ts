@@ -49,7 +49,7 @@ function parsedExactly(line: string): JsonMap {
 }
 
 /** A program has broken the protocol, so its test ends. */
-export interface Misconduct {
+export interface ProtocolViolation {
   readonly node: string;
   /** Follows the name of the node. */
   readonly what: string;

@@ -10,13 +10,13 @@ import {
 } from '../../verification/checkers/history/json.ts';
 import { errors } from './protocol.ts';
 
-/** Returns the body of the answer. */
-export type Store = (request: JsonMap, sender: string) => JsonMap;
+/** Returns the body of the response. */
+export type Service = (request: JsonMap, sender: string) => JsonMap;
 
-export function newStores(
+export function createServices(
   random: Random,
   { isMaelstrom = false } = {},
-): ReadonlyMap<string, Store> {
+): ReadonlyMap<string, Service> {
   return new Map([
     ['lin-kv', linearizable()],
     ['seq-kv', sequential(random.stream('seq-kv'))],
@@ -51,7 +51,7 @@ function execute(request: JsonMap, value: Json | undefined): Executed {
   return { answer: error(errors.otherValue, `the value is ${show(value)}, not ${show(from)}`) };
 }
 
-function linearizable(): Store {
+function linearizable(): Service {
   const values = new Map<string, Json>();
   return (request) => {
     const { answer, written } = execute(request, values.get(keyOf(request)));
@@ -67,7 +67,7 @@ const behindMax = 32;
  * A request that changes nothing in an older state may be executed there: a read, a cas that fails, or a
  * write of the same value. That is any state between the last one that its sender has seen and the present.
  */
-function sequential(random: Random): Store {
+function sequential(random: Random): Service {
   const values = new Map<string, Json>();
   /** What the latest writes have replaced. */
   const replaced: { readonly key: string; readonly value: Json | undefined }[] = [];
@@ -98,7 +98,7 @@ function sequential(random: Random): Store {
 const mergeShare = 0.3;
 
 /** Each request reaches one of two replicas. Now and then, both take the latest write of its key. */
-function lastWriteWins(random: Random, isMaelstrom: boolean): Store {
+function lastWriteWins(random: Random, isMaelstrom: boolean): Service {
   const replicas = [new Map<string, Json>(), new Map<string, Json>()] as const;
   const latest = new Map<string, Json>();
   return (request) => {
@@ -115,7 +115,7 @@ function lastWriteWins(random: Random, isMaelstrom: boolean): Store {
   };
 }
 
-function timestamps(): Store {
+function timestamps(): Service {
   let next = 0;
   return ({ type = null }) =>
     type === 'ts'

@@ -1,7 +1,7 @@
 // `dsys test`: starts a user's program as several nodes, plays a workload and random faults, and checks the
 // history. What remains is a recorded run with the history, the timeline, and the log of every node.
 //
-//   Exercise ─► ProgramClient ─► ProgramStage ─► the program
+//   Workload ─► ProgramClient ─► ProgramSystem ─► the program
 //                    ▼                ▼
 //                 history          timeline ─► dsys ui, dsys explain
 //                    └─► checker ─► verdict
@@ -21,11 +21,11 @@ import {
   withFindings,
 } from '../../verification/checkers/result.ts';
 import type { FaultCounts } from '../../verification/faults/generate-faults.ts';
-import { filled } from '../../verification/scenarios/bindings.ts';
+import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';
-import { newGuard } from '../cluster/lifecycle/temporary-cluster.ts';
-import type { Guard } from '../cluster/processes/child-process.ts';
+import { newReaper } from '../cluster/lifecycle/temporary-cluster.ts';
+import type { Reaper } from '../cluster/processes/child-process.ts';
 import { lastLines } from '../cluster/processes/logs.ts';
 import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
 import {
@@ -36,26 +36,31 @@ import {
 } from '../runs/run-timeline.ts';
 import { createRun, programTests, type Run, saveHistory, saveSummary } from '../runs/runs.ts';
 import type { Latency } from './network.ts';
-import { ProgramClient, type Tally } from './program-client.ts';
+import { ProgramClient, type RequestStats } from './program-client.ts';
 import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
-import { nodeNames, type ProgramHost, ProgramStage } from './program-system.ts';
-import type { Misconduct } from './protocol.ts';
-import { Journal } from './timeline-writer.ts';
-import { type Exercise, type ExerciseName, exercises, type Setting } from './workloads.ts';
+import { nodeNames, type ProgramHost, ProgramSystem } from './program-system.ts';
+import type { ProtocolViolation } from './protocol.ts';
+import { TimelineWriter } from './timeline-writer.ts';
+import {
+  type MaelstromWorkload,
+  type MaelstromWorkloadName,
+  maelstromWorkloads,
+  type WorkloadContext,
+} from './workloads.ts';
 
-export interface TrialPlan extends LoadPlan {
-  readonly workload: ExerciseName;
+export interface TestPlan extends LoadPlan {
+  readonly workload: MaelstromWorkloadName;
   readonly command: readonly string[];
   readonly nodes: number;
   /** The number in the name of the first node. Default: 1. */
   readonly firstNode?: number;
   /** The share of requests that must succeed. */
   readonly availability?: number;
-  readonly shape?: NonNullable<Setting['shape']>;
+  readonly shape?: NonNullable<WorkloadContext['shape']>;
   /** Services and responses are treated as in Maelstrom, where it differs. */
   readonly isMaelstrom?: boolean;
   readonly latency: Latency;
-  readonly topology: Setting['topology'];
+  readonly topology: WorkloadContext['topology'];
   readonly isolation: string;
   /** Limits for a request, for the start of a node, and for the nodes to agree at the end. */
   readonly timeoutMs: number;
@@ -63,17 +68,17 @@ export interface TrialPlan extends LoadPlan {
   readonly settleMs: number;
 }
 
-export interface Judged {
+export interface CheckedRun {
   readonly history: string;
   readonly model: string;
   readonly checked: HistoryResult;
   /** Set if the program has broken the protocol. */
-  readonly misconduct: ProgramStage['misconduct'];
+  readonly protocolViolation: ProgramSystem['protocolViolation'];
   /** What the history does not show. */
   readonly findings: RunFindings;
   /** True if nodes did not serve requests after the faults had ended. */
   readonly isUnresponsive: boolean;
-  /** While the workload ran. `failed`: with an error, or without an answer. */
+  /** While the workload ran. `failed`: with an error, or without a response. */
   readonly operations: number;
   readonly failed: number;
   readonly messages: number;
@@ -83,13 +88,13 @@ export interface Judged {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-export interface TrialResult extends Omit<Judged, 'history'> {
+export interface TestResult extends Omit<CheckedRun, 'history'> {
   readonly run: Run;
 }
 
-interface Venue {
+interface TestContext {
   readonly host: ProgramHost;
-  readonly journal: Journal | null;
+  readonly timeline: TimelineWriter | null;
   readonly signal: AbortSignal;
   /** Injects the faults of the plan while the workload runs. Default: at random. */
   readonly nemesis?: () => Promise<FaultCounts>;
@@ -100,11 +105,11 @@ interface Venue {
 const checkMsMax = 60_000;
 const checkBytesMax = 400_000_000;
 /** Before the first of the final reads, and between their rounds. */
-const calmMs = 1000;
+const recoveryMs = 1000;
 /** Between the requests to a node that has not recovered yet. */
 const retryMs = 100;
 
-interface TrialOptions {
+interface TestRunOptions {
   readonly signal: AbortSignal;
   readonly progress: WaitProgress;
   /** Called before the nodes start. */
@@ -112,42 +117,42 @@ interface TrialOptions {
 }
 
 /** If it rejects or is killed, the directory of the run is deleted. */
-export async function runTrial(
-  plan: TrialPlan,
-  { signal, progress, onBegin }: TrialOptions,
-): Promise<TrialResult> {
-  // The guard is there first: starting it takes long enough to be killed meanwhile.
-  const guard = newGuard();
+export async function runTest(
+  plan: TestPlan,
+  { signal, progress, onBegin }: TestRunOptions,
+): Promise<TestResult> {
+  // The reaper is there first: starting it takes long enough to be killed meanwhile.
+  const reaper = newReaper();
   try {
     const run = createRun(programTests(), plan.workload);
-    guard.watchDirectory(run.directory);
+    reaper.watchDirectory(run.directory);
     await onBegin(run);
-    const journal = new Journal(timelineFile(run), {
+    const timeline = new TimelineWriter(timelineFile(run), {
       source: 'live',
       cluster: run.name,
       epochMs: wallMs(),
     });
-    const host = liveHost(plan, run, guard);
-    const judged = await new Trial(plan, { host, journal, signal }).play(progress);
-    recordTrial(plan, run, judged);
-    guard.dismiss();
-    return trialResult(judged, run);
+    const host = liveHost(plan, run, reaper);
+    const checkedRun = await new TestRun(plan, { host, timeline, signal }).play(progress);
+    recordTestRun(plan, run, checkedRun);
+    reaper.dismiss();
+    return testResult(checkedRun, run);
   } finally {
-    await guard.end();
+    await reaper.end();
   }
 }
 
-export function trialResult(judged: Omit<Judged, 'history'>, run: Run): TrialResult {
-  return { ...judged, run, checked: withFindings(judged.checked, { run: run.name }) };
+export function testResult(checkedRun: Omit<CheckedRun, 'history'>, run: Run): TestResult {
+  return { ...checkedRun, run, checked: withFindings(checkedRun.checked, { run: run.name }) };
 }
 
 /** The node to which the client with this number in the history has talked. */
-export function nodeOfClient(client: number, { clients, nodes, firstNode = 1 }: TrialPlan): string {
+export function nodeOfClient(client: number, { clients, nodes, firstNode = 1 }: TestPlan): string {
   return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + firstNode}`;
 }
 
-export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged): void {
-  const { history, checked, findings, model } = judged;
+export function recordTestRun({ isolation }: TestPlan, run: Run, checkedRun: CheckedRun): void {
+  const { history, checked, findings, model } = checkedRun;
   saveHistory(run, history);
   if (checked.verdict === 'invalid') {
     const violation = violationOf(checked, recordedTimeline({ ...run, text: history }));
@@ -156,71 +161,78 @@ export function recordTrial({ isolation }: TrialPlan, run: Run, judged: Judged):
   saveSummary(run, { model, isolation, ...findings });
 }
 
-export class Trial {
-  readonly stage: ProgramStage;
-  readonly #plan: TrialPlan;
-  readonly #venue: Venue;
-  readonly #exercise: Exercise;
+export class TestRun {
+  readonly system: ProgramSystem;
+  readonly #plan: TestPlan;
+  readonly #context: TestContext;
+  readonly #definition: MaelstromWorkload;
   readonly #recorder = new Recorder(() => this.#nextMicros());
-  readonly #tally: Tally = new Map();
+  readonly #tally: RequestStats = new Map();
   #micros = 0;
 
-  constructor(plan: TrialPlan, venue: Venue) {
+  constructor(plan: TestPlan, context: TestContext) {
     const nodes = nodeNames(plan);
     this.#plan = plan;
-    this.#venue = venue;
-    this.#exercise = exercises[plan.workload]({ ...plan, nodes, nowMs: () => this.stage.nowMs() });
-    const greetings = this.#exercise.greetings ?? [];
+    this.#context = context;
+    this.#definition = maelstromWorkloads[plan.workload]({
+      ...plan,
+      nodes,
+      nowMs: () => this.system.nowMs(),
+    });
+    const greetings = this.#definition.greetings ?? [];
     const random = seededRandom(plan.seed);
-    this.stage = new ProgramStage({ ...plan, ...venue, nodes, greetings, random });
+    this.system = new ProgramSystem({ ...plan, ...context, nodes, greetings, random });
   }
 
-  async play(progress: WaitProgress): Promise<Judged> {
+  async play(progress: WaitProgress): Promise<CheckedRun> {
     const facts = await this.#perform(progress).finally(async () => {
-      await this.stage.close();
-      this.#venue.journal?.close();
+      await this.system.close();
+      this.#context.timeline?.close();
     });
-    assertNotInterrupted(this.#venue);
+    assertNotInterrupted(this.#context);
     progress.begin('checking the history');
-    const { misconduct } = this.stage;
-    const { model, format } = this.#exercise;
+    const { protocolViolation } = this.system;
+    const { model, format } = this.#definition;
     const history = formatHistory(format, this.#recorder.operations, []);
     const { findings: found, ...figures } = facts;
     const result = this.#check(history);
     const shortfall = result.verdict === 'invalid' ? null : (found.difference ?? null);
-    const difference = misconduct === null ? shortfall : `${misconduct.node} ${misconduct.what}`;
+    const difference =
+      protocolViolation === null
+        ? shortfall
+        : `${protocolViolation.node} ${protocolViolation.what}`;
     const findings = { ...found, difference };
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
-    const kept = misconduct === null ? result : { verdict, model, operations, evidence };
+    const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
     const checked = withFindings(kept, findings);
-    return { ...figures, history, model, checked, misconduct, findings };
+    return { ...figures, history, model, checked, protocolViolation, findings };
   }
 
   /** In simulated time, many things happen in the same instant. The history keeps their order. */
   #nextMicros(): number {
-    this.#micros = Math.max(this.#micros + 1, Math.round(this.stage.nowMs() * 1000));
+    this.#micros = Math.max(this.#micros + 1, Math.round(this.system.nowMs() * 1000));
     return this.#micros;
   }
 
   async #perform(progress: WaitProgress) {
-    const [plan, stage, workload] = [this.#plan, this.stage, this.#exercise];
+    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
     progress.begin('starting the nodes');
-    await stage.act('start', 'all');
+    await system.act('start', 'all');
     progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const all = this.#connect();
     const clients = all.slice(0, plan.clients);
-    const { nemesis } = this.#venue;
+    const { nemesis } = this.#context;
     const load = nemesis === undefined ? plan : { ...plan, faults: [] };
     const [played, faults = played.faults] = await Promise.all([
-      playWorkload({ stage, workload, clients, plan: load, signal: stage.signal }),
+      playWorkload({ system, workload, clients, plan: load, signal: system.signal }),
       nemesis?.(),
     ]);
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
     const trouble = counts.find((each) => each.trouble !== '')?.trouble ?? '';
-    const { messages } = stage;
+    const { messages } = system;
     const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
     const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].trouble}`;
     progress.begin('waiting until the nodes agree');
@@ -267,7 +279,7 @@ export class Trial {
           node: nodeOfClient(at + 1, plan),
           random: seededRandom(`${plan.seed}/client/${at}`),
           timeoutMs: plan.timeoutMs,
-          stage: this.stage,
+          system: this.system,
           recorder: this.#recorder,
           tally: this.#tally,
         }),
@@ -280,18 +292,18 @@ export class Trial {
    * missing when the time is over; null: nothing.
    */
   async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
-    const [stage, { settleMs }] = [this.stage, this.#plan];
-    const endMs = stage.nowMs() + settleMs;
+    const [system, { settleMs }] = [this.system, this.#plan];
+    const endMs = system.nowMs() + settleMs;
     const silent = new Set(clients);
     let [step, hasSucceeded] = [firstStep, false];
     const isRecovered = (client: ProgramClient) => hasSucceeded && !silent.has(client);
     const probe = async (client: ProgramClient): Promise<void> => {
-      while (!isRecovered(client) && !stage.signal.aborted && stage.nowMs() < endMs) {
+      while (!isRecovered(client) && !system.signal.aborted && system.nowMs() < endMs) {
         const { requests, responses, successes } = client.counts;
-        await this.#exercise.step(client, step++);
+        await this.#definition.step(client, step++);
         if (client.counts.responses > responses) silent.delete(client);
         hasSucceeded ||= client.counts.successes > successes;
-        if (client.counts.requests > requests && !isRecovered(client)) await stage.sleep(retryMs);
+        if (client.counts.requests > requests && !isRecovered(client)) await system.sleep(retryMs);
       }
     };
     await Promise.all(clients.map(probe));
@@ -305,16 +317,16 @@ export class Trial {
    * history. Returns which nodes have not answered it; null: all have.
    */
   async #settle(clients: readonly ProgramClient[]): Promise<string | null> {
-    const { finish, format } = this.#exercise;
+    const { finish, format } = this.#definition;
     const { operations } = this.#recorder;
-    const [stage, before] = [this.stage, operations.length];
-    const endMs = stage.nowMs() + this.#plan.settleMs;
-    while (finish !== undefined && !stage.signal.aborted) {
-      await stage.sleep(Math.min(calmMs, this.#plan.settleMs));
+    const [system, before] = [this.system, operations.length];
+    const endMs = system.nowMs() + this.#plan.settleMs;
+    while (finish !== undefined && !system.signal.aborted) {
+      await system.sleep(Math.min(recoveryMs, this.#plan.settleMs));
       operations.length = before;
       const reads = await Promise.all(clients.map(finish));
       const silent = clients.filter((_, at) => reads[at] === null).map(({ node }) => node);
-      const isLate = stage.nowMs() >= endMs;
+      const isLate = system.nowMs() >= endMs;
       if (silent.length > 0 && isLate) return `the final read has failed on ${silent.join(', ')}`;
       if (silent.length > 0) continue;
       if (isLate || this.#check(formatHistory(format, operations, [])).verdict === 'valid') break;
@@ -323,11 +335,11 @@ export class Trial {
   }
 
   #check(history: string): HistoryResult {
-    this.#venue.onCheck?.();
+    this.#context.onCheck?.();
     const endMs = monotonicMs() + checkMsMax;
     const budget = { memoryBytesMax: checkBytesMax, isOver: () => monotonicMs() > endMs };
     const { isolation } = this.#plan;
-    const result = checkText(history, { model: this.#exercise.model, isolation, budget });
+    const result = checkText(history, { model: this.#definition.model, isolation, budget });
     if ('kind' in result) throw invalidHistory(this.#plan.workload, result);
     return result;
   }
@@ -352,7 +364,7 @@ function durationsOf(operations: readonly Recorded[]): readonly number[] {
 
 export const logOf = ({ directory }: Run, node: string): string => join(directory, `${node}.log`);
 
-function liveHost(plan: TrialPlan, run: Run, guard: Guard): ProgramHost {
+function liveHost(plan: TestPlan, run: Run, reaper: Reaper): ProgramHost {
   const began = monotonicMs();
   return {
     monotonicMs: () => rounded(monotonicMs() - began),
@@ -364,7 +376,7 @@ function liveHost(plan: TrialPlan, run: Run, guard: Guard): ProgramHost {
       const dir = join(run.directory, node);
       mkdirSync(dir, { recursive: true });
       return new ProgramProcess(
-        { ...commandOf(node, plan, dir), log: logOf(run, node), guard },
+        { ...commandOf(node, plan, dir), log: logOf(run, node), reaper },
         listener,
       );
     },
@@ -374,12 +386,12 @@ function liveHost(plan: TrialPlan, run: Run, guard: Guard): ProgramHost {
 /** A node keeps its directory when it is killed and started again. */
 export function commandOf(
   node: string,
-  { command }: TrialPlan,
+  { command }: TestPlan,
   dir: string,
 ): Pick<ProgramLaunch, 'command' | 'env'> {
   const index = node.slice(1);
   return {
-    command: command.map((word) => filled(word, { node, index, dir })),
+    command: command.map((word) => fillPlaceholders(word, { node, index, dir })),
     env: { ...process.env, DSYS_NODE: node, DSYS_INDEX: index, DSYS_DIR: dir },
   };
 }
@@ -387,7 +399,10 @@ export function commandOf(
 const logLines = 15;
 const shownLengthMax = 300;
 
-export function failureOf({ node, what, line, guess, ...known }: Misconduct, run: Run): DsysError {
+export function failureOf(
+  { node, what, line, guess, ...known }: ProtocolViolation,
+  run: Run,
+): DsysError {
   const log = logOf(run, node);
   const ending = lastLines(log, logLines);
   const quoted = (text: string) => `  ${text.slice(0, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;

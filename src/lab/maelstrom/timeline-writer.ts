@@ -1,8 +1,8 @@
 // Writes the timeline of a test while it runs, so that `dsys ui` can follow it.
 
-import type { Opening, TimelineEvent } from '../../database/timeline/event.ts';
+import type { TimelineEvent, TimelineHeader } from '../../database/timeline/event.ts';
 import { LineFile } from '../cluster/processes/logs.ts';
-import type { Parcel } from './network.ts';
+import type { Envelope } from './network.ts';
 import { isClient } from './protocol.ts';
 
 /** About 30 MB. Later ones are delivered and counted, but not recorded. */
@@ -10,12 +10,12 @@ const messagesMax = 100_000;
 const bodyLengthMax = 160;
 const flushMs = 100;
 
-export class Journal {
+export class TimelineWriter {
   readonly #file: LineFile;
   #messages = 0;
   #flushedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(path: string, opening: Pick<Opening, 'source' | 'cluster' | 'epochMs'>) {
+  constructor(path: string, opening: Pick<TimelineHeader, 'source' | 'cluster' | 'epochMs'>) {
     this.#file = new LineFile(path);
     this.add({ t: 0, kind: 'opening', ...opening, partitions: 0 });
   }
@@ -27,7 +27,7 @@ export class Journal {
     this.#file.flush();
   }
 
-  addMessage(t: number, { from, message, sentAt }: Parcel, isLost: boolean): void {
+  addMessage(t: number, { from, message, sentAt }: Envelope, isLost: boolean): void {
     this.#messages += 1;
     if (this.#messages === messagesMax + 1) {
       const text = `From here on, messages are not recorded: there are more than ${messagesMax}`;

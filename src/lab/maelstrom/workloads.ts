@@ -12,16 +12,16 @@ import { isPolled, type Polled } from '../../verification/checkers/message-logs.
 import type { Workload } from '../../verification/workloads/workloads.ts';
 import type { Field, ProgramClient } from './program-client.ts';
 
-export interface Exercise extends Omit<Workload<ProgramClient>, 'setUp'> {
+export interface MaelstromWorkload extends Omit<Workload<ProgramClient>, 'setUp'> {
   /** What every node is told after `init`. */
   readonly greetings?: readonly JsonMap[];
-  /** In milliseconds, if the exercise does not mean the time of a request by it. */
+  /** In milliseconds, if the workload does not mean the time of a request by it. */
   readonly latencies?: () => readonly number[];
 }
 
 export const topologies = ['grid', 'line', 'tree', 'tree2', 'tree3', 'tree4', 'total'] as const;
 
-export interface Setting {
+export interface WorkloadContext {
   readonly nodes: readonly string[];
   readonly topology: (typeof topologies)[number];
   readonly nowMs: () => number;
@@ -29,7 +29,7 @@ export interface Setting {
   readonly shape?: Readonly<Record<'keys' | 'stepsMax' | 'writesPerKey', number | undefined>>;
 }
 
-export const exercises = {
+export const maelstromWorkloads = {
   echo,
   'unique-ids': uniqueIds,
   broadcast,
@@ -40,15 +40,15 @@ export const exercises = {
   'lin-kv': linKv,
   'txn-rw-register': (setting) => transactions('w', setting),
   'txn-list-append': (setting) => transactions('append', setting),
-} as const satisfies Record<string, (setting: Setting) => Exercise>;
+} as const satisfies Record<string, (setting: WorkloadContext) => MaelstromWorkload>;
 
-export type ExerciseName = keyof typeof exercises;
+export type MaelstromWorkloadName = keyof typeof maelstromWorkloads;
 
 const anything = (name: string): Field => ({ name, shape: 'any value', fits: () => true });
 const whole = (name: string): Field => ({ name, shape: 'a whole number', fits: Number.isInteger });
 
-function echo(): Exercise {
-  const step: Exercise['step'] = (client, number) => {
+function echo(): MaelstromWorkload {
+  const step: MaelstromWorkload['step'] = (client, number) => {
     const input = `hello ${number}`;
     return client.execute({ f: 'echo', input }, () =>
       client.ask({ type: 'echo', echo: input }, anything('echo')),
@@ -59,13 +59,13 @@ function echo(): Exercise {
 
 const burst = 10;
 
-function uniqueIds(): Exercise {
+function uniqueIds(): MaelstromWorkload {
   const generate = (client: ProgramClient) =>
     client.execute({ f: 'generate', input: null }, () =>
       client.ask({ type: 'generate' }, anything('id')),
     );
   // Half of the requests come in bursts, so that some share a millisecond.
-  const step: Exercise['step'] = async (client, number) => {
+  const step: MaelstromWorkload['step'] = async (client, number) => {
     const turn = number % (2 * burst);
     const requests = turn < burst ? 1 : turn === burst ? burst : 0;
     for (let sent = 0; sent < requests; sent++) if ((await generate(client)) === null) return;
@@ -73,7 +73,7 @@ function uniqueIds(): Exercise {
   return { format: 'events', model: 'unique-ids', step };
 }
 
-function broadcast(setting: Setting): Exercise {
+function broadcast(setting: WorkloadContext): MaelstromWorkload {
   const set = growingSet(setting, { type: 'broadcast', field: 'message', read: 'messages' });
   return { ...set, greetings: [{ type: 'topology', topology: neighborsOf(setting) }] };
 }
@@ -81,7 +81,7 @@ function broadcast(setting: Setting): Exercise {
 export function neighborsOf({
   nodes,
   topology,
-}: Omit<Setting, 'nowMs'>): Record<string, readonly string[]> {
+}: Omit<WorkloadContext, 'nowMs'>): Record<string, readonly string[]> {
   const side = Math.ceil(Math.sqrt(nodes.length));
   const tree = (children: number) => (a: number, b: number) => Math.floor((b - 1) / children) === a;
   /** For positions a < b. */
@@ -101,9 +101,9 @@ export function neighborsOf({
 
 /** The latency of an element is the time from its acknowledgment to the last read that missed it. */
 function growingSet(
-  { nowMs }: Setting,
+  { nowMs }: WorkloadContext,
   words: { readonly type: string; readonly field: string; readonly read: string },
-): Exercise {
+): MaelstromWorkload {
   const list: Field = { name: words.read, shape: 'a list', fits: isList, empty: [] };
   const added: { readonly element: number; readonly at: number; missedMs: number }[] = [];
   const read = async (client: ProgramClient): Promise<readonly Json[]> => {
@@ -133,12 +133,12 @@ function growingSet(
   };
 }
 
-function counter(deltaMin: number): Exercise {
+function counter(deltaMin: number): MaelstromWorkload {
   const read = (client: ProgramClient, isFinal: boolean) =>
     client.execute({ f: 'read', input: null, isFinal }, () =>
       client.ask({ type: 'read' }, whole('value')),
     );
-  const step: Exercise['step'] = (client) => {
+  const step: MaelstromWorkload['step'] = (client) => {
     if (client.random.chance(0.4)) return read(client, false);
     const delta = client.random.between(deltaMin, 5);
     return client.execute({ f: 'add', input: delta }, async () => {
@@ -161,7 +161,7 @@ const keysDefault = 3;
  * how many steps of the workload have one write, on average.
  */
 function keyChooser(
-  { shape }: Setting,
+  { shape }: WorkloadContext,
   { stepsPerKey, stepsPerWrite }: Readonly<Record<'stepsPerKey' | 'stepsPerWrite', number>>,
 ): (number: number, random: Random) => number {
   const steps =
@@ -169,11 +169,11 @@ function keyChooser(
   return (number, random) => Math.floor(number / steps) + random.below(shape?.keys ?? keysDefault);
 }
 
-function linKv(setting: Setting): Exercise {
+function linKv(setting: WorkloadContext): MaelstromWorkload {
   const keyAt = keyChooser(setting, { stepsPerKey: 100, stepsPerWrite: 2 });
   /** What a cas expects, so that many of them succeed. */
   const written = new Map<number, number>();
-  const step: Exercise['step'] = async (client, value) => {
+  const step: MaelstromWorkload['step'] = async (client, value) => {
     const key = keyAt(value, client.random);
     const from = written.get(key) ?? 0;
     const execute = (f: string, input: Json, fields: JsonMap, field?: Field) =>
@@ -190,7 +190,7 @@ function linKv(setting: Setting): Exercise {
   return { format: 'intervals', model: 'register', step };
 }
 
-function transactions(write: 'w' | 'append', setting: Setting): Exercise {
+function transactions(write: 'w' | 'append', setting: WorkloadContext): MaelstromWorkload {
   const stepsMax = setting.shape?.stepsMax ?? 4;
   const keyAt = keyChooser(setting, { stepsPerKey: 16, stepsPerWrite: 4 / (stepsMax + 1) });
   const isValue = (value: Json) => write === 'w' || value === null || isList(value);
@@ -198,7 +198,7 @@ function transactions(write: 'w' | 'append', setting: Setting): Exercise {
     isList(step) && step[0] === 'r' && isValue(step[2] ?? null)
       ? ['r', step[1] ?? null, null]
       : step;
-  const step: Exercise['step'] = (client, number) => {
+  const step: MaelstromWorkload['step'] = (client, number) => {
     const { random } = client;
     const txn = Array.from({ length: random.between(1, stepsMax) }, (_, at) => {
       const key = keyAt(number, random);
@@ -227,7 +227,7 @@ const committed: Field = {
 };
 
 /** Every client sends messages, and is a consumer that polls, commits, and sometimes starts over. */
-function kafka(setting: Setting): Exercise {
+function kafka(setting: WorkloadContext): MaelstromWorkload {
   const keyAt = keyChooser(setting, { stepsPerKey: 200, stepsPerWrite: 2 });
   const keys = setting.shape?.keys ?? keysDefault;
   /** The highest acknowledged offset of each key that was used; -1: none. */
@@ -235,7 +235,7 @@ function kafka(setting: Setting): Exercise {
   /** For each client, where it polls next. */
   const positions = new Map<ProgramClient, Offsets>();
   let sent = 0;
-  const step: Exercise['step'] = async (client, msg) => {
+  const step: MaelstromWorkload['step'] = async (client, msg) => {
     const key = String(keyAt(msg, client.random));
     const offsets = positions.get(client) ?? {};
     if (client.random.chance(0.5)) {

@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import type { Ends, SocketListing } from '../cluster/ports/port-occupant.ts';
+import type { PortPair, SocketListing } from '../cluster/ports/port-occupant.ts';
 
 export type Caller =
   | { readonly kind: 'node'; readonly node: NodeId }
@@ -22,7 +22,7 @@ const closed = 'the caller closed it too soon';
 
 export class Callers {
   readonly #list: () => SocketListing<NodeId>;
-  #known = new Map<Ends, Caller>();
+  #known = new Map<PortPair, Caller>();
   #problem: string | null = null;
   #listedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -50,13 +50,13 @@ export class Callers {
   }
 
   /** Other sockets without an owner prove nothing: a node may have opened them during the listing. */
-  #refresh(accepted: ReadonlySet<Ends>): void {
+  #refresh(accepted: ReadonlySet<PortPair>): void {
     const { sockets, problem } = this.#list();
-    const known = new Map<Ends, Caller>();
+    const known = new Map<PortPair, Caller>();
     const outsider: Caller =
       problem === null ? { kind: 'client' } : { kind: 'unknown', reason: problem };
     for (const { local, remote, owner } of sockets) {
-      const ends: Ends = `${local}>${remote}`;
+      const ends: PortPair = `${local}>${remote}`;
       if (owner !== null) known.set(ends, { kind: 'node', node: owner });
       else if (accepted.has(ends) && !known.has(ends)) known.set(ends, outsider);
     }
@@ -67,6 +67,6 @@ export class Callers {
 }
 
 /** As the caller sees them. A socket that was reset has no ports, and matches nothing. */
-function endsOf({ remotePort = -1, localPort = -1 }: Accepted): Ends {
+function endsOf({ remotePort = -1, localPort = -1 }: Accepted): PortPair {
   return `${remotePort}>${localPort}`;
 }

@@ -98,7 +98,7 @@ async function messageOf(stream: Readable): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** The answer says which branch of a transaction has run. */
+/** The response says which branch of a transaction has run. */
 function accessesOf(
   { operation, bytes }: { operation: string; bytes: Buffer },
   answer: Buffer | null,

@@ -8,14 +8,20 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
 import type { NetworkEffect } from '../../database/faults/fault.ts';
-import { type LinkState, linkState, undisturbed } from '../../database/faults/links.ts';
+import { healthyLink, type LinkState, linkState } from '../../database/faults/links.ts';
 import type { Losses } from '../../database/faults/losses.ts';
 import type { Call, ProxyState, Route } from '../cluster/processes/proxy-process.ts';
 import type { Caller, Callers } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
-import { loopback, Relay, type Surroundings, socketOptions, type Treatments } from './tcp-relay.ts';
+import {
+  type ConnectionFaults,
+  loopback,
+  Relay,
+  type RelayContext,
+  socketOptions,
+} from './tcp-relay.ts';
 
-interface ProxyOptions extends Surroundings {
+interface ProxyOptions extends RelayContext {
   readonly callers: Callers;
   readonly losses: Losses;
   /** The addresses of such a node refuse connections. */
@@ -38,7 +44,7 @@ interface Connection {
 const connectionsMax = 4096;
 /** Connections that wait for one lookup. */
 const batchMax = 256;
-const untreated: Treatments = { forth: undisturbed, back: undisturbed };
+const untreated: ConnectionFaults = { forth: healthyLink, back: healthyLink };
 
 export class FaultyProxy {
   readonly #options: ProxyOptions;
@@ -144,11 +150,11 @@ export class FaultyProxy {
     if (connection.isDirect && this.#hasRule(connection.route)) connection.relay.reset();
     else
       connection.relay.treat(
-        this.#effects.length === 0 ? untreated : this.#treatmentsOf(connection),
+        this.#effects.length === 0 ? untreated : this.#connectionFaultsOf(connection),
       );
   }
 
-  #treatmentsOf(connection: Connection): Treatments {
+  #connectionFaultsOf(connection: Connection): ConnectionFaults {
     const { from, to } = connection.route;
     connection.caller ??= this.#identify(connection);
     const { caller } = connection;
@@ -192,13 +198,13 @@ export class FaultyProxy {
     const { to, from } = route;
     const { forth, back } = this.#ofLinks(this.#nodes, to);
     const matters =
-      forth !== undisturbed || back !== undisturbed || this.#ofClients(to) !== untreated;
+      forth !== healthyLink || back !== healthyLink || this.#ofClients(to) !== untreated;
     if (!matters || this.#guesses.has(route)) return;
     this.#guesses.set(route, { to, asClient: from === 'clients', reason });
     this.#options.onChange();
   }
 
-  #ofLinks(callers: readonly NodeId[], callee: NodeId): Treatments {
+  #ofLinks(callers: readonly NodeId[], callee: NodeId): ConnectionFaults {
     const others = callers.filter((node) => node !== callee);
     return {
       forth: worstOf(others.map((from) => linkState(this.#effects, { from, to: callee }))),
@@ -206,7 +212,7 @@ export class FaultyProxy {
     };
   }
 
-  #ofClients(node: NodeId): Treatments {
+  #ofClients(node: NodeId): ConnectionFaults {
     const fault = this.#effects.find((effect) => effect.kind === 'clients' && effect.node === node);
     if (fault?.kind !== 'clients') return untreated;
     const { how, delayMs } = fault;
@@ -219,13 +225,13 @@ export class FaultyProxy {
       readonly: {},
     }[how];
     return {
-      forth: { ...undisturbed, ...requests },
-      back: { ...undisturbed, discards: how === 'lose' },
+      forth: { ...healthyLink, ...requests },
+      back: { ...healthyLink, discards: how === 'lose' },
     };
   }
 }
 
 function worstOf(links: readonly LinkState[]): LinkState {
-  const isDisturbed = (link: LinkState): boolean => link !== undisturbed;
-  return links.find(({ isCut }) => isCut) ?? links.find(isDisturbed) ?? undisturbed;
+  const isDisturbed = (link: LinkState): boolean => link !== healthyLink;
+  return links.find(({ isCut }) => isCut) ?? links.find(isDisturbed) ?? healthyLink;
 }

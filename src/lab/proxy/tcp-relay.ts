@@ -3,22 +3,22 @@
 
 import { connect, type Socket } from 'node:net';
 import type { Random } from '../../core/model/random.ts';
-import { type LinkState, undisturbed } from '../../database/faults/links.ts';
+import { healthyLink, type LinkState } from '../../database/faults/links.ts';
 import type { Clock } from '../../foundation/ports.ts';
 
 /** What happens to the bytes of one direction. */
-export interface Treatment extends LinkState {
+export interface StreamFaults extends LinkState {
   /** They never arrive, not even after the fault. */
   readonly discards?: boolean;
 }
 
-export interface Treatments {
+export interface ConnectionFaults {
   /** From the side that has connected. */
-  readonly forth: Treatment;
-  readonly back: Treatment;
+  readonly forth: StreamFaults;
+  readonly back: StreamFaults;
 }
 
-export interface Surroundings {
+export interface RelayContext {
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -36,25 +36,25 @@ const lossesMax = 4;
 export class Relay {
   readonly #caller: Socket;
   readonly #port: number;
-  readonly #surroundings: Surroundings;
+  readonly #context: RelayContext;
   readonly #onOver: () => void;
   readonly #forth: Direction;
   /** null: the link has been cut since the caller connected, so the server knows nothing of it. */
   #callee: { readonly socket: Socket; readonly back: Direction } | null = null;
 
   /** Passes nothing on before the first call of `treat`. */
-  constructor(caller: Socket, port: number, surroundings: Surroundings, onOver: () => void) {
+  constructor(caller: Socket, port: number, context: RelayContext, onOver: () => void) {
     this.#caller = caller;
     this.#port = port;
-    this.#surroundings = surroundings;
+    this.#context = context;
     this.#onOver = onOver;
-    this.#forth = new Direction(caller, surroundings, () => this.reset());
+    this.#forth = new Direction(caller, context, () => this.reset());
     caller.on('close', () => this.#onClose());
     // Across a real cut, this connection would never have been established.
     caller.on('end', () => this.#callee === null && this.reset());
   }
 
-  treat({ forth, back }: Treatments): void {
+  treat({ forth, back }: ConnectionFaults): void {
     if (forth.isBroken) this.reset();
     else {
       if (!forth.isCut) this.#callee ??= this.#dial();
@@ -71,7 +71,7 @@ export class Relay {
 
   #dial(): { readonly socket: Socket; readonly back: Direction } {
     const socket = connect({ host: loopback, port: this.#port, ...socketOptions });
-    const back = new Direction(socket, this.#surroundings, () => this.reset());
+    const back = new Direction(socket, this.#context, () => this.reset());
     socket.on('close', () => this.#onClose()).on('drain', () => this.#forth.deliver());
     this.#caller.on('drain', () => back.deliver());
     return { socket, back };
@@ -87,31 +87,31 @@ type Piece = Buffer | 'end' | 'reset';
 
 class Direction {
   readonly #source: Socket;
-  readonly #surroundings: Surroundings;
+  readonly #context: RelayContext;
   readonly #reset: () => void;
   readonly #held: { readonly piece: Piece; readonly sentMs: number; delayMs: number }[] = [];
   #heldBytes = 0;
   #sink: Socket | null = null;
-  #treatment: Treatment = undisturbed;
+  #streamFaults: StreamFaults = healthyLink;
   #hasGap = false;
   #cancelTimer: (() => void) | null = null;
 
-  constructor(source: Socket, surroundings: Surroundings, reset: () => void) {
+  constructor(source: Socket, context: RelayContext, reset: () => void) {
     this.#source = source;
-    this.#surroundings = surroundings;
+    this.#context = context;
     this.#reset = reset;
     source.on('data', (bytes: Buffer) => this.#onBytes(bytes));
     source.on('end', () => this.#hold('end'));
     source.on('error', () => this.#hold('reset'));
   }
 
-  treat(treatment: Treatment, sink: Socket | null): void {
+  treat(streamFaults: StreamFaults, sink: Socket | null): void {
     // Otherwise a long delay would block the connection even after the fault.
-    if (treatment.delayMs < this.#treatment.delayMs)
-      for (const held of this.#held) held.delayMs = Math.min(held.delayMs, treatment.delayMs);
-    this.#treatment = treatment;
+    if (streamFaults.delayMs < this.#streamFaults.delayMs)
+      for (const held of this.#held) held.delayMs = Math.min(held.delayMs, streamFaults.delayMs);
+    this.#streamFaults = streamFaults;
     this.#sink = sink;
-    if (this.#hasGap && !treatment.discards) this.#reset();
+    if (this.#hasGap && !streamFaults.discards) this.#reset();
     else this.deliver();
   }
 
@@ -119,7 +119,7 @@ class Direction {
   deliver(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
-    if (this.#sink !== null && !this.#treatment.isCut) this.#deliverTo(this.#sink);
+    if (this.#sink !== null && !this.#streamFaults.isCut) this.#deliverTo(this.#sink);
     if (this.#heldBytes >= heldBytesMax || this.#held.length >= heldPiecesMax) this.#source.pause();
     else this.#source.resume();
   }
@@ -134,7 +134,7 @@ class Direction {
   }
 
   #deliverTo(sink: Socket): void {
-    const { clock } = this.#surroundings;
+    const { clock } = this.#context;
     for (let next = this.#held[0]; next && !sink.writableNeedDrain; next = this.#held[0]) {
       const waitMs = next.sentMs + next.delayMs - clock.monotonicMs();
       if (waitMs > 0) {
@@ -156,18 +156,18 @@ class Direction {
   }
 
   #onBytes(bytes: Buffer): void {
-    const { discards = false, loss } = this.#treatment;
+    const { discards = false, loss } = this.#streamFaults;
     this.#hasGap ||= discards;
     if (this.#hasGap) return;
     let losses = 0;
-    while (loss > 0 && losses < lossesMax && this.#surroundings.random.chance(loss)) losses++;
+    while (loss > 0 && losses < lossesMax && this.#context.random.chance(loss)) losses++;
     if (losses === lossesMax) this.#hold('reset');
     else this.#hold(bytes, retransmitMs * (2 ** losses - 1));
   }
 
   #hold(piece: Piece, stallMs = 0): void {
-    const { clock, random } = this.#surroundings;
-    const { delayMs, jitterMs } = this.#treatment;
+    const { clock, random } = this.#context;
+    const { delayMs, jitterMs } = this.#streamFaults;
     const extraMs = stallMs + (jitterMs > 0 ? random.between(0, Math.ceil(jitterMs)) : 0);
     this.#held.push({ piece, sentMs: clock.monotonicMs(), delayMs: delayMs + extraMs });
     if (typeof piece !== 'string') this.#heldBytes += piece.length;

@@ -1,5 +1,5 @@
-// A live cluster as a stage for scenarios and workloads. Afterwards their faults are over, and all nodes run
-// again.
+// A live cluster as a system under test for scenarios and workloads. Afterwards their faults are over,
+// and all nodes run again.
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { Db } from '../../database/client/api.ts';
@@ -7,7 +7,11 @@ import { can } from '../../database/client/capabilities.ts';
 import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import type { BareStage, Stage, StageAction } from '../../verification/system-under-test.ts';
+import type {
+  ProcessAction,
+  StoreUnderTest,
+  SystemUnderTest,
+} from '../../verification/system-under-test.ts';
 import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
 import { connectTo, withConnection } from '../cluster/connection.ts';
 import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
@@ -19,52 +23,52 @@ import { readyServers } from '../servers/server-program.ts';
 
 const actionTimeoutMs = 60_000;
 
-interface StageOptions {
+interface LiveSystemOptions {
   /** Ends the operations of its clients, and with them the work. */
   readonly signal?: AbortSignal | undefined;
   /** Faults stay active afterwards, and nodes stay down. */
   readonly leavesFaults?: boolean;
 }
 
-export function withStage<Result>(
+export function withLiveStore<Result>(
   cluster: Cluster,
-  work: (stage: Stage) => Promise<Result>,
-  { signal, leavesFaults = false }: StageOptions = {},
+  work: (system: StoreUnderTest) => Promise<Result>,
+  { signal, leavesFaults = false }: LiveSystemOptions = {},
 ): Promise<Result> {
   return withConnection(cluster, async (db) => {
-    const stage = new LiveStage(cluster, db, signal);
-    const disconnect = (): void => void stage.disconnect();
+    const system = new LiveSystem(cluster, db, signal);
+    const disconnect = (): void => void system.disconnect();
     signal?.addEventListener('abort', disconnect);
     try {
-      return await work(stage);
+      return await work(system);
     } catch (cause) {
       assertNotInterrupted({ signal });
       throw cause;
     } finally {
       signal?.removeEventListener('abort', disconnect);
-      await stage.disconnect();
-      if (!leavesFaults) await stage.repair();
+      await system.disconnect();
+      if (!leavesFaults) await system.repair();
     }
   });
 }
 
-/** Like `withStage`, but also for servers of the user. */
-export async function withBareStage<Result>(
+/** Like `withLiveStore`, but also for servers of the user. */
+export async function withLiveSystem<Result>(
   cluster: Cluster,
-  work: (stage: BareStage) => Promise<Result>,
-  options: Pick<StageOptions, 'signal'>,
+  work: (system: SystemUnderTest) => Promise<Result>,
+  options: Pick<LiveSystemOptions, 'signal'>,
 ): Promise<Result> {
-  if (can(kindOf(cluster), 'store')) return withStage(cluster, work, options);
-  const stage = new ServerStage(cluster);
+  if (can(kindOf(cluster), 'store')) return withLiveStore(cluster, work, options);
+  const system = new ServerSystem(cluster);
   try {
-    return await work(stage);
+    return await work(system);
   } finally {
-    await stage.repair();
+    await system.repair();
   }
 }
 
 /** What ends an action on a node. */
-const undoing: Readonly<Partial<Record<StageAction, StageAction>>> = {
+const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
   kill: 'start',
   'cut-power': 'start',
   stop: 'start',
@@ -72,7 +76,7 @@ const undoing: Readonly<Partial<Record<StageAction, StageAction>>> = {
 };
 
 /** Breaks processes and their network, whatever they are. */
-class ProcessStage implements BareStage {
+class ProcessSystem implements SystemUnderTest {
   readonly consensus: ConsensusName;
   cluster: Cluster;
   /** The faults that are not over, by id. */
@@ -80,7 +84,7 @@ class ProcessStage implements BareStage {
   /** Faults that had met no traffic when they were last looked at. */
   readonly #missed = new WeakSet<LiveEffect>();
   readonly #warnings = new Set<string>();
-  readonly #undo = new Map<string, StageAction>();
+  readonly #undo = new Map<string, ProcessAction>();
 
   constructor(cluster: Cluster) {
     this.cluster = cluster;
@@ -99,7 +103,7 @@ class ProcessStage implements BareStage {
     return pause(ms);
   }
 
-  async act(action: StageAction, node: string): Promise<void> {
+  async act(action: ProcessAction, node: string): Promise<void> {
     const losesUnsynced = action === 'cut-power';
     await actOnNodes(this.cluster, {
       action: losesUnsynced ? 'kill' : action,
@@ -116,8 +120,8 @@ class ProcessStage implements BareStage {
     }
   }
 
-  async disturb(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
-    // A random fault may be drawn for the first few requests, which a proxy cannot count.
+  async inject(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
+    // A random fault may be generated for the first few requests, which a proxy cannot count.
     const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
     const played = isForAll ? { ...effect, first: null } : effect;
     const { started } = await startFaults(this.cluster, [played], forMs);
@@ -170,13 +174,13 @@ class ProcessStage implements BareStage {
   }
 }
 
-class ServerStage extends ProcessStage {
+class ServerSystem extends ProcessSystem {
   ready(): Promise<readonly string[]> {
     return readyServers(this.cluster);
   }
 }
 
-class LiveStage extends ProcessStage implements Stage {
+class LiveSystem extends ProcessSystem implements StoreUnderTest {
   readonly db: Db;
   readonly #signal: AbortSignal | undefined;
   readonly #connections: Db[] = [];

@@ -36,7 +36,7 @@ import {
 } from '../../verification/recordings/recorded-calls.ts';
 import { needsLink } from '../../verification/system-under-test.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { type ClusterEvent, readEvents, worldEvents } from '../cluster/events.ts';
+import { type ClusterEvent, historyEvents, readEvents } from '../cluster/events.ts';
 import { activeFaults, lostBy } from '../cluster/faults/faults.ts';
 import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
 
@@ -180,7 +180,9 @@ export function historyOfRecording(
   const clocks = { startMicros: start.micros, driftMs: driftMsOf(start, events) };
   const { operations, context, excluded } = operationsOf(callsSince(calls, start.micros), clocks);
   return {
-    history: formatHistory('intervals', operations, worldEvents(events, start.at), { isComplete }),
+    history: formatHistory('intervals', operations, historyEvents(events, start.at), {
+      isComplete,
+    }),
     operations: operations.length,
     answered: operations.filter(({ outcome }) => outcome !== 'unknown').length,
     excluded,

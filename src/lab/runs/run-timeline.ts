@@ -3,7 +3,7 @@
 
 import { appendFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { eventsOfPicture, Picture } from '../../database/timeline/cluster-state.ts';
+import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
 import {
   formatEvents,
   type OperationEvent,
@@ -45,10 +45,10 @@ export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal):
 /** The times are relative to the beginning of the recording. */
 async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
   const began = monotonicMs();
-  let past: Picture | null = new Picture();
+  let past: ClusterState | null = new ClusterState();
   for await (const events of followTimeline(cluster, signal)) {
     for (const event of past === null ? [] : events) past?.apply(event);
-    const news = past === null ? events : eventsOfPicture(past);
+    const news = past === null ? events : eventsOfState(past);
     past = null;
     const kept = news.filter(({ kind }) => !leftOut.includes(kind));
     const moved = kept.map((event) => {

@@ -1,16 +1,21 @@
-// Runs a workload on a live cluster: clients, faults, and a calm at the end in which all replicas must
-// become equal. The history is stored with the cluster, for `dsys check`.
+// Runs a workload on a live cluster: clients, faults, and a recovery phase at the end in which all
+// replicas must become equal. The history is stored with the cluster, for `dsys check`.
 
 import type { ReplicaHash } from '../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
-import { abilityFor, can, expectAbility, unsupported } from '../../database/client/capabilities.ts';
+import {
+  can,
+  capabilityFor,
+  expectCapability,
+  unsupported,
+} from '../../database/client/capabilities.ts';
 import type { EtcdHash } from '../../database/etcd/statuses.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import { type Evidence, uncheckedEvidence } from '../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
-import { disturbances } from '../../verification/faults/generate-faults.ts';
+import { randomFaultKinds } from '../../verification/faults/generate-faults.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
   connectClients,
@@ -21,12 +26,12 @@ import {
   workloadNamed,
 } from '../../verification/workloads/workloads.ts';
 import { type Cluster, kindOf } from '../cluster/cluster.ts';
-import { readEvents, worldEvents } from '../cluster/events.ts';
+import { historyEvents, readEvents } from '../cluster/events.ts';
 import { expectFault } from '../cluster/faults/faults.ts';
 import { liveProcess } from '../cluster/processes/node-process.ts';
 import { readExitRecord, readLastAction } from '../cluster/processes/processes.ts';
 import { pause, type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
-import { withStage } from './live-system.ts';
+import { withLiveStore } from './live-system.ts';
 import { recordTimeline } from './run-timeline.ts';
 import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
 
@@ -65,21 +70,21 @@ export async function runWorkload(
   const over = new AbortController();
   const recording = recordTimeline(cluster, run, over.signal);
   try {
-    return await withStage(cluster, async (stage) => {
-      const clients = await connectClients(stage, plan, recorder);
-      await workload.setUp?.(stage.db);
+    return await withLiveStore(cluster, async (system) => {
+      const clients = await connectClients(system, plan, recorder);
+      await workload.setUp?.(system.db);
       progress.begin(`${plan.workload}: ${plan.clients} clients`);
       const { faults } = await whileNodesRun(cluster, signal, (any) =>
-        playWorkload({ stage, workload, clients, plan, signal: any }),
+        playWorkload({ system, workload, clients, plan, signal: any }),
       );
       progress.begin('waiting until all replicas are equal');
-      const settled = await settle(cluster, stage.db, startedAt);
+      const settled = await settle(cluster, system.db, startedAt);
       if (clients[0] !== undefined) await workload.finish?.(clients[0]);
       const { model } = workload;
       const doubt = idleness(recorder.operations) ?? settled.silence;
       const context = {
         faults: { requested: plan.faults, effective: faults.effective },
-        warnings: [...(stage.warnings?.() ?? []), ...downWarnings(cluster)],
+        warnings: [...(system.warnings?.() ?? []), ...downWarnings(cluster)],
       };
       saveSummary(run, { model, difference: settled.difference, doubt, ...context });
       const operations = tally(recorder.operations);
@@ -93,23 +98,23 @@ export async function runWorkload(
   } finally {
     over.abort();
     await recording;
-    const events = worldEvents(readEvents(cluster.paths), startedAt);
+    const events = historyEvents(readEvents(cluster.paths), startedAt);
     saveHistory(run, formatHistory(workload.format, recorder.operations, events));
   }
 }
 
 function assertPlayable(cluster: Cluster, { workload, consistency, faults }: NamedPlan): void {
   const kind = kindOf(cluster);
-  expectAbility(kind, 'store');
+  expectCapability(kind, 'store');
   if (!singleKeyWorkloads.includes(workload) && !can(kind, 'transactions'))
     throw unsupported(
       kind,
       `the workload ${workload}, which needs transactions or locks`,
       `use one of these: ${singleKeyWorkloads.join(', ')}`,
     );
-  if (consistency === 'one') expectAbility(kind, 'reads at one');
-  if (consistency === 'all') expectAbility(kind, 'all');
-  const possible = disturbances.filter((fault) => can(kind, abilityFor(fault)));
+  if (consistency === 'one') expectCapability(kind, 'reads at one');
+  if (consistency === 'all') expectCapability(kind, 'all');
+  const possible = randomFaultKinds.filter((fault) => can(kind, capabilityFor(fault)));
   const inner = faults.find((fault) => !possible.includes(fault));
   if (inner !== undefined && possible.length > 0) {
     const instead = `use only these: --faults ${possible.join(',')}`;

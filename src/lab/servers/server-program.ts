@@ -8,7 +8,7 @@ import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { ServerFacts } from '../../foundation/wire/cluster-file.ts';
-import { filled } from '../../verification/scenarios/bindings.ts';
+import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { placeholder } from '../../verification/scenarios/scenario.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { isAnswered } from '../cluster/ports/port-blocks.ts';
@@ -20,7 +20,7 @@ import {
   publicPorts,
   routesOf,
 } from '../cluster/processes/proxy-process.ts';
-import { assertNotInterrupted, type Limit, waitUntil } from '../cluster/wait-until.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { errorLines, exitOf, outputOf, waitForExitStatus } from './server-exit.ts';
 
 const placeholders = [
@@ -70,7 +70,7 @@ export function startServer(
   });
   mkdirSync(values.dir, { recursive: true, mode: 0o700 });
   const launch = {
-    command: command.map((word) => filled(word, values)),
+    command: command.map((word) => fillPlaceholders(word, values)),
     cwd: directory,
     env: { ...env, ...Object.fromEntries(variables) },
   };
@@ -117,7 +117,7 @@ export async function readyServers(cluster: Cluster): Promise<readonly string[]>
 export async function waitForServers(
   cluster: Cluster,
   nodes: readonly string[],
-  limit: Limit,
+  limit: WaitLimit,
   readyPath: string | undefined,
 ): Promise<void> {
   let obstacles: readonly Obstacle[] = [];

@@ -9,11 +9,11 @@ import { type ClusterPaths, clusterPaths, nodePaths } from '../../foundation/hom
 import { allClusters, type Cluster, readCluster } from '../cluster/cluster.ts';
 import { makeHome } from '../cluster/lifecycle/create.ts';
 import {
-  type FreshOptions,
-  guardCluster,
-  startFresh,
+  reapOnExit,
+  startTemporaryCluster,
+  type TemporaryClusterOptions,
 } from '../cluster/lifecycle/temporary-cluster.ts';
-import type { Guard } from '../cluster/processes/child-process.ts';
+import type { Reaper } from '../cluster/processes/child-process.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { NodeReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
@@ -31,34 +31,34 @@ const pollMs = 200;
 export async function runServers(
   name: string,
   nodes: number,
-  options: FreshOptions,
+  options: TemporaryClusterOptions,
   observer: Observer,
 ): Promise<void> {
   const paths = clusterPaths(name);
-  const guard = claim(paths);
+  const reaper = claim(paths);
   try {
-    const { elapsedMs } = await startFresh(name, { nodes }, options);
+    const { elapsedMs } = await startTemporaryCluster(name, { nodes }, options);
     const cluster = readCluster(paths);
     await observer.onReady(cluster, elapsedMs);
     await watch(cluster, observer, options.limit.signal);
-    if (isReplaced(cluster)) guard.dismiss();
+    if (isReplaced(cluster)) reaper.dismiss();
   } finally {
-    await guard.end();
+    await reaper.end();
   }
 }
 
-/** The guard deletes the directory, so it must never get one that belongs to somebody else. */
-function claim(paths: ClusterPaths): Guard {
+/** The reaper deletes the directory, so it must never get one that belongs to somebody else. */
+function claim(paths: ClusterPaths): Reaper {
   makeHome(paths);
   if (existsSync(paths.root)) throw nameTaken(paths);
-  const guard = guardCluster(paths);
+  const reaper = reapOnExit(paths);
   try {
     mkdirSync(paths.root, { mode: 0o700 });
   } catch (cause) {
-    guard.dismiss();
+    reaper.dismiss();
     throw hasCode(cause, 'EEXIST') ? nameTaken(paths) : cause;
   }
-  return guard;
+  return reaper;
 }
 
 async function watch(cluster: Cluster, observer: Observer, signal?: AbortSignal): Promise<void> {

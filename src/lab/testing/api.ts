@@ -33,10 +33,10 @@ export interface TestCluster extends AsyncDisposable {
    * or by a time such as `'100ms'`.
    */
   slow(target: string | readonly [string, string], delay: number | string): Promise<void>;
-  /** Disturbs the connections of clients, like `dsys clients`. The target can also be `redis`. */
+  /** Injects faults into the connections of clients, like `dsys clients`. The target can also be `redis`. */
   clients(how: ClientFault, target: string, options?: ClientFaultOptions): Promise<void>;
   /**
-   * The next matching operation takes effect, but its client gets no answer. If none ever matches, `stop`
+   * The next matching operation takes effect, but its client gets no response. If none ever matches, `stop`
    * rejects with `not-as-expected`.
    */
   loseAnswer(options?: LoseAnswerOptions): Promise<LostAnswers>;

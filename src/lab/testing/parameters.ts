@@ -9,7 +9,7 @@ import {
   oneOf,
   optionsOf,
   typeCheck,
-  wrong,
+  wrongArgument,
 } from '../../database/client/validation/arguments.ts';
 import { delayMsMax } from '../../database/faults/file.ts';
 import { millisecondsIn } from '../../foundation/home/settings.ts';
@@ -47,5 +47,9 @@ export const checks = {
 export function delayOf(delay: unknown): number {
   const ms = typeof delay === 'string' ? millisecondsIn(delay) || Number.NaN : delay;
   if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= delayMsMax) return ms;
-  throw wrong('slow: delay', "whole milliseconds or a string such as '100ms', at most 24h", delay);
+  throw wrongArgument(
+    'slow: delay',
+    "whole milliseconds or a string such as '100ms', at most 24h",
+    delay,
+  );
 }

@@ -8,7 +8,7 @@ import { saveReplay } from '../../simulation/search/replay-file.ts';
 import { parseScenario } from '../../verification/scenarios/scenario.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { bugOf, simulatorWith } from '../cluster/processes/known-bugs.ts';
-import { type Happened, scenarioOf } from './scenario-export.ts';
+import { type RecordedRun, scenarioOf } from './scenario-export.ts';
 
 export interface Reproduction {
   /** Its path. */
@@ -20,7 +20,7 @@ export interface Reproduction {
 
 export async function reproduce(
   cluster: Cluster,
-  happened: Happened,
+  happened: RecordedRun,
   timeMs: number,
 ): Promise<Reproduction> {
   const yaml = scenarioOf(happened);

@@ -7,7 +7,7 @@ import { describeEffect, type LiveEffect } from '../../database/faults/fault.ts'
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 
-export interface Happened {
+export interface RecordedRun {
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
   readonly start: RecordingStart;
@@ -15,7 +15,7 @@ export interface Happened {
   readonly calls: readonly RecordedCall[];
 }
 
-type Step = Readonly<Record<string, unknown>>;
+type YamlStep = Readonly<Record<string, unknown>>;
 
 const callsMax = 200;
 const [waitMsMin, waitMsMax] = [20, 5000];
@@ -23,7 +23,7 @@ const actions = ['kill', 'stop', 'start', 'restart', 'pause', 'resume'];
 const check = { check: 'linearizable', expect: ['ok', 'unknown'] };
 const anyOutcome = ['ok', 'unknown', 'unavailable', 'failed'];
 
-export function scenarioOf({ nodes, consensus, start, events, calls }: Happened): string {
+export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedRun): string {
   const atOf = (micros: number): number => start.at + (micros - start.micros) / 1000;
   const faults = events.flatMap((event) => {
     // A node can answer before the command that has resumed it is done.
@@ -53,7 +53,7 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: Happened)
   });
   const calm = events.filter(({ at }) => Date.parse(at) <= (faults[0]?.began ?? endMs));
   const leader = calm.findLast(({ kind }) => kind === 'leader-elected')?.node ?? nodes[0];
-  const cast = nodes.map((node) => ({
+  const bindings = nodes.map((node) => ({
     choose: node === leader ? 'leader' : 'follower',
     as: nameOf(node),
   }));
@@ -63,7 +63,7 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: Happened)
     `consensus: ${consensus}`,
     'steps:',
   ];
-  return [...heading, ...[...cast, ...steps, check].map(lineOf), ''].join('\n');
+  return [...heading, ...[...bindings, ...steps, check].map(lineOf), ''].join('\n');
 }
 
 /** Another node may lead when the scenario is played, so each gets a name by its role. */
@@ -72,13 +72,16 @@ function nameOf(node: string): string {
 }
 
 /** JSON is YAML too, and keeps the text of users as it is. */
-function lineOf(step: Step): string {
+function lineOf(step: YamlStep): string {
   const fields = Object.entries(step).filter(([, value]) => value !== undefined);
   return `  - { ${fields.map(([name, value]) => `${name}: ${JSON.stringify(value)}`).join(', ')} }`;
 }
 
 /** Conditions, TTLs and the atomicity of transactions are left out. */
-function stepsOf({ outcome, via, consistency }: RecordedCall, access: KeyAccess): readonly Step[] {
+function stepsOf(
+  { outcome, via, consistency }: RecordedCall,
+  access: KeyAccess,
+): readonly YamlStep[] {
   const { key, write, delta } = access;
   const how = { consistency, via: via && nameOf(via) };
   if (outcome !== 'ok' && outcome !== 'unknown') return [];
@@ -88,14 +91,17 @@ function stepsOf({ outcome, via, consistency }: RecordedCall, access: KeyAccess)
   return [{ ...(write === null ? { del: key } : { put: key, value: write }), ...how, ...result }];
 }
 
-function stepOfEvent({ kind, node, detail }: ClusterEvent, nodes: readonly string[]): Step | null {
+function stepOfEvent(
+  { kind, node, detail }: ClusterEvent,
+  nodes: readonly string[],
+): YamlStep | null {
   if (kind === 'heal') return { heal: 'all' };
   if (kind === 'fault') return stepOfFault(detail as LiveEffect, nodes);
   if (node === null || !nodes.includes(node) || !actions.includes(kind)) return null;
   return { [detail.losesUnsynced ? 'cut-power' : kind]: nameOf(node) };
 }
 
-function stepOfFault(effect: LiveEffect, nodes: readonly string[]): Step {
+function stepOfFault(effect: LiveEffect, nodes: readonly string[]): YamlStep {
   const remark = { say: `left out: ${describeEffect(effect)}` };
   if ('node' in effect && !nodes.includes(effect.node)) return remark;
   switch (effect.kind) {

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
-import { can, expectAbility } from '../../database/client/capabilities.ts';
+import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { connect } from '../../database/client/connect.ts';
 import { anObject } from '../../database/client/validation/arguments.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
@@ -16,8 +16,8 @@ import { advanceTime } from '../cluster/faults/advance.ts';
 import { clientFaults, lossRule } from '../cluster/faults/client-faults.ts';
 import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults/faults.ts';
-import { drawNodes, linksOf, partitionOf } from '../cluster/faults/target.ts';
-import type { Guard } from '../cluster/processes/child-process.ts';
+import { linksOf, partitionOf, selectNodes } from '../cluster/faults/target.ts';
+import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
 import { type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
@@ -47,17 +47,17 @@ function noneIfUnfit(cause: unknown): readonly string[] {
 export class LiveTestCluster implements TestCluster {
   readonly home: string;
   readonly #name: string;
-  readonly #guard: Guard;
+  readonly #reaper: Reaper;
   readonly #connections = new Set<Db>();
   readonly #rules: (LostAnswers & { readonly summary: string })[] = [];
   readonly #warned = new Set<string>();
   /** null for servers of the user, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
 
-  constructor(options: { readonly home: string; readonly name: string; readonly guard: Guard }) {
+  constructor(options: { readonly home: string; readonly name: string; readonly reaper: Reaper }) {
     this.home = options.home;
     this.#name = options.name;
-    this.#guard = options.guard;
+    this.#reaper = options.reaper;
     const cluster = this.#cluster;
     this.#history = can(kindOf(cluster), 'store') ? new TestHistory(cluster) : null;
   }
@@ -109,15 +109,15 @@ export class LiveTestCluster implements TestCluster {
   async partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
     for (const group of groups) checks.group(group, 'each group', 'partition');
     const cluster = this.#cluster;
-    const { sets } = await drawNodes(cluster, groups.map(String));
-    await this.#disturb(partitionOf(sets, { nodes: cluster.nodes, oneWay: false, breaks: false }));
+    const { sets } = await selectNodes(cluster, groups.map(String));
+    await this.#inject(partitionOf(sets, { nodes: cluster.nodes, oneWay: false, breaks: false }));
   }
 
   async slow(target: string | readonly [string, string], delay: number | string): Promise<void> {
     for (const each of [target].flat()) checks.target(each, 'target', 'slow');
     const delayMs = delayOf(delay);
-    const { sets } = await drawNodes(this.#cluster, [target].flat());
-    await this.#disturb({ kind: 'slow', ...linksOf(sets, false), delayMs, jitterMs: 0 });
+    const { sets } = await selectNodes(this.#cluster, [target].flat());
+    await this.#inject({ kind: 'slow', ...linksOf(sets, false), delayMs, jitterMs: 0 });
   }
 
   async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
@@ -155,7 +155,7 @@ export class LiveTestCluster implements TestCluster {
   /** Nodes, or the Redis gateway. */
   async #serversOf(targets: readonly string[]) {
     const cluster = this.#cluster;
-    return (await drawNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
+    return (await selectNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
   }
 
   async heal(): Promise<void> {
@@ -202,7 +202,7 @@ export class LiveTestCluster implements TestCluster {
 
   async check(options: CheckOptions = {}): Promise<CheckedCalls> {
     checks.checkOptions(options, 'options', 'check');
-    expectAbility(kindOf(this.#cluster), 'store');
+    expectCapability(kindOf(this.#cluster), 'store');
     return (this.#history as TestHistory).check(this.#cluster, options);
   }
 
@@ -212,7 +212,7 @@ export class LiveTestCluster implements TestCluster {
     try {
       if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) this.#warn('ending');
     } finally {
-      await this.#guard.end();
+      await this.#reaper.end();
     }
     if (unmatched.length === 0) return;
     throw new DsysError({
@@ -247,7 +247,7 @@ export class LiveTestCluster implements TestCluster {
     return nodes.filter(({ changed }) => changed).map(({ name }) => name);
   }
 
-  async #disturb(effect: LiveEffect): Promise<void> {
+  async #inject(effect: LiveEffect): Promise<void> {
     await startFaults(this.#cluster, [effect], null);
     this.#warn('started');
   }

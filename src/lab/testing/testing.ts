@@ -19,7 +19,7 @@ import {
 } from '../../database/client/validation/arguments.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { type EngineName, engineNames } from '../../foundation/home/settings.ts';
-import { guardCluster, startFresh } from '../cluster/lifecycle/temporary-cluster.ts';
+import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
 import { describeServers } from '../servers/server-program.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
@@ -91,10 +91,10 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
   const servers =
     (command ?? ready) === undefined ? undefined : describeServers(command ?? [], ready);
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
-  const guard = guardCluster({ root: home });
+  const reaper = reapOnExit({ root: home });
   try {
     await forCaller(
-      startFresh(name, wanted, {
+      startTemporaryCluster(name, wanted, {
         home,
         bug,
         servers,
@@ -102,9 +102,9 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
         limit: { timeoutMs },
       }),
     );
-    return new LiveTestCluster({ home, name, guard });
+    return new LiveTestCluster({ home, name, reaper });
   } catch (cause) {
-    await guard.end();
+    await reaper.end();
     throw cause;
   }
 }

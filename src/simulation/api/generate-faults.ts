@@ -1,13 +1,13 @@
-// Draws the faults of one world. Each is tied to a call that a program makes, or to one of its timers,
+// Generates the faults of one run. Each is tied to a call that a program makes, or to one of its timers,
 // because a program that takes 30 ms would hardly ever meet a fault at a random time.
 
 import { tick } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { pick, type Random, seededRandom } from '../../core/model/random.ts';
 import { effectOf } from '../../database/faults/fault.ts';
-import { drawFault } from '../../verification/faults/generate-faults.ts';
+import { generateFault } from '../../verification/faults/generate-faults.ts';
 import { memberNames } from '../cluster/machines/initial-cluster.ts';
-import type { StageEffect } from '../search/nemesis.ts';
+import type { FaultEffect } from '../search/nemesis.ts';
 import type { Cues, WorldPlan } from '../search/search.ts';
 import type { Settings } from './settings.ts';
 import type { FaultName } from './types.ts';
@@ -25,7 +25,7 @@ export interface Mishap {
   /** True: the pause is longer by the duration of the program's lock, up to `lockMsMax`. */
   readonly outlastsLock?: boolean;
   /** If it hits the cluster. */
-  readonly effect?: StageEffect;
+  readonly effect?: FaultEffect;
 }
 
 export interface MishapPlan extends WorldPlan {
@@ -80,16 +80,16 @@ export function delayOf(mishaps: readonly Mishap[]): number {
 type InjectionPoint = Pick<Mishap, 'cue' | 'call'>;
 
 /** `cues`: how often each call was made, and timers fired, without faults. */
-export function drawMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
+export function generateMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
   const all = Object.entries(cues ?? {});
   const calls = all.filter(([cue]) => !isTimer(cue));
   const timers = all.filter(([cue]) => isTimer(cue) && kindsAt(cue, settings).length > 0);
-  const atCalls = drawSeveral(seededRandom(`${seed}/mishaps`), calls, settings);
+  const atCalls = generateSeveral(seededRandom(`${seed}/mishaps`), calls, settings);
   const random = seededRandom(`${seed}/timers`);
   const countMax = atCalls.length === 0 ? Infinity : Number(random.chance(timerShare));
   return {
     seed,
-    faults: [...atCalls, ...drawSeveral(random, timers, settings).slice(0, countMax)],
+    faults: [...atCalls, ...generateSeveral(random, timers, settings).slice(0, countMax)],
   };
 }
 
@@ -110,10 +110,10 @@ export function withFollowUp(
   if (more.length === 0) return null;
   const [cue, count] = pick(random, unseen.length > 0 && random.chance(0.75) ? unseen : more);
   const call = random.between((known[cue] ?? 0) + 1, count);
-  return { seed, faults: [...faults, ...drawAt(random, { cue, call }, settings)] };
+  return { seed, faults: [...faults, ...generateAt(random, { cue, call }, settings)] };
 }
 
-function drawSeveral(
+function generateSeveral(
   random: Random,
   counts: readonly (readonly [string, number])[],
   settings: Settings,
@@ -127,7 +127,7 @@ function drawSeveral(
       last !== undefined && random.chance(0.3)
         ? { cue: last.cue, call: last.call + 1 }
         : { cue, call: random.between(1, count) };
-    faults.push(...drawAt(random, point, settings));
+    faults.push(...generateAt(random, point, settings));
   }
   return faults;
 }
@@ -139,7 +139,7 @@ function kindsAt(cue: string, { faults }: Settings): readonly FaultName[] {
 }
 
 /** Empty if none of the wanted kinds can happen there. */
-function drawAt(random: Random, point: InjectionPoint, settings: Settings): readonly Mishap[] {
+function generateAt(random: Random, point: InjectionPoint, settings: Settings): readonly Mishap[] {
   const { cue } = point;
   const kinds = kindsAt(cue, settings).flatMap((kind) =>
     Array<FaultName>(weights[kind]).fill(kind),
@@ -147,11 +147,15 @@ function drawAt(random: Random, point: InjectionPoint, settings: Settings): read
   if (kinds.length === 0) return [];
   if (kinds.includes('pause') && cue.endsWith(' with a lock') && random.chance(0.5))
     return [{ ...point, ...outlasting }];
-  const mishap = { ...point, ...drawMishap(random, pick(random, kinds), settings.nodes) };
+  const mishap = { ...point, ...generateMishap(random, pick(random, kinds), settings.nodes) };
   return [isTimer(cue) ? { ...mishap, when: 'before' } : mishap];
 }
 
-function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap, 'cue' | 'call'> {
+function generateMishap(
+  random: Random,
+  kind: FaultName,
+  nodes: number,
+): Omit<Mishap, 'cue' | 'call'> {
   const when = random.chance(0.35) ? 'before' : 'after';
   switch (kind) {
     case 'lose':
@@ -170,7 +174,7 @@ function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap
         ms: pick(random, [-1, 1]) * pick(random, [200, 5000, 60_000, 3_600_000]),
       };
     default: {
-      const fault = drawFault(random, {
+      const fault = generateFault(random, {
         kind: ofCluster[kind],
         at: tick(0),
         members: memberNames(nodes),
@@ -179,7 +183,7 @@ function drawMishap(random: Random, kind: FaultName, nodes: number): Omit<Mishap
         kind,
         when: 'before',
         ms: random.between(100, 3000),
-        effect: effectOf(fault) as StageEffect,
+        effect: effectOf(fault) as FaultEffect,
       };
     }
   }

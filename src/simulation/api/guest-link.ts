@@ -1,4 +1,4 @@
-// Puts the client library inside a simulated process: its timers and its answers wait while the process is
+// Puts the client library inside a simulated process: its timers and its responses wait while the process is
 // paused, and end when it crashes. The frames between it and the cluster can be lost or delayed.
 //
 // Before the request of a call, the client may ask for the feature level, begin a lease, or be redirected.
@@ -13,27 +13,27 @@ import type {
 } from '../../database/client/platform/platform.ts';
 import { decodeReplies, decodeRequests } from '../../foundation/wire/frame.ts';
 import { simulatedCluster } from '../cluster/machines/initial-cluster.ts';
-import { trueMs } from '../cluster/machines/machine.ts';
+import { globalTimeMs } from '../cluster/machines/machine.ts';
 import { type Guest, outside } from '../runtime/guest.ts';
-import type { Agenda } from '../runtime/scheduler.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Mishap } from './generate-faults.ts';
 
 export class GuestLink {
   /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */
   readonly troubles = new Map<Mishap, () => void>();
   readonly #guest: Guest;
-  readonly #agenda: Agenda;
+  readonly #scheduler: Scheduler;
   readonly #sockets: ClientSocket[] = [];
 
-  constructor(guest: Guest, agenda: Agenda) {
+  constructor(guest: Guest, scheduler: Scheduler) {
     this.#guest = guest;
-    this.#agenda = agenda;
+    this.#scheduler = scheduler;
   }
 
   readonly adapt = (platform: ClientPlatform): ClientPlatform => ({
     ...platform,
-    nowMs: () => this.#agenda.nowMs,
-    wallMs: () => trueMs(this.#agenda.nowMs, 1),
+    nowMs: () => this.#scheduler.nowMs,
+    wallMs: () => globalTimeMs(this.#scheduler.nowMs, 1),
     startTimer: (ms, callback) => this.#guest.after(Math.max(1, Math.ceil(ms)), callback),
     nextTurn: (callback) => void this.#guest.after(0, callback),
     openSocket: (options) => outside(() => this.#open(platform, options)),
@@ -60,7 +60,7 @@ export class GuestLink {
         const trouble = this.#trouble('before', frame);
         if (trouble === undefined) await socket.send(frame);
         else if (trouble.kind === 'delay')
-          this.#agenda.after(trouble.ms, () => void socket.send(frame));
+          this.#scheduler.after(trouble.ms, () => void socket.send(frame));
       },
       close: () => {
         isOpen = false;

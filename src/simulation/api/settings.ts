@@ -1,6 +1,6 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
-import { expectAmong, wrong } from '../../database/client/validation/arguments.ts';
+import { expectAmong, wrongArgument } from '../../database/client/validation/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
 import { faultNames, type Program, type SimulateOptions } from './types.ts';
 
@@ -25,17 +25,17 @@ const timeMsMax = 86_400_000;
 
 export function settingsOf(options: SimulateOptions, given: Program | undefined): Settings {
   if (typeof options !== 'object' || options === null)
-    throw wrong('the options', 'an object', options);
+    throw wrongArgument('the options', 'an object', options);
   for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
   const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
   const names = Object.keys(programs);
   const test = given ?? (names.length > 0 ? untilFinished : undefined);
-  if (test === undefined) throw wrong('the test', 'a function', test);
+  if (test === undefined) throw wrongArgument('the test', 'a function', test);
   const taken = names.find((name) => /^(test|setup|leader|node\d+)$/.test(name));
-  if (taken !== undefined) throw wrong('the name of a program', 'free', taken);
+  if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
   for (const [name, program] of Object.entries({ ...programs, setup, test }))
-    if (typeof program !== 'function') throw wrong(name, 'a function', program);
-  if (!Array.isArray(faults)) throw wrong('faults', 'a list', faults);
+    if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
+  if (!Array.isArray(faults)) throw wrongArgument('faults', 'a list', faults);
   for (const fault of faults) expectAmong('fault', fault, faultNames);
   return {
     ...{ programs, setup, faults, strict, test },
@@ -59,5 +59,5 @@ function seedsOf({
 function whole(name: string, value: unknown, min: number, max: number): number {
   if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
     return value;
-  throw wrong(name, `a whole number from ${min} to ${max}`, value);
+  throw wrongArgument(name, `a whole number from ${min} to ${max}`, value);
 }

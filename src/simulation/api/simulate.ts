@@ -1,12 +1,12 @@
 // `import { simulate } from 'dsys/sim'`: runs a user's code against hundreds of simulated clusters, and
-// tells the shortest story of a failure.
+// prints the shortest counterexample.
 //
-//   simulate ─► search ─► Performance (one world) ─► Actor (one program) ─► the user's function
+//   simulate ─► search ─► Performance (one run) ─► Actor (one program) ─► the user's function
 //                              ▲ frames                                          ▼ calls
 //                          GuestLink ◄──────── the client library ◄───────── narratedDb
 
-import { detour } from '../../database/client/platform/platform.ts';
-import { wrong } from '../../database/client/validation/arguments.ts';
+import { connectOverride } from '../../database/client/platform/platform.ts';
+import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { runnable } from '../../foundation/invocation.ts';
 import {
@@ -14,22 +14,22 @@ import {
   missedAllFaults,
   noEvidence,
 } from '../../verification/checkers/evidence.ts';
-import { inSandbox, prepareSandbox } from '../runtime/runtime.ts';
+import { inRuntime, installRuntime } from '../runtime/runtime.ts';
 import { awaitDebugger, saveCase, type TestCall } from '../search/replay-file.ts';
 import { type Finding, hashOf, search } from '../search/search.ts';
-import { drawMishaps, type MishapPlan, withFollowUp } from './generate-faults.ts';
+import { generateMishaps, type MishapPlan, withFollowUp } from './generate-faults.ts';
 import { type Settings, settingsOf } from './settings.ts';
 import { currentWorld } from './simulated-program.ts';
-import { Performance, type Performed } from './simulation-run.ts';
-import { noteCall, replayOrder } from './test-runner.ts';
+import { type ProgramRunResult, SimulationRun } from './simulation-run.ts';
+import { noteCall, replayRequest } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 
 export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
 export type { FaultName, Program, SimulateOptions, SimulateResult, World } from './types.ts';
 
 // Now, because the modules of the program may keep references to timers when they are loaded.
-prepareSandbox();
-detour.connect = () => currentWorld()?.connect();
+installRuntime();
+connectOverride.connect = () => currentWorld()?.connect();
 
 /**
  * Calls `test` once or more for each seed. Rejects with `not-as-expected` if it or one of the programs
@@ -43,7 +43,8 @@ export async function simulate(
   test?: Program,
 ): Promise<SimulateResult> {
   if (typeof options === 'function') {
-    if (test !== undefined) throw wrong('the first of two arguments', 'the options', options);
+    if (test !== undefined)
+      throw wrongArgument('the first of two arguments', 'the options', options);
     return simulate({}, options);
   }
   if (currentWorld() !== undefined)
@@ -56,7 +57,7 @@ export async function simulate(
     const caller = noteCall();
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
-    const found = await inSandbox(() => searchWorlds(settings));
+    const found = await inRuntime(() => searchWorlds(settings));
     const { seeds, undecided, traceHash, evidence, run } = found;
     if (run.verdict !== 'valid')
       throw failureOf(found, saveCase(found, { ...caller, args: caller.args() }, options.out));
@@ -72,12 +73,12 @@ export async function simulate(
   }
 }
 
-function searchWorlds(settings: Settings): Promise<Finding<MishapPlan, Performed>> {
-  return search<MishapPlan, Performed>(
+function searchWorlds(settings: Settings): Promise<Finding<MishapPlan, ProgramRunResult>> {
+  return search<MishapPlan, ProgramRunResult>(
     {
       lanes: 1,
-      draw: (seed, cues) => drawMishaps(seed, cues, settings),
-      play: (plan) => new Performance(plan, settings).play(),
+      draw: (seed, cues) => generateMishaps(seed, cues, settings),
+      play: (plan) => new SimulationRun(plan, settings).play(),
       followUp({ plan, run: { cues: reached, hasRecovered } }, known, round) {
         // After a pause, programs also poll more often, but that is the same code as before.
         const hasNewCalls = Object.keys(reached).some((cue) => !(cue in known));
@@ -94,14 +95,14 @@ async function replay(
   { test, call }: Omit<TestCall, 'args'>,
   settings: Settings,
 ): Promise<SimulateResult | null> {
-  const order = replayOrder();
+  const order = replayRequest();
   if (order === null) return null;
   if (order.caller.test !== test || order.caller.call !== call)
     return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence };
   if (order.port !== null) awaitDebugger(order.port);
   try {
-    const { cause, ...run } = await inSandbox(() =>
-      new Performance(order.plan as MishapPlan, settings, true).play(),
+    const { cause, ...run } = await inRuntime(() =>
+      new SimulationRun(order.plan as MishapPlan, settings, true).play(),
     );
     order.answer({ run });
     const undecided = Number(run.verdict === 'unknown');
@@ -135,7 +136,7 @@ function expectEvidence(evidence: Evidence, seeds: number): void {
 }
 
 function failureOf(
-  { plan, run, seeds, undecided, evidence }: Finding<MishapPlan, Performed>,
+  { plan, run, seeds, undecided, evidence }: Finding<MishapPlan, ProgramRunResult>,
   replay: string,
 ): DsysError {
   const { verdict, why, story, cause } = run;
@@ -148,7 +149,7 @@ function failureOf(
     code: 'not-as-expected',
     message: [opening, ...story].join('\n'),
     hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
-    // Not enumerable, or test runners would print the story twice.
+    // Not enumerable, or test runners would print the trace twice.
     details: Object.defineProperties(details, {
       story: { value: story },
       evidence: { value: evidence },

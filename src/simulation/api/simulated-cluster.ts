@@ -1,23 +1,23 @@
-// The simulated cluster behind the programs. Its ticks are events of their agenda. While all programs
+// The simulated cluster behind the programs. Its ticks are events of their scheduler. While all programs
 // wait for a long time, its time jumps instead, so an hour of sleep costs no more than a few seconds.
 
 import { limits } from '../../core/model/limits.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { leaderOf, repeatUntil } from '../../verification/system-under-test.ts';
 import { unsettledGroups } from '../../verification/time-jump.ts';
-import { World } from '../cluster/environment.ts';
+import { Environment } from '../cluster/environment.ts';
 import { TimelineObserver } from '../cluster/observers/timeline.ts';
-import { planOf, SimulatedStage } from '../cluster/simulated-system.ts';
+import { planOf, SimulatedSystem } from '../cluster/simulated-system.ts';
 import { playTick } from '../cluster/tick.ts';
-import type { Agenda } from '../runtime/scheduler.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
 
 const partitions = 4;
 const readyMsMax = 30_000;
 /** Before and after a jump, the cluster gets this time to elect leaders and to let values expire. */
 const settleMs = 1000;
 
-interface BackgroundOptions {
-  readonly agenda: Agenda;
+interface SimulatedClusterOptions {
+  readonly scheduler: Scheduler;
   readonly seed: string;
   readonly nodes: number;
   /** With the events for the page. */
@@ -26,65 +26,69 @@ interface BackgroundOptions {
   readonly isAwaited: () => boolean;
 }
 
-export class Background {
-  readonly world: World;
-  readonly stage: SimulatedStage;
+export class SimulatedCluster {
+  readonly environment: Environment;
+  readonly system: SimulatedSystem;
   readonly timeline: TimelineObserver | null;
-  readonly #agenda: Agenda;
+  readonly #scheduler: Scheduler;
   /** All jumps of the cluster, whether they are wanted or save ticks. */
   #aheadMs = 0;
   #skippedMs = 0;
   /** For how long nothing has happened but ticks. */
   #quietMs = 0;
   readonly #isAwaited: () => boolean;
-  /** Questions to the cluster that are open. Their timers are not on the agenda. */
+  /** Questions to the cluster that are open. Their timers are not on the scheduler. */
   #questions = 0;
 
-  constructor({ agenda, seed, nodes, isRecorded, isAwaited }: BackgroundOptions) {
+  constructor({ scheduler, seed, nodes, isRecorded, isAwaited }: SimulatedClusterOptions) {
     const usual = planOf({ nodes, consensus: 'raft' }, seed);
     // The programs are under test, not the nodes.
     const quick = { delayMin: 0, delayMax: 0 };
     const plan = { ...usual, partitions, network: { ...usual.network, ...quick }, disk: quick };
-    this.#agenda = agenda;
+    this.#scheduler = scheduler;
     this.#isAwaited = isAwaited;
     this.timeline = isRecorded ? new TimelineObserver(plan, () => this.#skippedMs) : null;
     const observer = this.timeline ?? {};
-    this.world = new World({ plan, random: seededRandom(`${seed}/world`), observers: [observer] });
-    this.stage = new SimulatedStage(this.world, 'raft', observer);
+    this.environment = new Environment({
+      plan,
+      random: seededRandom(`${seed}/world`),
+      observers: [observer],
+    });
+    this.system = new SimulatedSystem(this.environment, 'raft', observer);
   }
 
   /** Without what was skipped. */
   get tickedMs(): number {
-    return this.world.now * limits.tickMs;
+    return this.environment.now * limits.tickMs;
   }
 
   /** True if no program has anything left to wait for. */
   get isDeserted(): boolean {
-    return this.#quietMs >= settleMs && this.#agenda.freeMs === Number.POSITIVE_INFINITY;
+    return this.#quietMs >= settleMs && this.#scheduler.freeMs === Number.POSITIVE_INFINITY;
   }
 
   async start(afterTick: () => void): Promise<void> {
     const tick = async (): Promise<void> => {
-      await playTick(this.world, null);
+      await playTick(this.environment, null);
       afterTick();
-      this.#agenda.after(limits.tickMs + this.#skip(), tick);
+      this.#scheduler.after(limits.tickMs + this.#skip(), tick);
     };
-    this.world.clients.onCalm();
-    await this.world.start();
-    this.#agenda.after(limits.tickMs, tick);
+    this.environment.clients.onRecovery();
+    await this.environment.start();
+    this.#scheduler.after(limits.tickMs, tick);
     await this.untilReady();
   }
 
   /** A scan needs a leader in every partition. */
   untilReady(): Promise<void> {
     return this.#ask(async () => {
-      for await (const _ of this.stage.db.scan({ limit: 1, timeoutMs: readyMsMax })) break;
+      for await (const _ of this.system.db.scan({ limit: 1, timeoutMs: readyMsMax })) break;
     });
   }
 
   leader(): Promise<string | null> {
     return this.#ask(() =>
-      repeatUntil(this.stage, readyMsMax, () => leaderOf(this.stage), Boolean),
+      repeatUntil(this.system, readyMsMax, () => leaderOf(this.system), Boolean),
     );
   }
 
@@ -92,13 +96,13 @@ export class Background {
   async advance(byMs: number): Promise<void> {
     this.#jump(byMs);
     const look = async () =>
-      unsettledGroups(await this.stage.db.status(), this.#aheadMs, partitions);
-    await this.#ask(() => repeatUntil(this.stage, readyMsMax, look, (groups) => groups === 0));
+      unsettledGroups(await this.system.db.status(), this.#aheadMs, partitions);
+    await this.#ask(() => repeatUntil(this.system, readyMsMax, look, (groups) => groups === 0));
   }
 
   /** Returns for how long the next tick can wait. */
   #skip(): number {
-    const { freeMs } = this.#agenda;
+    const { freeMs } = this.#scheduler;
     const isQuiet = freeMs > settleMs && this.#questions === 0 && !this.#isAwaited();
     this.#quietMs = isQuiet ? this.#quietMs + limits.tickMs : 0;
     if (this.#quietMs <= settleMs || !Number.isFinite(freeMs)) return 0;
@@ -110,7 +114,7 @@ export class Background {
 
   #jump(byMs: number): void {
     this.#aheadMs += byMs;
-    for (const { clock } of this.world.machines.all) clock.aheadMs = this.#aheadMs;
+    for (const { clock } of this.environment.machines.all) clock.aheadMs = this.#aheadMs;
   }
 
   #ask<Answer>(question: () => Promise<Answer>): Promise<Answer> {

@@ -3,7 +3,7 @@
 
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { nodeId } from '../../core/model/ids.ts';
-import { lookMs } from '../../database/client/operations/leased-locks.ts';
+import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
 import { timeOf } from '../../database/faults/fault.ts';
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
@@ -16,20 +16,20 @@ import {
 } from '../../verification/checkers/evidence.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
 import type { SimulatedClients } from '../cluster/clients/clients.ts';
-import { trueMs } from '../cluster/machines/machine.ts';
-import { Agenda } from '../runtime/scheduler.ts';
-import { placeIn } from '../runtime/source-locations.ts';
-import { Saboteur } from '../search/nemesis.ts';
+import { globalTimeMs } from '../cluster/machines/machine.ts';
+import { Scheduler } from '../runtime/scheduler.ts';
+import { locationIn } from '../runtime/source-locations.ts';
+import { Nemesis } from '../search/nemesis.ts';
 import type { Replayed } from '../search/replay-file.ts';
-import { calmSeed, type Played } from '../search/search.ts';
+import { baselineSeed, type Played } from '../search/search.ts';
 import { passagesOf, type Step, storyOf, traceOf } from '../search/trace.ts';
 import { delayOf, type Mishap, type MishapPlan } from './generate-faults.ts';
 import type { Settings } from './settings.ts';
-import { Background } from './simulated-cluster.ts';
-import { Actor, type Scene } from './simulated-program.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+import { type RunContext, SimulatedProgram } from './simulated-program.ts';
 import type { FaultName } from './types.ts';
 
-export interface Performed extends Replayed {
+export interface ProgramRunResult extends Replayed {
   /** What the program has thrown. */
   readonly cause?: unknown;
   /** True if a call has failed or a program has crashed, so that other code has run than usually. */
@@ -41,19 +41,19 @@ type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: u
 const restartMs = 300;
 const stepsMax = 200_000;
 
-export class Performance implements Scene {
+export class SimulationRun implements RunContext {
   readonly seed: string;
-  readonly agenda = new Agenda();
+  readonly scheduler = new Scheduler();
   readonly clients: SimulatedClients;
-  readonly saboteur: Saboteur;
+  readonly nemesis: Nemesis;
   isHealed = false;
   aheadMs = 0;
   readonly #mishaps: readonly Mishap[];
   readonly #settings: Settings;
-  readonly #cluster: Background;
-  readonly #setup: Actor;
-  readonly #test: Actor;
-  readonly #programs: ReadonlyMap<string, Actor>;
+  readonly #cluster: SimulatedCluster;
+  readonly #setup: SimulatedProgram;
+  readonly #test: SimulatedProgram;
+  readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #steps: Step[] = [];
   readonly #cues: Record<string, number> = {};
   readonly #faults: FaultName[] = [];
@@ -70,31 +70,31 @@ export class Performance implements Scene {
     this.#mishaps = faults;
     this.#settings = settings;
     const isAwaited = () => this.#actors.some(({ openCalls }) => openCalls.length > 0);
-    this.#cluster = new Background({
-      agenda: this.agenda,
+    this.#cluster = new SimulatedCluster({
+      scheduler: this.scheduler,
       seed,
       nodes: settings.nodes,
       isRecorded,
       isAwaited,
     });
-    this.clients = this.#cluster.world.clients;
-    this.saboteur = new Saboteur(this.#cluster.stage, this.agenda, (text) =>
+    this.clients = this.#cluster.environment.clients;
+    this.nemesis = new Nemesis(this.#cluster.system, this.scheduler, (text) =>
       this.tell({ who: '', role: 'fault', text }),
     );
-    this.#setup = new Actor('setup', settings.setup, this);
-    this.#test = new Actor('test', settings.test, this);
+    this.#setup = new SimulatedProgram('setup', settings.setup, this);
+    this.#test = new SimulatedProgram('test', settings.test, this);
     const programs = Object.entries(settings.programs);
     this.#programs = new Map(
-      programs.map(([name, program]) => [name, new Actor(name, program, this)]),
+      programs.map(([name, program]) => [name, new SimulatedProgram(name, program, this)]),
     );
   }
 
-  async play(): Promise<Performed> {
+  async play(): Promise<ProgramRunResult> {
     const over = new Promise<Ending>((resolve, reject) => {
       this.#resolve = resolve;
       this.#perform().catch(reject);
     });
-    const ending = await this.agenda.run(over);
+    const ending = await this.scheduler.run(over);
     const steps = this.#steps;
     const events =
       this.#cluster.timeline?.events.concat(
@@ -112,20 +112,20 @@ export class Performance implements Scene {
   }
 
   wallMs(): number {
-    return trueMs(this.agenda.nowMs, 1) + this.aheadMs;
+    return globalTimeMs(this.scheduler.nowMs, 1) + this.aheadMs;
   }
 
   async advance(time: string | number): Promise<void> {
     const byMs = jumpOf(time, this.aheadMs);
     this.aheadMs += byMs;
     this.tell({ who: '', role: 'write', text: `the time jumps by ${exactDuration(byMs)}` });
-    await Promise.all([this.#cluster.advance(byMs), this.agenda.sleep(2 * lookMs)]);
+    await Promise.all([this.#cluster.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
   }
 
   tell(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
     this.#hasFaults ||= step.role === 'fault';
-    const steps = this.#steps.push({ t: this.agenda.nowMs - this.#startMs, ...step });
+    const steps = this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
     if (steps === stepsMax) this.#neverEnds(`has not ended after ${stepsMax} steps`);
   }
 
@@ -150,7 +150,7 @@ export class Performance implements Scene {
     return this.#mishaps.filter((mishap) => mishap.cue === cue && mishap.call === call);
   }
 
-  onError(actor: Actor, cause: unknown): void {
+  onError(actor: SimulatedProgram, cause: unknown): void {
     const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
     const why = stripVTControlCharacters(String(message));
     const isExcused = this.#hasFaults && !this.#settings.strict && comesFromFaults(cause);
@@ -158,7 +158,7 @@ export class Performance implements Scene {
       actor.crash(restartMs, ', because nothing catches that error');
       return;
     }
-    const place = placeIn(stack);
+    const place = locationIn(stack);
     this.tell({ who: actor.name, role: 'failure', text: why, place });
     const symptom = cause instanceof DsysError ? cause.code : (place ?? withoutNumbers(why));
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
@@ -169,25 +169,25 @@ export class Performance implements Scene {
   }
 
   async crash(target: string): Promise<void> {
-    const { stage } = this.#cluster;
-    expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...stage.nodes]);
+    const { system } = this.#cluster;
+    expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...system.nodes]);
     if (this.#programs.has(target)) {
       this.onFault('crash');
       return this.#programs.get(target)?.crash(restartMs);
     }
     const node = target === 'leader' ? await this.#cluster.leader() : target;
-    if (node !== null) this.saboteur.start({ kind: 'kill', node: nodeId(node) }, restartMs);
+    if (node !== null) this.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
   async heal(): Promise<void> {
     this.isHealed = true;
     this.tell({ who: '', role: 'write', text: 'all faults end' });
     for (const actor of this.#actors) actor.heal();
-    await this.saboteur.heal();
+    await this.nemesis.heal();
     await this.#cluster.untilReady();
   }
 
-  async finished(names: readonly string[], caller: Actor): Promise<void> {
+  async finished(names: readonly string[], caller: SimulatedProgram): Promise<void> {
     const others = [...this.#programs.keys()].filter((name) => name !== caller.name);
     for (const name of names) expectAmong('program', name, others);
     await Promise.all(
@@ -195,16 +195,16 @@ export class Performance implements Scene {
     );
   }
 
-  get #actors(): readonly Actor[] {
+  get #actors(): readonly SimulatedProgram[] {
     return [this.#setup, ...this.#programs.values(), this.#test];
   }
 
   /** The assertions of the test are the check, so every operation counts as checked. */
   #evidence(): Evidence {
     const { all: operations, answered } = this.#operations;
-    const { partition: split, ...ofCluster } = this.saboteur.counts.effective;
+    const { partition: split, ...ofCluster } = this.nemesis.counts.effective;
     const effective = { ...countsOf(this.#faults), ...ofCluster, ...(split && { split }) };
-    const requested = this.seed === calmSeed ? [] : this.#settings.faults;
+    const requested = this.seed === baselineSeed ? [] : this.#settings.faults;
     const counts = { ...noEvidence, operations, answered, checked: operations };
     return withContext(counts, { faults: { requested, effective } });
   }
@@ -218,14 +218,14 @@ export class Performance implements Scene {
       else if (this.#cluster.tickedMs - this.#startMs > limitMs)
         this.#neverEnds(`has not ended after ${timeOf(timeMs)} of simulated time (timeMs)`);
     });
-    this.#startMs = this.agenda.nowMs;
+    this.#startMs = this.scheduler.nowMs;
     this.#setup.start();
     await this.#setup.returned;
     this.#isSetUp = true;
     for (const actor of [...this.#programs.values(), this.#test]) actor.start();
     await this.#test.returned;
     // A rejection that the test has left unhandled is reported first.
-    await this.agenda.sleep(0);
+    await this.scheduler.sleep(0);
     this.tell({ who: 'test', role: 'write', text: 'returns' });
     this.#end({ verdict: 'valid', why: '', symptom: '' });
   }

@@ -12,14 +12,14 @@ import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/error
 import type { Replayed, TestCall } from '../search/replay-file.ts';
 import type { WorldPlan } from '../search/search.ts';
 
-export interface ReplayOrder {
+export interface ReplayRequest {
   readonly caller: TestCall;
   readonly plan: WorldPlan;
   /** For a debugger; null: none. */
   readonly port: number | null;
 }
 
-type Answer = { readonly run: Replayed } | { readonly error: DsysErrorOptions };
+type ReplayResponse = { readonly run: Replayed } | { readonly error: DsysErrorOptions };
 
 /** What `expect.getState()` returns in vitest and jest. */
 interface RunnerState {
@@ -63,12 +63,12 @@ export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => read
 }
 
 /** null: this process was not started by `dsys replay`. */
-export function replayOrder():
-  | (ReplayOrder & { readonly answer: (answer: Answer) => void })
+export function replayRequest():
+  | (ReplayRequest & { readonly answer: (answer: ReplayResponse) => void })
   | null {
   const { DSYS_REPLAY: text } = process.env;
   if (!text) return null;
-  const { file, ...order } = JSON.parse(text) as ReplayOrder & { readonly file: string };
+  const { file, ...order } = JSON.parse(text) as ReplayRequest & { readonly file: string };
   return { ...order, answer: (answer) => writeFileSync(file, JSON.stringify(answer)) };
 }
 
@@ -83,7 +83,7 @@ interface Launch {
 }
 
 export async function replayInTest(
-  order: ReplayOrder,
+  order: ReplayRequest,
   { command, directory, signal }: Launch,
 ): Promise<Replayed> {
   const folder = mkdtempSync(join(tmpdir(), 'dsys-replay-'));
@@ -103,7 +103,7 @@ export async function replayInTest(
   };
   for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
   await once(child, 'close').catch(hear);
-  const answer = readJsonObjectIfAny(file) as Answer | null;
+  const answer = readJsonObjectIfAny(file) as ReplayResponse | null;
   rmSync(folder, { recursive: true, force: true });
   if (signal.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
   if (answer !== null && 'run' in answer) return answer.run;

@@ -12,7 +12,7 @@ import type {
 } from '../../database/client/api.ts';
 import { ttlMsDefault } from '../../database/client/operations/leased-locks.ts';
 
-export interface Act<Result> {
+export interface TracedCall<Result> {
   readonly method: string;
   /** For example `put cart "milk"`. That of a transaction grows while it runs. */
   readonly text: () => string;
@@ -23,12 +23,12 @@ export interface Act<Result> {
 }
 
 /** `lockMs`: the longest duration of the locks that the client believes to hold; 0: none. */
-type Perform = <Result>(act: Act<Result>, lockMs: number) => Promise<Result>;
+type Perform = <Result>(act: TracedCall<Result>, lockMs: number) => Promise<Result>;
 
 const ok = (): string => 'ok';
 
-export function narratedDb(db: Db, perform: Perform): Db {
-  const told = new Narrator(perform);
+export function tracedDb(db: Db, perform: Perform): Db {
+  const told = new CallTracer(perform);
   return {
     ...db,
     get: (key, how) =>
@@ -49,7 +49,7 @@ export function narratedDb(db: Db, perform: Perform): Db {
     },
     batch: (parts, how) =>
       told.call('write', `batch [${parts.map(partOf).join(', ')}]`, () => db.batch(parts, how)),
-    transaction: (callback, how) => told.act(transactionAct(db, callback, how)),
+    transaction: (callback, how) => told.act(transactionCall(db, callback, how)),
     lock: (name, how) => told.lock(`lock ${name}`, how, () => db.lock(name, how)),
     elect: (name, value, how) => told.lock(`elect ${name}`, how, () => db.elect(name, value, how)),
     scan: (how) => told.each(`scan ${how?.prefix ?? ''}*`, db.scan(how), entryOf),
@@ -62,7 +62,7 @@ export function narratedDb(db: Db, perform: Perform): Db {
   };
 }
 
-class Narrator {
+class CallTracer {
   readonly #perform: Perform;
   /** With their durations. */
   readonly #locks = new Map<Lock, number>();
@@ -71,15 +71,15 @@ class Narrator {
     this.#perform = perform;
   }
 
-  act<Result>(act: Act<Result>): Promise<Result> {
+  act<Result>(act: TracedCall<Result>): Promise<Result> {
     return this.#perform(act, Math.max(0, ...this.#locks.values()));
   }
 
   call<Result>(
-    role: Act<Result>['role'],
+    role: TracedCall<Result>['role'],
     text: string,
     request: () => Promise<Result>,
-    shown: Act<Result>['shown'] = ok,
+    shown: TracedCall<Result>['shown'] = ok,
   ): Promise<Result> {
     const work = (send: () => void): Promise<Result> => {
       send();
@@ -120,16 +120,16 @@ class Narrator {
 }
 
 /** Tells the last attempt, which is the one that counts. */
-function transactionAct<Result>(
+function transactionCall<Result>(
   db: Db,
   callback: (tx: Transaction) => Promise<Result> | Result,
   options: Parameters<Db['transaction']>[1],
-): Act<Result> {
+): TracedCall<Result> {
   let parts: string[] = [];
   const work = (send: () => void) =>
     db.transaction(async (tx) => {
       parts = [];
-      const result = await callback(narratedTransaction(tx, parts));
+      const result = await callback(tracedTransaction(tx, parts));
       send();
       return result;
     }, options);
@@ -137,7 +137,7 @@ function transactionAct<Result>(
   return { method: 'transaction', text, role: 'write', work, shown: ok };
 }
 
-function narratedTransaction(tx: Transaction, parts: string[]): Transaction {
+function tracedTransaction(tx: Transaction, parts: string[]): Transaction {
   const noted = <Result>(part: string, result: Result): Result => {
     parts.push(part);
     return result;

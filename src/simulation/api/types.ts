@@ -15,7 +15,7 @@ export const faultNames = [
 ] as const;
 
 /**
- * Of a program: `lose` a request or its answer, `delay` a request beyond its timeout, `pause`, `crash`,
+ * Of a program: `lose` a request or its response, `delay` a request beyond its timeout, `pause`, `crash`,
  * `skew` its clock. Of the cluster: `kill` a node, `split` the network, `slow` links.
  */
 export type FaultName = (typeof faultNames)[number];
@@ -46,7 +46,7 @@ export interface World {
 export type Program = (world: World) => unknown;
 
 export interface SimulateOptions {
-  /** How many worlds. Default 100; with `seed`, 1. */
+  /** How many runs. Default 100; with `seed`, 1. */
   readonly seeds?: number;
   /** The first seed. Default: the environment variable DSYS_SEED, or 1. */
   readonly seed?: number | string;
@@ -54,7 +54,7 @@ export interface SimulateOptions {
   readonly nodes?: number;
   /** They run beside the test. After a crash, their function is called again. */
   readonly programs?: Readonly<Record<string, Program>>;
-  /** Runs first in each world, without faults. */
+  /** Runs first in each run, without faults. */
   readonly setup?: Program;
   /** Default: all. */
   readonly faults?: readonly FaultName[];

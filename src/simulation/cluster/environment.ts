@@ -12,20 +12,20 @@ import { SimulatedClients } from './clients/clients.ts';
 import { isElastic, Operator, QuorumGuard } from './clients/operator.ts';
 import { SimulatedDisk } from './machines/disk.ts';
 import { bootstrapOf, SimulatedClusterFile, storageOf } from './machines/initial-cluster.ts';
-import { Machine, Machines, Schedule, trueMs } from './machines/machine.ts';
+import { globalTimeMs, Machine, Machines, Schedule } from './machines/machine.ts';
 import { LinkConditions, SimulatedNetwork } from './machines/network.ts';
 import { Nemesis } from './nemesis.ts';
 import { combine, type Observer, observerHooks } from './observers/observers.ts';
 import type { DiskDelay, Plan } from './plans/plan.ts';
 
-interface WorldOptions {
+interface EnvironmentOptions {
   readonly plan: Plan;
-  /** The origin of all random streams of the world. */
+  /** The origin of all random streams of the environment. */
   readonly random: Random;
   readonly observers: readonly Observer[];
 }
 
-export class World {
+export class Environment {
   readonly observer: Required<Observer>;
   readonly network: SimulatedNetwork;
   readonly machines: Machines;
@@ -39,14 +39,14 @@ export class World {
   readonly #verify = rememberingVerify();
   #crash: { readonly error: unknown } | null = null;
 
-  constructor({ plan, random, observers }: WorldOptions) {
+  constructor({ plan, random, observers }: EnvironmentOptions) {
     const bootstrap = bootstrapOf(plan);
     const conditions = new LinkConditions({
       random: random.stream('network'),
       conditions: plan.network,
     });
     const network = new SimulatedNetwork({
-      fate: (packet) => conditions.fate(packet),
+      delivery: (packet) => conditions.delivery(packet),
       phaseSeed: random.stream('phases').between(1, 2 ** 31),
       keepsDeadFrames: true,
     });
@@ -71,7 +71,7 @@ export class World {
       limits: { ...limits, ...plan.limits },
       partitions: plan.partitions,
       pbft: plan.pbft !== undefined,
-      wallMs: () => trueMs(this.now, limits.tickMs),
+      wallMs: () => globalTimeMs(this.now, limits.tickMs),
     });
     this.operator = new Operator({
       db: this.clients.open({ name: 'operator' }),
@@ -100,12 +100,12 @@ export class World {
   }
 
   /** Ends all faults. */
-  async calm(): Promise<void> {
+  async recovery(): Promise<void> {
     await this.nemesis.endAll();
-    this.clients.onCalm();
-    this.operator.onCalm();
+    this.clients.onRecovery();
+    this.operator.onRecovery();
     this.check();
-    this.observer.onCalm(tick(this.now));
+    this.observer.onRecovery(tick(this.now));
   }
 
   /** Throws the error of a node that has crashed. */

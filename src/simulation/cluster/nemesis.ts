@@ -31,10 +31,10 @@ import { foreignCluster, simulatedCluster, storageOf } from './machines/initial-
 import type { Machine, Machines } from './machines/machine.ts';
 import type { LinkConditions, SimulatedNetwork } from './machines/network.ts';
 import type { Observer } from './observers/observers.ts';
-import type { PlannedFault } from './plans/plan.ts';
+import type { ScheduledFault } from './plans/plan.ts';
 
 interface NemesisOptions {
-  readonly faults: readonly PlannedFault[];
+  readonly faults: readonly ScheduledFault[];
   readonly machines: Machines;
   readonly operator: Operator;
   readonly network: SimulatedNetwork;
@@ -44,7 +44,7 @@ interface NemesisOptions {
 }
 
 interface Active {
-  readonly planned: PlannedFault;
+  readonly planned: ScheduledFault;
   /**
    * The affected machine, whose name another one may have when the fault ends; null: the network.
    */
@@ -56,7 +56,7 @@ export class Nemesis {
   readonly #options: NemesisOptions;
   readonly #nodeFaults: NodeFaults;
   /** Faults that have not started yet, the next one last. */
-  readonly #waiting: PlannedFault[];
+  readonly #waiting: ScheduledFault[];
   #active: Active[] = [];
   #effects: readonly NetworkEffect[] = [];
   /** The faults of a scenario. */
@@ -76,7 +76,7 @@ export class Nemesis {
   }
 
   /** Starts a fault that is not in the plan. Returns the function that ends it. */
-  disturb(effect: LiveEffect): () => void {
+  inject(effect: LiveEffect): () => void {
     if (isNetworkEffect(effect)) {
       this.#scripted = [...this.#scripted, effect];
       this.#changeNetwork();
@@ -118,12 +118,12 @@ export class Nemesis {
     this.#scripted = [];
     this.#changeNetwork();
     for (const active of [...this.#active]) this.#end(active);
-    this.#options.conditions.calm();
+    this.#options.conditions.recovery();
     for (const machine of this.#options.machines.all) this.#nodeFaults.recover(machine);
     return this.#nodeFaults.takeWork();
   }
 
-  #begin(planned: PlannedFault, now: number): void {
+  #begin(planned: ScheduledFault, now: number): void {
     const { fault } = planned;
     if (!this.#isPossible(planned)) return;
     // Reported first, because the start may cause other events.
@@ -136,22 +136,22 @@ export class Nemesis {
     this.#start(planned);
   }
 
-  #isPossible({ fault }: PlannedFault): boolean {
+  #isPossible({ fault }: ScheduledFault): boolean {
     if (isMembershipFault(fault)) return this.#options.operator.isPossible(fault);
     if (!('node' in fault) || isNetworkEffect(fault)) return true;
     const machine = this.#options.machines.of(fault.node);
     return machine !== null && this.#nodeFaults.isPossible(fault, machine);
   }
 
-  #start({ fault, id }: PlannedFault): void {
+  #start({ fault, id }: ScheduledFault): void {
     if (isMembershipFault(fault)) {
       this.#options.operator.start({ fault, id });
       return;
     }
-    this.#startInWorld(fault, id);
+    this.#startInEnvironment(fault, id);
   }
 
-  #startInWorld(fault: Exclude<Fault, MembershipFault>, id: number): void {
+  #startInEnvironment(fault: Exclude<Fault, MembershipFault>, id: number): void {
     const random = this.#options.random.stream(`fault/${id}`);
     switch (fault.kind) {
       case 'partition':
@@ -365,7 +365,7 @@ class NodeFaults {
     return this.takeWork();
   }
 
-  /** In the calm, clocks are right and every process runs that can start. */
+  /** In the recovery phase, clocks are right and every process runs that can start. */
   recover(machine: Machine): void {
     machine.clock.reset();
     this.#work.push(machine.start());

@@ -84,7 +84,7 @@ export type Coverage = Readonly<Record<string, number>>;
 
 export interface Outcome {
   readonly seed: string;
-  /** Including the calm. */
+  /** Including the recovery phase. */
   readonly ticks: number;
   readonly failure: Failure | null;
   readonly coverage: Coverage;

@@ -71,7 +71,7 @@ export function summaryOf({ mix, faults, operations, ...plan }: Plan): PlanSumma
 }
 
 /** Expected events that never happened. */
-export function holesIn(coverage: Coverage): readonly string[] {
+export function uncoveredEvents(coverage: Coverage): readonly string[] {
   return expectedIn(coverage).filter((name) => (coverage[name] ?? 0) === 0);
 }
 

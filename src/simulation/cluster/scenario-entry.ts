@@ -2,12 +2,16 @@
 // (lab/cluster/processes/known-bugs.ts). Only plain data goes in and comes out, because it has its own
 // classes.
 
-import type { Tell } from '../../database/timeline/passage.ts';
+import type { PassageListener } from '../../database/timeline/passage.ts';
 import type { Scenario } from '../../verification/scenarios/scenario.ts';
 import type { Outcome } from './outcome.ts';
 import { scriptOf, simulateScript } from './simulated-system.ts';
 
-/** Only the steps judge the run. An invariant would end it before a client has seen anything of the bug. */
-export function simulateScenario(scenario: Scenario, seed: string, tell: Tell): Promise<Outcome> {
-  return simulateScript({ ...scriptOf(scenario), skipsInvariants: true }, seed, tell);
+/** Only the steps check the run. An invariant would end it before a client has seen anything of the bug. */
+export function simulateScenario(
+  scenario: Scenario,
+  seed: string,
+  emit: PassageListener,
+): Promise<Outcome> {
+  return simulateScript({ ...scriptOf(scenario), skipsInvariants: true }, seed, emit);
 }

@@ -1,5 +1,5 @@
-// A simulated cluster as a stage for scenarios and workloads, with all invariants of the simulator and its
-// checks at the end.
+// A simulated cluster as a system under test for scenarios and workloads, with all invariants of the
+// simulator and its checks at the end.
 
 import { assert } from '../../core/model/assert.ts';
 import type { ConsensusName } from '../../core/model/configuration.ts';
@@ -8,19 +8,19 @@ import { nodeId, tick } from '../../core/model/ids.ts';
 import { pbftBounds } from '../../core/pbft/contract.ts';
 import type { Db } from '../../database/client/api.ts';
 import type { Effect, Fault, LiveEffect } from '../../database/faults/fault.ts';
-import type { Tell } from '../../database/timeline/passage.ts';
+import type { PassageListener } from '../../database/timeline/passage.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { playScenario } from '../../verification/scenarios/player.ts';
-import type { Heading, Scenario } from '../../verification/scenarios/scenario.ts';
+import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';
 import {
   leaderOf,
+  type ProcessAction,
   placementOf,
   repeatUntil,
-  type Stage,
-  type StageAction,
+  type StoreUnderTest,
 } from '../../verification/system-under-test.ts';
 import type { Checks } from './checks/checks.ts';
-import type { World } from './environment.ts';
+import type { Environment } from './environment.ts';
 import { memberNames } from './machines/initial-cluster.ts';
 import type { Machine } from './machines/machine.ts';
 import type { Observer } from './observers/observers.ts';
@@ -42,15 +42,15 @@ const noChecks: Checks = {
 };
 
 /** A scenario or a lesson. */
-export interface Script extends Heading, Pick<Plan, 'conflicts'> {
-  readonly play: (stage: Stage, tell: Tell) => Promise<unknown>;
+export interface Script extends ScenarioHeader, Pick<Plan, 'conflicts'> {
+  readonly play: (system: StoreUnderTest, emit: PassageListener) => Promise<unknown>;
   readonly skipsInvariants?: boolean;
 }
 
 export function scriptOf(scenario: Scenario): Script {
   return {
     ...scenario,
-    play: (stage, tell) => playScenario(scenario, stage, tell, { isFresh: true }),
+    play: (system, emit) => playScenario(scenario, system, emit, { isFresh: true }),
   };
 }
 
@@ -58,19 +58,19 @@ export function scriptOf(scenario: Scenario): Script {
 export function simulateScript(
   script: Script,
   seed: string,
-  tell: Tell,
+  emit: PassageListener,
   observer: Observer = {},
 ): Promise<Outcome> {
-  const play = async (stage: Stage): Promise<void> => {
+  const play = async (system: StoreUnderTest): Promise<void> => {
     try {
       // As after `dsys up`.
-      await repeatUntil(stage, readyMsMax, () => leaderOf(stage), Boolean);
-      await script.play(stage, tell);
+      await repeatUntil(system, readyMsMax, () => leaderOf(system), Boolean);
+      await script.play(system, emit);
     } catch (cause) {
       throw cause instanceof DsysError ? new Violation('expectation', cause.message) : cause;
     }
   };
-  return onSimulatedStage(
+  return onSimulatedSystem(
     planOf(script, seed),
     play,
     observer,
@@ -78,14 +78,15 @@ export function simulateScript(
   );
 }
 
-export function onSimulatedStage(
+export function onSimulatedSystem(
   plan: Plan,
-  work: (stage: Stage) => Promise<void>,
+  work: (system: StoreUnderTest) => Promise<void>,
   observer: Observer = {},
   checks?: Checks,
 ): Promise<Outcome> {
   const consensus = plan.pbft === undefined ? 'raft' : 'pbft';
-  const script = (world: World) => work(new SimulatedStage(world, consensus, observer));
+  const script = (environment: Environment) =>
+    work(new SimulatedSystem(environment, consensus, observer));
   return simulate(plan, { script, observers: [observer], checks });
 }
 
@@ -118,11 +119,11 @@ export function planOf(
   };
 }
 
-export class SimulatedStage implements Stage {
+export class SimulatedSystem implements StoreUnderTest {
   readonly db: Db;
   nodes: readonly string[];
   readonly consensus: ConsensusName;
-  readonly #world: World;
+  readonly #environment: Environment;
   readonly #ends = new Set<() => void>();
   readonly #observer: Observer;
   /** What tells the observer that a node was resumed. */
@@ -130,33 +131,33 @@ export class SimulatedStage implements Stage {
   #clients = 0;
   #faults = 0;
 
-  constructor(world: World, consensus: ConsensusName, observer: Observer) {
+  constructor(environment: Environment, consensus: ConsensusName, observer: Observer) {
     this.#observer = observer;
-    this.#world = world;
+    this.#environment = environment;
     this.consensus = consensus;
-    this.db = world.clients.open({ name: 'scenario' });
-    this.nodes = memberNames(world.machines.current.length);
+    this.db = environment.clients.open({ name: 'scenario' });
+    this.nodes = memberNames(environment.machines.current.length);
   }
 
   async connect(): Promise<Db> {
     this.#clients += 1;
-    return this.#world.clients.open({ name: `scenario${this.#clients}` });
+    return this.#environment.clients.open({ name: `scenario${this.#clients}` });
   }
 
   nowMs(): number {
-    return this.#world.clients.loop.nowMs;
+    return this.#environment.clients.loop.nowMs;
   }
 
   sleep(ms: number): Promise<void> {
-    return this.#world.clients.loop.sleep(ms);
+    return this.#environment.clients.loop.sleep(ms);
   }
 
-  async act(action: StageAction, node: string): Promise<void> {
+  async act(action: ProcessAction, node: string): Promise<void> {
     if (node === 'all') {
       await Promise.all(this.nodes.map((each) => this.act(action, each)));
       return;
     }
-    const machine = this.#world.machines.of(nodeId(node));
+    const machine = this.#environment.machines.of(nodeId(node));
     assert(machine !== null, () => `there is no machine ${node}`);
     switch (action) {
       case 'kill':
@@ -183,9 +184,9 @@ export class SimulatedStage implements Stage {
     }
   }
 
-  async disturb(effect: LiveEffect): Promise<() => Promise<void>> {
+  async inject(effect: LiveEffect): Promise<() => Promise<void>> {
     const announceEnd = this.#announce(effect);
-    const endEffect = this.#world.nemesis.disturb(effect);
+    const endEffect = this.#environment.nemesis.inject(effect);
     const end = (): void => {
       announceEnd();
       endEffect();
@@ -203,7 +204,7 @@ export class SimulatedStage implements Stage {
 
   async join(node: string): Promise<void> {
     const fault = { kind: 'join', node: nodeId(node), zone: '', at: tick(0) } as const;
-    this.#world.operator.start({ fault, id: 0 });
+    this.#environment.operator.start({ fault, id: 0 });
     this.nodes = [...this.nodes, node];
     const isInPlace = async (): Promise<boolean> => {
       const wanted = (await placementOf(this)).filter((nodes) => nodes.includes(node));
@@ -218,7 +219,7 @@ export class SimulatedStage implements Stage {
   /** Tells the observer of a fault that is in no plan. Returns what tells of its end. */
   #announce(effect: Effect): () => void {
     this.#faults += 1;
-    const fault = { ...effect, at: tick(this.#world.now), for: 1 } as Fault;
+    const fault = { ...effect, at: tick(this.#environment.now), for: 1 } as Fault;
     const planned = { id: this.#faults, turn: 0, fault };
     this.#observer.onFault?.(planned, 'start');
     return () => this.#observer.onFault?.(planned, 'end');

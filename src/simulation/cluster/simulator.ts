@@ -1,14 +1,14 @@
 // A deterministic simulator (after FoundationDB, Zhou et al. 2021, and TigerBeetle's VOPR): it runs
-// the real nodes and clients in a simulated world that a plan describes.
+// the real nodes and clients in a simulated environment that a plan describes.
 //
-//   Plan ─► World (network, machines, faults, clients) ─► Run (tick by tick) ─► Outcome
+//   Plan ─► Environment (network, machines, faults, clients) ─► Run (tick by tick) ─► Outcome
 //             ▲ requests              ▲ everything that happens
 //          Workload                 Checks (invariants, coverage, checks at the end)
 
 import { seededRandom } from '../../core/model/random.ts';
-import { type Checks, createChecks, createPbftChecks, type Scene } from './checks/checks.ts';
+import { type CheckContext, type Checks, createChecks, createPbftChecks } from './checks/checks.ts';
 import { type LastLevel, Workload } from './clients/workload.ts';
-import { World } from './environment.ts';
+import { Environment } from './environment.ts';
 import type { Observer } from './observers/observers.ts';
 import { Trace } from './observers/trace.ts';
 import { type Failure, type Outcome, Violation } from './outcome.ts';
@@ -23,88 +23,92 @@ interface SimulateOptions {
   /** Default: all that there are. */
   readonly checks?: Checks | undefined;
   /** Awaited from time to time, so that a program can do other things. An error ends the run. */
-  readonly breathe?: () => Promise<void>;
-  /** Runs in the simulated world. The faults of the plan end when it has ended. */
-  readonly script?: (world: World) => Promise<void>;
+  readonly yieldToEventLoop?: () => Promise<void>;
+  /** Runs in the simulated environment. The faults of the plan end when it has ended. */
+  readonly script?: (environment: Environment) => Promise<void>;
 }
 
 /** Runs a plan to its end or to the first failure. The same plan always has the same outcome. */
 export async function simulate(plan: Plan, options: SimulateOptions = {}): Promise<Outcome> {
   const random = seededRandom(`${plan.seed}/run`);
-  const trace = new Trace({ now: () => world.now, write: options.trace });
+  const trace = new Trace({ now: () => environment.now, write: options.trace });
   const { checks = plan.pbft === undefined ? createChecks(plan) : createPbftChecks() } = options;
   const observers = [trace, ...(options.observers ?? []), ...checks.observers];
-  const world: World = new World({ plan, random: random.stream('world'), observers });
+  const environment: Environment = new Environment({
+    plan,
+    random: random.stream('world'),
+    observers,
+  });
   const workload = new Workload({
     plan,
-    clients: world.clients,
+    clients: environment.clients,
     random: random.stream('workload'),
     mayReadLast: (level) => run.mayReadLast(level),
   });
   const run: Run = new Run({
-    world,
+    environment,
     ticks: plan.ticks,
     workload,
     checks,
-    breathe: options.breathe,
+    yieldToEventLoop: options.yieldToEventLoop,
     script: options.script,
   });
   const failure = await run.play();
-  return outcomeOf({ plan, run, world, failure, trace, checks, workload });
+  return outcomeOf({ plan, run, environment, failure, trace, checks, workload });
 }
 
 function outcomeOf(parts: {
   readonly plan: Plan;
   readonly run: Run;
-  readonly world: World;
+  readonly environment: Environment;
   readonly failure: Outcome['failure'];
   readonly trace: Trace;
   readonly checks: Checks;
   readonly workload: Workload;
 }): Outcome {
-  const { plan, run, world, failure, trace, checks, workload } = parts;
+  const { plan, run, environment, failure, trace, checks, workload } = parts;
   return {
     seed: plan.seed,
     ticks: run.now,
     failure,
-    coverage: { ...checks.coverage(), ...world.clients.usage.toCoverage() },
+    coverage: { ...checks.coverage(), ...environment.clients.usage.toCoverage() },
     traceHash: trace.hash,
     history: workload.history(),
   };
 }
 
-// Plays a run tick by tick: first with the faults of the plan, then a calm in which everything must
+// Plays a run tick by tick: first with the faults of the plan, then a recovery phase in which everything must
 // complete.
 
 /** Half a minute. If no operation completes in this time, none ever will. */
-const calmTicksMax = 3000;
+const recoveryTicksMax = 3000;
 /** Changes of the members take longer, because data moves one partition after the other. */
-const elasticCalmTicksMax = 6000;
-/** How often the state is checked in the calm, in ticks. */
+const elasticRecoveryTicksMax = 6000;
+/** How often the state is checked in the recovery phase, in ticks. */
 const checkTicks = 10;
-/** How often `breathe` is called, in ticks. */
-const breatheTicks = 50;
+/** How often `yieldToEventLoop` is called, in ticks. */
+const yieldTicks = 50;
 
 interface RunOptions {
-  readonly world: World;
+  readonly environment: Environment;
   readonly ticks: number;
   readonly workload: Workload;
   readonly checks: Checks;
-  readonly breathe?: (() => Promise<void>) | undefined;
-  readonly script?: ((world: World) => Promise<void>) | undefined;
+  readonly yieldToEventLoop?: (() => Promise<void>) | undefined;
+  readonly script?: ((environment: Environment) => Promise<void>) | undefined;
 }
 
 export class Run {
-  readonly #world: World;
+  readonly #environment: Environment;
   readonly #options: RunOptions;
   #now = 0;
-  /** Was everything merged and applied at a moment in the calm without open operations? */
+  /** Was everything merged and applied at a moment in the recovery phase without open operations? */
   #wasComplete = false;
-  #isCalm = false;
+  #isRecovering = false;
 
   constructor(options: RunOptions) {
     this.#options = options;
-    this.#world = options.world;
+    this.#environment = options.environment;
   }
 
   /**
@@ -112,8 +116,8 @@ export class Run {
    * replica is up to date, and after changes of the members that these are complete.
    */
   mayReadLast(level: LastLevel): boolean {
-    const needsQuorum = level === 'quorum' && !this.#world.operator.isElastic;
-    return this.#wasComplete || (this.#isCalm && needsQuorum);
+    const needsQuorum = level === 'quorum' && !this.#environment.operator.isElastic;
+    return this.#wasComplete || (this.#isRecovering && needsQuorum);
   }
 
   get now(): number {
@@ -123,10 +127,10 @@ export class Run {
   /** Returns the failure that ended the run, or null. */
   async play(): Promise<Failure | null> {
     try {
-      await this.#world.start();
+      await this.#environment.start();
       const isOver = this.#startScript();
       while (this.#now < this.#options.ticks && !isOver()) await this.#tick();
-      await this.#calm();
+      await this.#recovery();
       return null;
     } catch (error) {
       return failureOf(error, this.#now);
@@ -138,10 +142,10 @@ export class Run {
     const { script, ticks } = this.#options;
     if (script === undefined) return () => false;
     let isOver = false;
-    const { clients } = this.#world;
-    clients.onCalm();
+    const { clients } = this.#environment;
+    clients.onRecovery();
     clients.loop.start(async () => {
-      await script(this.#world);
+      await script(this.#environment);
       isOver = true;
     });
     return () => {
@@ -151,13 +155,13 @@ export class Run {
     };
   }
 
-  async #calm(): Promise<void> {
+  async #recovery(): Promise<void> {
     const { workload, checks, ticks } = this.#options;
-    await this.#world.calm();
-    workload.onCalm();
-    const { isElastic } = this.#world.operator;
-    this.#isCalm = true;
-    const calmMax = isElastic ? elasticCalmTicksMax : calmTicksMax;
+    await this.#environment.recovery();
+    workload.onRecovery();
+    const { isElastic } = this.#environment.operator;
+    this.#isRecovering = true;
+    const recoveryMax = isElastic ? elasticRecoveryTicksMax : recoveryTicksMax;
     let open: string | null = 'not checked yet';
     let operations = Number.POSITIVE_INFINITY;
     let progressAt = Math.min(ticks, this.#now);
@@ -166,30 +170,30 @@ export class Run {
       const { length } = workload.openOperations();
       if (length < operations) progressAt = this.#now;
       operations = length;
-      if (this.#now >= progressAt + calmMax) throw new Violation('progress', open);
+      if (this.#now >= progressAt + recoveryMax) throw new Violation('progress', open);
       for (let i = 0; i < checkTicks; i++) await this.#tick();
-      const work = this.#openChanges() ?? checks.openWork(this.#scene);
+      const work = this.#openChanges() ?? checks.openWork(this.#context);
       const running = this.#openOperations();
       this.#wasComplete ||= running === null && work === null;
       open = running ?? work ?? (workload.isDone ? null : 'last reads are missing');
     }
-    checks.checkEnd(this.#scene);
+    checks.checkEnd(this.#context);
   }
 
   async #tick(): Promise<void> {
-    if (this.#now % breatheTicks === 0) await this.#options.breathe?.();
+    if (this.#now % yieldTicks === 0) await this.#options.yieldToEventLoop?.();
     this.#now += 1;
-    await playTick(this.#world, this.#options.workload);
+    await playTick(this.#environment, this.#options.workload);
   }
 
-  get #scene(): Scene {
-    const machines = this.#world.machines.all;
+  get #context(): CheckContext {
+    const machines = this.#environment.machines.all;
     return { machines, workload: this.#options.workload };
   }
 
   /** Changes of the cluster that are not complete; null: none. */
   #openChanges(): string | null {
-    const { open } = this.#world.operator;
+    const { open } = this.#environment.operator;
     return open.length === 0 ? null : `${open.length} changes are open: ${open.join('; ')}`;
   }
 

@@ -1,5 +1,5 @@
-// One tick of a simulated world. Frames, disk writes and the output of nodes take turns until nothing is
-// left to do.
+// One tick of a simulated environment. Frames, disk writes and the output of nodes take turns until
+// nothing is left to do.
 //
 //   tick ─► faults ─► clocks ─► clients ─► turn: frames ─► disk writes ─► output of nodes ─┐
 //                                           ▲─────────── while there is anything to do ────┘
@@ -8,48 +8,48 @@ import { assert } from '../../core/model/assert.ts';
 import { tick } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Workload } from './clients/workload.ts';
-import type { World } from './environment.ts';
+import type { Environment } from './environment.ts';
 
 /** With more turns in one tick, nodes are sending messages in a loop. */
 const turnsMax = 2000;
 
 /** Waits only where there is something to wait for, because most ticks have little else to do. */
-export async function playTick(world: World, workload: Workload | null): Promise<void> {
-  const { nemesis, network, schedule, clients } = world;
-  world.now += 1;
+export async function playTick(environment: Environment, workload: Workload | null): Promise<void> {
+  const { nemesis, network, schedule, clients } = environment;
+  environment.now += 1;
   network.advance(1);
   schedule.turn();
-  const ended = nemesis.endDue(world.now);
+  const ended = nemesis.endDue(environment.now);
   if (ended !== null) await ended;
-  const started = nemesis.startDue(world.now, 0);
+  const started = nemesis.startDue(environment.now, 0);
   if (started !== null) await started;
-  advanceClocks(world, workload);
+  advanceClocks(environment, workload);
   if (!clients.loop.isSettled) await clients.loop.settle();
   for (let turn = 1; ; turn++) {
-    assert(turn < turnsMax, () => `tick ${world.now} never ends`);
-    const work = nemesis.startDue(world.now, turn);
+    assert(turn < turnsMax, () => `tick ${environment.now} never ends`);
+    const work = nemesis.startDue(environment.now, turn);
     if (work !== null) await work;
     const moved = network.deliverDue() > 0;
     if (!clients.loop.isSettled) await clients.loop.settle();
-    const written = write(world);
+    const written = write(environment);
     // The promises of the writes settle in a microtask.
     if (written) await null;
     const flushed = schedule.flush();
-    world.check();
+    environment.check();
     if (!moved && !written && !flushed) break;
   }
   // Faults whose turn did not come, and processes that can stop now.
-  const late = nemesis.startDue(world.now, Number.POSITIVE_INFINITY);
+  const late = nemesis.startDue(environment.now, Number.POSITIVE_INFINITY);
   if (late !== null) await late;
   const stopped = nemesis.stopDrained();
   if (stopped !== null) await stopped;
-  world.observer.onTick(tick(world.now));
-  world.check();
+  environment.observer.onTick(tick(environment.now));
+  environment.check();
 }
 
 /** Timers fire, and clients make new requests. */
 function advanceClocks(
-  { operator, schedule, clients, now }: World,
+  { operator, schedule, clients, now }: Environment,
   workload: Workload | null,
 ): void {
   for (const machine of schedule.order) machine.onTick(now);
@@ -59,7 +59,7 @@ function advanceClocks(
 }
 
 /** Completes the disk writes that are due. */
-function write({ schedule }: World): boolean {
+function write({ schedule }: Environment): boolean {
   let any = false;
   for (const machine of schedule.order) any = machine.completeWrites() || any;
   return any;

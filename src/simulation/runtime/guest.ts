@@ -1,17 +1,17 @@
 // One simulated process of a user's program, from its start to its crash. Its code runs only in events of the
-// agenda, and everything that follows from such an event belongs to the same guest. The replaced functions of
-// Node.js (runtime.ts) ask who calls them, and give each guest its own time and chance.
+// scheduler, and everything that follows from such an event belongs to the same guest. The replaced
+// functions of Node.js (runtime.ts) ask who calls them, and give each guest its own time and randomness.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Random } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { Agenda } from './scheduler.ts';
-import { placeIn, stackHere } from './source-locations.ts';
+import type { Scheduler } from './scheduler.ts';
+import { locationIn, stackHere } from './source-locations.ts';
 
 export type ErrorEvent = 'uncaughtException' | 'unhandledRejection';
 
 export interface GuestOptions {
-  readonly agenda: Agenda;
+  readonly scheduler: Scheduler;
   readonly random: Random;
   readonly wallMs: () => number;
   readonly log: (line: string) => void;
@@ -57,7 +57,7 @@ export class Guest {
     this.random = options.random;
     this.timeOrigin = options.wallMs();
     this.#options = options;
-    this.#startMs = options.agenda.nowMs;
+    this.#startMs = options.scheduler.nowMs;
   }
 
   get isAlive(): boolean {
@@ -66,7 +66,7 @@ export class Guest {
 
   uptimeMs(): number {
     this.#countClockRead();
-    return this.#options.agenda.nowMs - this.#startMs;
+    return this.#options.scheduler.nowMs - this.#startMs;
   }
 
   wallMs(): number {
@@ -85,7 +85,7 @@ export class Guest {
       if (this.#held !== null) this.#held.push({ turn, isTimer: ms > 0 });
       else if (!isCanceled) this.#turn(callback);
     };
-    const cancel = this.#options.agenda.after(ms, turn);
+    const cancel = this.#options.scheduler.after(ms, turn);
     return () => {
       isCanceled = true;
       cancel();
@@ -131,7 +131,7 @@ export class Guest {
   /** Ends the simulation. Returns the error for the caller of `what`. */
   refuse(what: string, hint: string): DsysError {
     return outside(() => {
-      const place = placeIn(stackHere());
+      const place = locationIn(stackHere());
       const message = `${what} is not simulated${place === null ? '' : `, at ${place}`}`;
       const details = { call: what, place };
       const error = new DsysError({ code: 'not-simulated', message, hint, details });
@@ -148,7 +148,7 @@ export class Guest {
   resume(): void {
     const held = this.#held ?? [];
     if (this.random.chance(0.7)) held.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
-    for (const { turn } of held) this.#options.agenda.after(0, turn);
+    for (const { turn } of held) this.#options.scheduler.after(0, turn);
     this.#held = null;
   }
 

@@ -4,7 +4,7 @@ import crypto from 'node:crypto';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
-export function replaceChance(): void {
+export function replaceRandomness(): void {
   replace(Math, { random: ({ guest }) => fraction(guest) });
   replace(crypto.webcrypto, { getRandomValues: fill, randomUUID });
   replace(crypto, {

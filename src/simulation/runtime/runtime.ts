@@ -1,6 +1,6 @@
 // Runs the JavaScript of users deterministically, in the process of dsys or of their test.
 //
-//   Agenda ─► one event ─► Guest ─► the program ─► setTimeout, Date, Math.random … ─► Agenda
+//   Scheduler ─► one event ─► Guest ─► the program ─► setTimeout, Date, Math.random … ─► Scheduler
 //                                               └► files, sockets, processes ─► an error
 //
 // The replaced functions stay, because modules keep references to them. Only guests notice a difference.
@@ -8,17 +8,17 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { runInThisContext } from 'node:vm';
-import { replaceChance } from './random.ts';
+import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 import { replaceClocks, replaceTimers } from './timers.ts';
-import { realWorkWatch, replaceTheRest } from './unsupported-apis.ts';
+import { realIoDetector, refuseUnsupportedApis } from './unsupported-apis.ts';
 
 /** Can be repeated, for example after a test has installed fake timers. */
-export function prepareSandbox(): void {
+export function installRuntime(): void {
   replaceTimers();
   replaceClocks();
-  replaceChance();
-  replaceTheRest();
+  replaceRandomness();
+  refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
   replace(globalThis, { queueMicrotask: guarded });
@@ -31,13 +31,13 @@ export function prepareSandbox(): void {
 let simulations = 0;
 
 /** Guests may run during `work`. */
-export async function inSandbox<Result>(work: () => Promise<Result>): Promise<Result> {
-  prepareSandbox();
-  if (simulations++ === 0) realWorkWatch.enable();
+export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Result> {
+  installRuntime();
+  if (simulations++ === 0) realIoDetector.enable();
   try {
     return await work();
   } finally {
-    if (--simulations === 0) realWorkWatch.disable();
+    if (--simulations === 0) realIoDetector.disable();
   }
 }
 

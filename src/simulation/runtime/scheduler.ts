@@ -3,7 +3,7 @@
 
 import { setImmediate } from '../../foundation/real-time.ts';
 
-interface Appointment {
+interface ScheduledEvent {
   readonly atMs: number;
   /** Decides between events of the same time. */
   readonly number: number;
@@ -11,9 +11,9 @@ interface Appointment {
   event: (() => unknown) | null;
 }
 
-export class Agenda {
+export class Scheduler {
   /** A binary heap, the earliest first. */
-  readonly #heap: Appointment[] = [];
+  readonly #heap: ScheduledEvent[] = [];
   #made = 0;
   #nowMs = 0;
 
@@ -29,10 +29,10 @@ export class Agenda {
 
   /** Returns what cancels it. If the event returns a promise, time stands still until that settles. */
   after(ms: number, event: () => unknown): () => void {
-    const appointment: Appointment = { atMs: this.#nowMs + ms, number: this.#made++, event };
-    this.#push(appointment);
+    const scheduled: ScheduledEvent = { atMs: this.#nowMs + ms, number: this.#made++, event };
+    this.#push(scheduled);
     return () => {
-      appointment.event = null;
+      scheduled.event = null;
     };
   }
 
@@ -59,17 +59,17 @@ export class Agenda {
     return work;
   }
 
-  #push(appointment: Appointment): void {
+  #push(scheduled: ScheduledEvent): void {
     const heap = this.#heap;
     let at = heap.length;
-    for (let parent = (at - 1) >> 1; isBefore(appointment, heap[parent]); parent = (at - 1) >> 1) {
-      heap[at] = heap[parent] as Appointment;
+    for (let parent = (at - 1) >> 1; isBefore(scheduled, heap[parent]); parent = (at - 1) >> 1) {
+      heap[at] = heap[parent] as ScheduledEvent;
       at = parent;
     }
-    heap[at] = appointment;
+    heap[at] = scheduled;
   }
 
-  #pop(): Appointment {
+  #pop(): ScheduledEvent {
     const heap = this.#heap;
     const [first, last] = [heap[0], heap.pop()];
     if (first === undefined || last === undefined)
@@ -78,14 +78,14 @@ export class Agenda {
       const left = 2 * at + 1;
       const child = isBefore(heap[left + 1], heap[left]) ? left + 1 : left;
       const sinks = isBefore(heap[child], last);
-      heap[at] = sinks ? (heap[child] as Appointment) : last;
+      heap[at] = sinks ? (heap[child] as ScheduledEvent) : last;
       at = sinks ? child : heap.length;
     }
     return first;
   }
 }
 
-function isBefore(a: Appointment | undefined, b: Appointment | undefined): boolean {
+function isBefore(a: ScheduledEvent | undefined, b: ScheduledEvent | undefined): boolean {
   return a !== undefined && b !== undefined && (a.atMs - b.atMs || a.number - b.number) < 0;
 }
 

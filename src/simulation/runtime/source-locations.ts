@@ -17,7 +17,7 @@ export function stackHere(): string {
 }
 
 /** For example `shop.js:12:5`. A package is named only if the program itself is not on the stack. */
-export function placeIn(stack: string): string | null {
+export function locationIn(stack: string): string | null {
   const places = [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
     .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
     .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
@@ -28,7 +28,7 @@ export function placeIn(stack: string): string | null {
 /** The frames of dsys and of Node.js say nothing about the program. */
 export function withoutOwnFrames(stack: string): string {
   const isOwn = (line: string): boolean =>
-    /^ +at /.test(line) && placeIn(line.replace(/ \{$/, '')) === null;
+    /^ +at /.test(line) && locationIn(line.replace(/ \{$/, '')) === null;
   return stack
     .split('\n')
     .filter((line) => !isOwn(line))

@@ -1,5 +1,5 @@
 // What guests cannot use, because its result or its timing would not follow from the seed. This keeps honest
-// programs from being judged wrongly. It is no protection against hostile ones.
+// programs from being failed by a false positive. It is no protection against hostile ones.
 
 import { createHook } from 'node:async_hooks';
 import childProcess from 'node:child_process';
@@ -24,7 +24,7 @@ const hints = {
   early: 'import dsys/sim before the program, and all modules before the simulation begins',
 };
 
-export function replaceTheRest(): void {
+export function refuseUnsupportedApis(): void {
   const { subtle } = crypto.webcrypto;
   const withSyncTwin = (owner: object) =>
     Object.keys(owner).filter((name) => `${name}Sync` in owner);
@@ -101,7 +101,7 @@ const realWork: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Notices what has bypassed the replacements, for example with a reference from before them. */
-export const realWorkWatch = createHook({
+export const realIoDetector = createHook({
   init(_, type) {
     if (type === 'PROMISE') return;
     const guest = currentGuest();

@@ -1,4 +1,4 @@
-// Searches simulated worlds for one in which a user's program fails, and makes that world as simple as
+// Searches simulated environments for one in which a user's program fails, and makes that world as simple as
 // possible.
 //
 //   a run without faults ─► cues ─┐
@@ -72,7 +72,7 @@ export interface Finding<Plan, Run> extends Attempt<Plan, Run> {
 }
 
 /** It has no faults. */
-export const calmSeed = '0';
+export const baselineSeed = '0';
 const followUpsMax = 3;
 /** So often, a run that passes is repeated to see whether it is deterministic. */
 const repeatEvery = 25;
@@ -86,7 +86,7 @@ export async function search<Plan extends WorldPlan, Run extends Played>(
   seeds: readonly string[],
   onSeed: (run: Run) => void = () => undefined,
 ): Promise<Finding<Plan, Run>> {
-  const calm = await attempt(subject, subject.draw(calmSeed, null), true);
+  const calm = await attempt(subject, subject.draw(baselineSeed, null), true);
   const latest = { valid: calm, invalid: calm, unknown: calm };
   const hash = createHash('sha256');
   let [played, undecided, evidence] = [0, 0, noEvidence];
@@ -126,7 +126,7 @@ async function playSeed<Plan extends WorldPlan, Run extends Played>(
 ): Promise<readonly [Attempt<Plan, Run>, ...Attempt<Plan, Run>[]]> {
   const first = await attempt(
     subject,
-    subject.draw(seed, seed === calmSeed ? null : cues),
+    subject.draw(seed, seed === baselineSeed ? null : cues),
     repeats,
   );
   const followUps: Attempt<Plan, Run>[] = [];

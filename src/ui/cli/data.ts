@@ -8,7 +8,7 @@ import { advice, DsysError, dsys, exitCodes } from '../../foundation/errors.ts';
 import { kindOf, openCluster } from '../../lab/cluster/cluster.ts';
 import { withConnection } from '../../lab/cluster/connection.ts';
 import { expectNode } from '../../lab/cluster/faults/target.ts';
-import { explainable } from '../../lab/cluster/status/failed-operations.ts';
+import { withExplainHint } from '../../lab/cluster/status/failed-operations.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import { printable } from '../terminal/text.ts';
 import type { Shown } from './output.ts';
@@ -58,7 +58,7 @@ export async function operate<Result>(
   } catch (cause) {
     if (!can(kindOf(cluster), 'memory')) throw cause;
     const { consistency: level } = flags;
-    throw explainable(cluster.paths, cause, { level, began, ended: Date.now() });
+    throw withExplainHint(cluster.paths, cause, { level, began, ended: Date.now() });
   }
 }
 

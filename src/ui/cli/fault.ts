@@ -4,7 +4,7 @@ import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
-import { type DrawnNodes, linksOf } from '../../lab/cluster/faults/target.ts';
+import { linksOf, type SelectedNodes } from '../../lab/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from './command.ts';
 import { clusterFlag, durationFlag } from './flags.ts';
 import type { Shown } from './output.ts';
@@ -51,7 +51,7 @@ export interface FaultInput {
   readonly amount?: string;
   /** `redis` is a node, too. */
   readonly acceptsGateway?: boolean;
-  readonly effects: (drawn: DrawnNodes, cluster: Cluster) => readonly LiveEffect[];
+  readonly effects: (drawn: SelectedNodes, cluster: Cluster) => readonly LiveEffect[];
   /** Additional lines of the output. */
   readonly notes?: (effects: readonly LiveEffect[], cluster: Cluster) => readonly string[];
 }
@@ -65,11 +65,11 @@ export async function runFault({
   notes,
 }: FaultInput): Promise<Shown> {
   const cluster = await openCluster(flags.name);
-  const { drawNodes } = await import('../../lab/cluster/faults/target.ts');
+  const { selectNodes } = await import('../../lab/cluster/faults/target.ts');
   const { startFaults } = await import('../../lab/cluster/faults/faults.ts');
   const { gatewayOf } = await import('../../lab/cluster/processes/redis-gateway.ts');
   const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
-  const drawn = await drawNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
+  const drawn = await selectNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
     throw amount === undefined ? cause : withAmount(cause, words, amount);
   });
   const wanted = effects(drawn, cluster);

@@ -50,9 +50,9 @@ async function useLock(request: HoldRequest, lock: Lock, signal: AbortSignal): P
     if (lock.lost.aborted) throw lock.lost.reason;
     throw new DsysError({ code: 'interrupted', message: `released ${name}` });
   }
-  const { runGuarded } = await import('../../lab/cluster/processes/run-with-lock.ts');
+  const { runWithLock } = await import('../../lab/cluster/processes/run-with-lock.ts');
   const stdoutToStderr = output.json;
-  const exitCode = await runGuarded({ lock, command, signal, stdoutToStderr });
+  const exitCode = await runWithLock({ lock, command, signal, stdoutToStderr });
   if (!output.json) {
     process.exitCode = exitCode;
     return nothing;

@@ -1,7 +1,7 @@
 // Handles Ctrl-C and other signals that end a command. By default the process exits immediately with code
 // 130; work that must clean up receives an AbortSignal instead, whose reason is the name of the signal.
 
-import type { Limit, WaitProgress } from '../../lab/cluster/wait-until.ts';
+import type { WaitLimit, WaitProgress } from '../../lab/cluster/wait-until.ts';
 import type { Output } from './output.ts';
 
 const controller = new AbortController();
@@ -30,7 +30,7 @@ export function interrupt(signal: NodeJS.Signals): boolean {
 export async function withProgress<Result>(
   output: Output,
   timeoutMs: number,
-  work: (limit: Limit, progress: WaitProgress) => Promise<Result>,
+  work: (limit: WaitLimit, progress: WaitProgress) => Promise<Result>,
 ): Promise<Result> {
   return interruptible(async (signal) => {
     const phases = await output.phases();

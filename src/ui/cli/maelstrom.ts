@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseWhole } from '../../foundation/home/settings.ts';
-import type { TrialPlan } from '../../lab/maelstrom/test-run.ts';
+import type { TestPlan } from '../../lab/maelstrom/test-run.ts';
 import {
   type Isolation,
   isolationNamed,
@@ -76,7 +76,7 @@ export const maelstromDefaults = {
   faultIntervalMs: 10_000,
 } as const;
 
-export function shapeOf(flags: MaelstromFlags): NonNullable<TrialPlan['shape']> {
+export function shapeOf(flags: MaelstromFlags): NonNullable<TestPlan['shape']> {
   return {
     keys: flags['key-count'],
     stepsMax: flags['max-txn-length'],

@@ -1,6 +1,6 @@
 // Output of `dsys status`: the report as JSON, or one of the text views.
 
-import { expectAbility } from '../../database/client/capabilities.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
 import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
 import type { ClusterReport } from '../../lab/cluster/status/report.ts';
 import type { Palette } from '../terminal/text.ts';
@@ -25,7 +25,7 @@ export async function shownStatus(cluster: Cluster, request: StatusRequest): Pro
 }
 
 function expectView(cluster: Cluster, { view = 'nodes', verbose }: StatusRequest): void {
-  if (view !== 'nodes' || verbose) expectAbility(kindOf(cluster), 'store');
+  if (view !== 'nodes' || verbose) expectCapability(kindOf(cluster), 'store');
 }
 
 async function shownReport(report: ClusterReport, request: StatusRequest): Promise<Shown> {

@@ -8,9 +8,9 @@ import {
   failureOf,
   logOf,
   nodeOfClient,
-  runTrial,
-  type TrialPlan,
-  type TrialResult,
+  runTest,
+  type TestPlan,
+  type TestResult,
 } from '../../lab/maelstrom/test-run.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
 import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
@@ -26,8 +26,8 @@ import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
 const logEveryMs = 100;
 
-export function shownTrial(
-  plan: TrialPlan,
+export function shownTestRun(
+  plan: TestPlan,
   flags: PageFlags & { readonly 'log-stderr': boolean },
   output: Output,
 ): Promise<Shown> {
@@ -45,7 +45,7 @@ export function shownTrial(
         );
     };
     try {
-      const result = await runTrial(plan, { signal, progress, onBegin }).finally(() => {
+      const result = await runTest(plan, { signal, progress, onBegin }).finally(() => {
         progress.stop();
         endLogs();
       });
@@ -63,7 +63,7 @@ export function shownTrial(
 }
 
 /** Prints what the nodes log, until the result is called. */
-function printLogs(plan: TrialPlan, run: Run): () => void {
+function printLogs(plan: TestPlan, run: Run): () => void {
   const logs = nodeNames(plan).map((name) => new Tail({ name, path: logOf(run, name) }));
   const print = (): void => {
     for (const { name, line } of logs.flatMap((log) => [...log.newLines()]))
@@ -76,8 +76,9 @@ function printLogs(plan: TrialPlan, run: Run): () => void {
   };
 }
 
-export function shownResult(plan: TrialPlan, result: TrialResult, html: string | undefined): Shown {
-  const { checked, misconduct, run, operations, failed, messages, latencyMs, faults } = result;
+export function shownResult(plan: TestPlan, result: TestResult, html: string | undefined): Shown {
+  const { checked, protocolViolation, run, operations, failed, messages, latencyMs, faults } =
+    result;
   const { workload, seed } = plan;
   const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
@@ -107,11 +108,11 @@ export function shownResult(plan: TrialPlan, result: TrialResult, html: string |
     text,
     names: [checked.verdict],
     exitCode: verdictCodes[checked.verdict],
-    ...(misconduct !== null && { failure: failureOf(misconduct, run) }),
+    ...(protocolViolation !== null && { failure: failureOf(protocolViolation, run) }),
   };
 }
 
-function verdictLines(plan: TrialPlan, { checked, run }: TrialResult): readonly string[] {
+function verdictLines(plan: TestPlan, { checked, run }: TestResult): readonly string[] {
   const { verdict, witness = [] } = checked;
   const withNodes = witness.map((each) => ({
     ...each,

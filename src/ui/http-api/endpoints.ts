@@ -20,7 +20,7 @@ export interface Field {
   readonly options?: readonly string[];
 }
 
-export interface Offer {
+export interface Endpoint {
   readonly verb: string;
   readonly summary: string;
   /** Arguments first, in their order. */
@@ -59,11 +59,14 @@ interface Manifest {
   >;
 }
 
-export function readOffers(): { readonly version: string; readonly offers: readonly Offer[] } {
+export function readEndpoints(): {
+  readonly version: string;
+  readonly endpoints: readonly Endpoint[];
+} {
   const { version, commands }: Manifest = JSON.parse(
     readFileSync(join(packageRoot(), '.oclif.manifest.json'), 'utf8'),
   );
-  const offers = Object.entries(commands)
+  const endpoints = Object.entries(commands)
     .filter(([verb]) => reads.includes(verb) || changes.includes(verb))
     .map(([verb, { summary, args, flags }]) => {
       const fields = [...kept(args, withheldArguments), ...kept(flags, withheldFlags)];
@@ -74,7 +77,7 @@ export function readOffers(): { readonly version: string; readonly offers: reado
         isRead: reads.includes(verb),
       };
     });
-  return { version, offers };
+  return { version, endpoints };
 }
 
 function kept(fields: Record<string, Field>, withheld: readonly string[]): readonly Field[] {
@@ -92,7 +95,7 @@ const seeDescription = 'see /openapi.json';
 const lineBytesMax = 100_000;
 
 /** Throws `usage`. The command checks the values. */
-export function commandLineOf({ verb, fields }: Offer, given: unknown = {}): CommandLine {
+export function commandLineOf({ verb, fields }: Endpoint, given: unknown = {}): CommandLine {
   const names = fields.map(({ name }) => name);
   const listed =
     names.length === 0 ? `${verb} has no fields` : `the fields of ${verb} are: ${names.join(', ')}`;

@@ -1,7 +1,7 @@
-// Describes the offers of `dsys serve` in OpenAPI 3.1.
+// Describes the endpoints of `dsys serve` in OpenAPI 3.1.
 
 import { errorCodes, exitCodes } from '../../foundation/errors.ts';
-import { type Field, type Offer, streams } from './endpoints.ts';
+import { type Endpoint, type Field, streams } from './endpoints.ts';
 
 /** The HTTP status for each exit code, and its meaning. */
 export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {
@@ -51,7 +51,7 @@ const headers = {
   },
 };
 
-export function openApiOf(offers: readonly Offer[], version: string, url: string): object {
+export function openApiOf(endpoints: readonly Endpoint[], version: string, url: string): object {
   const responses = allStatuses.map(([status, description]) => [
     status,
     { description, headers, content: { 'application/json': content } },
@@ -61,7 +61,9 @@ export function openApiOf(offers: readonly Offer[], version: string, url: string
     info: { title: 'dsys', version, description: 'The commands for one cluster.' },
     servers: [{ url }],
     security: [{ token: [] }],
-    paths: Object.fromEntries(offers.map((offer) => [`/v1/${offer.verb}`, pathOf(offer)])),
+    paths: Object.fromEntries(
+      endpoints.map((endpoint) => [`/v1/${endpoint.verb}`, pathOf(endpoint)]),
+    ),
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
       schemas: { Answer: answer },
@@ -70,7 +72,7 @@ export function openApiOf(offers: readonly Offer[], version: string, url: string
   };
 }
 
-function pathOf({ verb, summary, fields, isRead }: Offer): object {
+function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
   const stream = {
     description:
       'One JSON value on each line, until the caller hangs up. An error is the last line.',

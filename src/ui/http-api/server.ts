@@ -12,7 +12,7 @@ import { buffer } from 'node:stream/consumers';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { keepDefaultVariable } from '../../foundation/home/home.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
-import { newGuard } from '../../lab/cluster/lifecycle/temporary-cluster.ts';
+import { newReaper } from '../../lab/cluster/lifecycle/temporary-cluster.ts';
 import { asDsysError, failureJson } from '../terminal/error-text.ts';
 import {
   isLocal,
@@ -21,7 +21,7 @@ import {
   listenLocally,
   readJson,
 } from '../viewer/local-server.ts';
-import { type CommandLine, commandLineOf, readOffers, unknown, usage } from './endpoints.ts';
+import { type CommandLine, commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
 import { openApiOf, statuses } from './open-api.ts';
 
 /** The longest value, with six bytes of JSON for each of its own. */
@@ -43,9 +43,9 @@ export async function serveCommands(
 class Remote {
   readonly #cluster: string;
   readonly #token: string;
-  readonly #menu = readOffers();
+  readonly #menu = readEndpoints();
   /** Ends the streams if this process is killed. One of them may hold a lock. */
-  readonly #guard = newGuard();
+  readonly #reaper = newReaper();
   /** Each with its end. */
   readonly #running = new Map<ChildProcess, Promise<unknown>>();
 
@@ -55,7 +55,7 @@ class Remote {
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { offers, version } = this.#menu;
+    const { endpoints, version } = this.#menu;
     const { method, headers } = request;
     const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/s);
     if (!isLocal(request))
@@ -68,7 +68,7 @@ class Remote {
       return send(
         response,
         200,
-        JSON.stringify(openApiOf(offers, version, `http://${headers.host}`)),
+        JSON.stringify(openApiOf(endpoints, version, `http://${headers.host}`)),
       );
     if (!isToken(this.#token, /^bearer +(.+)$/i.exec(headers.authorization ?? '')?.[1] ?? null)) {
       const error = denied(
@@ -77,11 +77,11 @@ class Remote {
       );
       return refuse(response.setHeader('www-authenticate', 'Bearer'), error, 401);
     }
-    const paths = offers.map(({ verb }) => `/v1/${verb}`);
-    const offer = offers[paths.indexOf(path)];
-    if (offer === undefined)
+    const paths = endpoints.map(({ verb }) => `/v1/${verb}`);
+    const endpoint = endpoints[paths.indexOf(path)];
+    if (endpoint === undefined)
       return refuse(response, unknown('nothing is served at', path, paths), 404);
-    const methods = offer.isRead ? ['GET', 'POST'] : ['POST'];
+    const methods = endpoint.isRead ? ['GET', 'POST'] : ['POST'];
     if (!methods.includes(method ?? ''))
       return refuse(
         response.setHeader('allow', methods),
@@ -91,14 +91,17 @@ class Remote {
     const body = await readJson(request, bodyBytesMax);
     if (body !== undefined && query !== '')
       throw usage('the request has both a query and a body', 'use one of them');
-    await this.#run(commandLineOf(offer, body ?? parse(query, '&', '=', { maxKeys: 0 })), response);
+    await this.#run(
+      commandLineOf(endpoint, body ?? parse(query, '&', '=', { maxKeys: 0 })),
+      response,
+    );
   }
 
   /** Commands that still run clean up as after Ctrl-C. */
   async close(): Promise<void> {
     for (const child of this.#running.keys()) if (!child.killed) child.kill();
     await Promise.allSettled(this.#running.values());
-    await this.#guard.end();
+    await this.#reaper.end();
   }
 
   async #run({ words, input, isStream }: CommandLine, response: ServerResponse): Promise<void> {
@@ -116,7 +119,7 @@ class Remote {
     });
     const ended = once(child, 'close').finally(() => this.#running.delete(child));
     this.#running.set(child, ended);
-    // Its answer says more than a broken pipe.
+    // Its response says more than a broken pipe.
     child.stdin.on('error', () => undefined).end(input);
     if (isStream && child.pid !== undefined) {
       response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders();
@@ -124,7 +127,7 @@ class Remote {
         child.stdout.resume();
         if (!child.killed) child.kill();
       });
-      await ended.finally(this.#guard.watchGroup(child.pid));
+      await ended.finally(this.#reaper.watchGroup(child.pid));
       return;
     }
     // It runs to its end even if the caller hangs up: half a change is worse than one that nobody hears of.

@@ -5,7 +5,7 @@
 //    0.4 ms      │      ●       │     logs 118
 
 import type { Explanation } from '../../database/timeline/explain/explain.ts';
-import { clientLane, type Step } from '../../database/timeline/explain/steps.ts';
+import { clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
 
 const timeColumns = 11;
 const laneColumnsMin = 6;
@@ -32,7 +32,7 @@ export function sequenceLines(
 }
 
 /** The client first, then the nodes in the order in which they take part. */
-function lanesOf(steps: readonly Step[]): readonly string[] {
+function lanesOf(steps: readonly DiagramStep[]): readonly string[] {
   const named = steps.flatMap(({ from, to }) => (to === null ? [from] : [from, to]));
   const nodes = [...new Set(named)].filter((lane) => lane !== clientLane);
   return named.includes(clientLane) ? [clientLane, ...nodes] : nodes;
@@ -47,7 +47,7 @@ function centered(text: string, width: number): string {
   return `${' '.repeat(left)}${text}`.padEnd(width);
 }
 
-function drawn({ from, to }: Step, lanes: readonly string[], width: number): string {
+function drawn({ from, to }: DiagramStep, lanes: readonly string[], width: number): string {
   const positionOf = (lane: string): number =>
     lanes.indexOf(lane) * width + Math.floor((width - 1) / 2);
   const line = Array.from({ length: lanes.length * width }, () => ' ');

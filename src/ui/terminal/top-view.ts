@@ -1,8 +1,8 @@
 // The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
 
-import { type NodePicture, Picture } from '../../database/timeline/cluster-state.ts';
+import { ClusterState, type ObservedNode } from '../../database/timeline/cluster-state.ts';
 import type { RateEvent, Role, TimelineEvent } from '../../database/timeline/event.ts';
-import { type Line, Narrator } from '../../database/timeline/format-event.ts';
+import { EventFormatter, type EventLine } from '../../database/timeline/format-event.ts';
 import { count, type Palette, sparkline } from './text.ts';
 
 export interface Screen {
@@ -33,30 +33,30 @@ const delayMs = 500;
 const faultsShown = 3;
 
 export class TopView {
-  readonly #picture = new Picture();
-  readonly #narrator = new Narrator();
-  #lines: Line[] = [];
+  readonly #clusterState = new ClusterState();
+  readonly #formatter = new EventFormatter();
+  #lines: EventLine[] = [];
   #rates: RateEvent[] = [];
 
   apply(events: readonly TimelineEvent[]): void {
     for (const event of events) {
-      const line = this.#narrator.tell(event, this.#picture);
+      const line = this.#formatter.describe(event, this.#clusterState);
       if (line !== null) this.#lines.push(line);
       if (event.kind === 'rate') this.#rates.push(event);
-      this.#picture.apply(event);
+      this.#clusterState.apply(event);
     }
     this.#lines = this.#lines.slice(-keptLines);
-    this.#rates = this.#rates.filter(({ t }) => t >= this.#picture.t - keptMs);
+    this.#rates = this.#rates.filter(({ t }) => t >= this.#clusterState.t - keptMs);
   }
 
   nodes(now: number): readonly NodeSummary[] {
-    return this.#picture.sortedNodes.map((node) => this.#summaryOf(node, now));
+    return this.#clusterState.sortedNodes.map((node) => this.#summaryOf(node, now));
   }
 
   /** At most `rows` lines of at most `columns` characters. */
   draw(screen: Screen): readonly string[] {
     const { rows, columns, palette } = screen;
-    const faults = [...this.#picture.faults.values()].map(({ id, text }) => `${id} ${text}`);
+    const faults = [...this.#clusterState.faults.values()].map(({ id, text }) => `${id} ${text}`);
     const more = faults.length - faultsShown;
     const shown = more > 0 ? [...faults.slice(0, faultsShown - 1), `… ${more + 1} more`] : faults;
     const above = [
@@ -76,8 +76,8 @@ export class TopView {
   }
 
   #headLine({ bold, red }: Palette): string {
-    const { opening, nodes, words } = this.#picture;
-    const leader = this.#picture.leaderOf(0);
+    const { opening, nodes, words } = this.#clusterState;
+    const leader = this.#clusterState.leaderOf(0);
     const leading =
       leader === null
         ? red(`no ${words.leader}`)
@@ -88,12 +88,12 @@ export class TopView {
   #nodeLines({ now, columns, rows, palette }: Screen): readonly string[] {
     const others = 8 + this.#gatewayLines().length;
     const nodes = this.nodes(now).slice(0, Math.max(1, rows - others));
-    const hidden = this.#picture.nodes.size - nodes.length;
+    const hidden = this.#clusterState.nodes.size - nodes.length;
     const name = Math.max(4, ...nodes.map((node) => node.name.length)) + 2;
     const seconds = Math.max(0, Math.min(60, columns - name - 56));
     const histories = nodes.map((node) => this.#history(node.name, seconds, now));
     const max = Math.max(...histories.flat(), 1);
-    const { words } = this.#picture;
+    const { words } = this.#clusterState;
     const term = words.term.toUpperCase();
     return [
       `${'NODE'.padEnd(name)}STATE        ROLE       ${term}  LEADS   OPS/S  P99 MS`,
@@ -115,11 +115,11 @@ export class TopView {
   }
 
   #gatewayLines(): readonly string[] {
-    const { gateway } = this.#picture;
+    const { gateway } = this.#clusterState;
     return gateway === null ? [] : [`REDIS  ${gateway.address}  ${gateway.condition}`];
   }
 
-  #summaryOf({ name, condition, replicas }: NodePicture, now: number): NodeSummary {
+  #summaryOf({ name, condition, replicas }: ObservedNode, now: number): NodeSummary {
     const control = replicas.get(0);
     const recent = this.#ratesOf(name, now - delayMs - secondMs, now - delayMs);
     const sum = (value: (rate: RateEvent) => number): number =>
@@ -151,7 +151,7 @@ export class TopView {
   }
 
   #timeOf(t: number): string {
-    const date = new Date((this.#picture.opening?.epochMs ?? 0) + t);
+    const date = new Date((this.#clusterState.opening?.epochMs ?? 0) + t);
     return date.toTimeString().slice(0, 8);
   }
 }

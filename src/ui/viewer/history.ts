@@ -1,7 +1,7 @@
 // The events of a timeline as text, in numbered chunks. Every browser reads at its own pace, so a slow one
 // costs no memory. Old chunks are dropped; the state of the cluster before the oldest one is kept.
 
-import { eventsOfPicture, Picture } from '../../database/timeline/cluster-state.ts';
+import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
 import { formatEvents, parseEvents, type TimelineEvent } from '../../database/timeline/event.ts';
 
 export interface Chunk {
@@ -17,7 +17,7 @@ export class History {
   #chunks: Chunk[] = [];
   #bytes = 0;
   /** The cluster before the oldest chunk. */
-  readonly #before = new Picture();
+  readonly #before = new ClusterState();
   #isComplete = false;
   #next = 1;
   #waiting: (() => void)[] = [];
@@ -59,7 +59,7 @@ export class History {
 
   /** Where a new reader begins: the state before the oldest chunk. */
   get start(): Chunk {
-    return { id: this.#oldest - 1, text: formatEvents(eventsOfPicture(this.#before)) };
+    return { id: this.#oldest - 1, text: formatEvents(eventsOfState(this.#before)) };
   }
 
   /** Resolves when something was added, or the signal aborts. */

@@ -20,7 +20,7 @@ import { etcdStore } from './linearizability/etcd-store.ts';
 import { byKey, checkLinearizability } from './linearizability/linearizability.ts';
 import { multiRegister, mutex, register } from './linearizability/register.ts';
 import { checkMessageLogs } from './message-logs.ts';
-import { functionsOf, modelNamed, promises, type Workload, workloadOf } from './models.ts';
+import { functionsOf, guarantees, modelNamed, type Workload, workloadOf } from './models.ts';
 import {
   type Anomaly,
   type Budget,
@@ -33,7 +33,7 @@ import {
 import { checkStore, needsStoreCheck, storeFunctions } from './store/store.ts';
 import { isolationNamed } from './transactions/anomalies.ts';
 import { checkTransactions } from './transactions/isolation.ts';
-import { findMisfit } from './transactions/steps.ts';
+import { findMalformed } from './transactions/steps.ts';
 import {
   checkBank,
   checkComments,
@@ -90,7 +90,7 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
   if (history.ambiguity !== undefined) return unchecked(workload, history.ambiguity);
   const wrong =
     foreignOperation(history, workload) ??
-    findMisfit(operations) ??
+    findMalformed(operations) ??
     findInexact(operations, workload);
   if (wrong !== null) return wrong;
   const result = checkKeys({ history, workload, isolation, options });
@@ -113,7 +113,7 @@ function checkReplicas(replicas: readonly ReplicaReport[]): HistoryResult {
   const all = { ...noEvidence, operations: length, answered: length, checked: length };
   const evidence =
     result.verdict === 'unknown' ? withNothingChecked(all, 'nothing to compare them with') : all;
-  return { ...result, promise: promises.convergence, evidence };
+  return { ...result, promise: guarantees.convergence, evidence };
 }
 
 const isTransactional = (workload: Workload): boolean =>
@@ -121,10 +121,10 @@ const isTransactional = (workload: Workload): boolean =>
 
 function promiseOf(workload: Workload, isolation: string, all: readonly Operation[]): string {
   if (workload === 'register' && all.some(({ f }) => f === 'txn'))
-    return `${promises.register}, and transactions are strict serializable`;
+    return `${guarantees.register}, and transactions are strict serializable`;
   return isTransactional(workload)
-    ? `${promises[workload]} satisfy ${isolation}`
-    : promises[workload];
+    ? `${guarantees[workload]} satisfy ${isolation}`
+    : guarantees[workload];
 }
 
 /** Without evidence, a history that no operation contradicts is not valid but unknown. */

@@ -50,7 +50,7 @@ export const functionsOf: Readonly<Record<Workload, readonly string[]>> = {
 };
 
 /** What a valid history of each workload has kept, for users. */
-export const promises: Readonly<Record<Workload, string>> = {
+export const guarantees: Readonly<Record<Workload, string>> = {
   register: 'every key is a linearizable register',
   'multi-register': 'registers that are read and written together are linearizable',
   mutex: 'only one client at a time holds the lock',

@@ -371,7 +371,7 @@ function findMissing(read: Operation, writes: readonly Operation[]): readonly An
 export function checkEchoes(operations: readonly Operation[]): CheckerResult {
   const anomalies = operations.flatMap((each) => {
     const { input, output, outcome } = each;
-    // Maelstrom records the whole body of the answer.
+    // Maelstrom records the whole body of the response.
     const echo = isMap(output) && output.type === 'echo_ok' ? (output.echo ?? null) : output;
     if (outcome !== 'ok' || canonical(echo) === canonical(input)) return [];
     const why = `the echo of ${show(input)} was ${show(echo)}`;

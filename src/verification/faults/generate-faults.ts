@@ -1,5 +1,5 @@
-// Faults at random: how one is drawn, for the simulator and for workloads, and how they disturb a stage while
-// a workload runs.
+// Faults at random: how one is generated, for the simulator and for workloads, and how they disturb a
+// system under test while a workload runs.
 
 import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId, type Tick, tick } from '../../core/model/ids.ts';
@@ -8,10 +8,10 @@ import { pick, type Random, shuffled } from '../../core/model/random.ts';
 import {
   type ClientFault,
   type Corrupt,
-  drawnFaultKinds,
   effectOf,
   type Fault,
   type FaultKind,
+  generatedFaultKinds,
   type LiveEffect,
   type MembershipFault,
   membershipFaultKinds,
@@ -20,29 +20,29 @@ import {
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { countsOf } from '../checkers/evidence.ts';
-import { type BareStage, leaderOf, tookEffect } from '../system-under-test.ts';
+import { leaderOf, type SystemUnderTest, tookEffect } from '../system-under-test.ts';
 
 /** Faults that happen by themselves, unlike changes by the operator. */
-export type WorldFault = Exclude<Fault, MembershipFault | Corrupt>;
-export type WorldKind = WorldFault['kind'];
+export type BasicFault = Exclude<Fault, MembershipFault | Corrupt>;
+export type BasicFaultKind = BasicFault['kind'];
 const isOfMembership = (kind: FaultKind): boolean =>
   (membershipFaultKinds as readonly FaultKind[]).includes(kind);
-export const worldKinds = drawnFaultKinds.filter(
-  (kind): kind is WorldKind => !isOfMembership(kind),
+export const basicFaultKinds = generatedFaultKinds.filter(
+  (kind): kind is BasicFaultKind => !isOfMembership(kind),
 );
 
-interface Place {
-  readonly kind: WorldKind;
+interface FaultSite {
+  readonly kind: BasicFaultKind;
   readonly at: Tick;
   readonly members: readonly NodeId[];
   /** Nodes that the fault must hit: the first alone, or all of them. Absent: any. */
   readonly victims?: readonly NodeId[];
 }
 
-export function drawFault(random: Random, place: Place): WorldFault {
+export function generateFault(random: Random, place: FaultSite): BasicFault {
   const { kind, at, members, victims } = place;
   const node = victims?.[0] ?? pick(random, members);
-  const lasts = (min: number, max: number) => ({ at, for: drawLength(random, min, max) });
+  const lasts = (min: number, max: number) => ({ at, for: generateLength(random, min, max) });
   const link = () => ({
     from: node,
     to: pick(
@@ -66,7 +66,7 @@ export function drawFault(random: Random, place: Place): WorldFault {
       return { kind, node, ...lasts(1, 250) };
     case 'partition': {
       const oneWay = random.chance(0.35);
-      const groups = victims === undefined ? drawGroups(random, members) : [victims];
+      const groups = victims === undefined ? generateGroups(random, members) : [victims];
       return { kind, groups, oneWay, breaks, ...lasts(5, 400) };
     }
     case 'isolate':
@@ -76,19 +76,19 @@ export function drawFault(random: Random, place: Place): WorldFault {
     case 'dup':
     case 'reorder':
     case 'drop':
-      return drawLinkFault(random, { ...place, kind });
+      return generateLinkFault(random, { ...place, kind });
     case 'clients':
-      return { kind, node, ...lasts(5, 300), ...drawClientTrouble(random) };
+      return { kind, node, ...lasts(5, 300), ...generateClientFault(random) };
     case 'skew':
-      return { kind, node, ...lasts(50, 1500), ms: drawOffset(random) };
+      return { kind, node, ...lasts(50, 1500), ms: generateOffset(random) };
     case 'clock-jump':
-      return { kind, node, at, ms: drawOffset(random) };
+      return { kind, node, at, ms: generateOffset(random) };
     case 'disk-slow':
       return {
         kind,
         node,
         ...lasts(20, 600),
-        delayMs: drawMs(random, 1, random.chance(0.5) ? 10 : 90),
+        delayMs: generateMs(random, 1, random.chance(0.5) ? 10 : 90),
       };
     case 'disk-full':
     case 'disk-failing':
@@ -105,27 +105,27 @@ export function drawFault(random: Random, place: Place): WorldFault {
   }
 }
 
-function drawClientTrouble(random: Random): Pick<ClientFault, 'how' | 'delayMs' | 'first'> {
+function generateClientFault(random: Random): Pick<ClientFault, 'how' | 'delayMs' | 'first'> {
   const how = pick(random, ['refuse', 'reset', 'ignore', 'slow'] as const);
   const first = how !== 'refuse' && random.chance(0.3) ? random.between(1, 5) : null;
-  return { how, delayMs: how === 'slow' ? drawMs(random, 1, 40) : 0, first };
+  return { how, delayMs: how === 'slow' ? generateMs(random, 1, 40) : 0, first };
 }
 
 type LinkKind = 'slow' | 'flaky' | 'dup' | 'reorder' | 'drop';
 
-function drawLinkFault(
+function generateLinkFault(
   random: Random,
-  { kind, at, members, victims }: Place & { readonly kind: LinkKind },
-): WorldFault {
+  { kind, at, members, victims }: FaultSite & { readonly kind: LinkKind },
+): BasicFault {
   const links =
     victims === undefined
-      ? drawLinks(random, members)
+      ? generateLinks(random, members)
       : { from: victims.slice(0, 1), to: [], oneWay: random.chance(0.3) };
-  const lasting = { at, for: drawLength(random, 10, kind === 'drop' ? 300 : 600), ...links };
+  const lasting = { at, for: generateLength(random, 10, kind === 'drop' ? 300 : 600), ...links };
   const share = random.between(5, 60) / 100;
   switch (kind) {
     case 'slow': {
-      const delayMs = drawMs(random, 1, random.chance(0.5) ? 5 : 40);
+      const delayMs = generateMs(random, 1, random.chance(0.5) ? 5 : 40);
       return { kind, ...lasting, delayMs, jitterMs: random.between(0, delayMs) };
     }
     case 'flaky':
@@ -134,25 +134,25 @@ function drawLinkFault(
     case 'dup':
       return { kind, ...lasting, share };
     case 'reorder':
-      return { kind, ...lasting, share, windowMs: drawMs(random, 1, 30) };
+      return { kind, ...lasting, share, windowMs: generateMs(random, 1, 30) };
     case 'drop':
       return { kind, ...lasting, message: pick(random, messageKinds) };
   }
 }
 
-function drawLinks(random: Random, members: readonly NodeId[]) {
+function generateLinks(random: Random, members: readonly NodeId[]) {
   const from = pick(random, members);
   const others = members.filter((name) => name !== from);
   const to = pick(random, others);
   return { from: [from], to: random.chance(0.2) ? [] : [to], oneWay: random.chance(0.6) };
 }
 
-function drawMs(random: Random, ticksMin: number, ticksMax: number): number {
+function generateMs(random: Random, ticksMin: number, ticksMax: number): number {
   return random.between(ticksMin, ticksMax) * limits.tickMs;
 }
 
 /** Half of the faults are short: within the first tenth of the range. */
-function drawLength(random: Random, min: number, max: number): number {
+function generateLength(random: Random, min: number, max: number): number {
   const range = max - min;
   return (
     min + (random.chance(0.5) ? random.below(Math.ceil(range / 10) + 1) : random.below(range + 1))
@@ -160,13 +160,13 @@ function drawLength(random: Random, min: number, max: number): number {
 }
 
 /** Small errors that must be tolerated, and much larger ones. */
-function drawOffset(random: Random): number {
+function generateOffset(random: Random): number {
   const size = random.chance(0.5) ? random.between(1, 450) : random.between(451, 20_000);
   return random.chance(0.5) ? size : -size;
 }
 
 /** Two or three groups, none of them empty. */
-function drawGroups(random: Random, members: readonly NodeId[]): NodeId[][] {
+function generateGroups(random: Random, members: readonly NodeId[]): NodeId[][] {
   const count = members.length > 3 && random.chance(0.2) ? 3 : 2;
   const rest = [...members];
   const groups: NodeId[][] = Array.from({ length: count }, () => [take(random, rest)]);
@@ -180,8 +180,8 @@ function take(random: Random, from: NodeId[]): NodeId {
   return taken;
 }
 
-/** What a workload can be disturbed with, on every stage. */
-export const disturbances = [
+/** What a workload can be disturbed with, on every system under test. */
+export const randomFaultKinds = [
   'kill',
   'power-cut',
   'pause',
@@ -196,28 +196,32 @@ export const disturbances = [
   'disk-slow',
   'disk-full',
   'clients',
-] as const satisfies readonly WorldKind[];
-export type Disturbance = (typeof disturbances)[number];
+] as const satisfies readonly BasicFaultKind[];
+export type RandomFaultKind = (typeof randomFaultKinds)[number];
 
 /** `text`: the value of --faults. */
-export function parseDisturbances(text: string | undefined): readonly Disturbance[] {
+export function parseFaultKinds(text: string | undefined): readonly RandomFaultKind[] {
   if (text === undefined) return [];
-  if (text === 'all') return disturbances;
+  if (text === 'all') return randomFaultKinds;
   return text.split(',').map((word) => {
-    const kind = disturbances.find((each) => each === word.trim().replace(/^split$/, 'partition'));
+    const kind = randomFaultKinds.find(
+      (each) => each === word.trim().replace(/^split$/, 'partition'),
+    );
     if (kind !== undefined) return kind;
-    const similar = didYouMean(word, disturbances);
+    const similar = didYouMean(word, randomFaultKinds);
     throw new DsysError({
       code: 'usage',
       message: `unknown fault ${JSON.stringify(word)}`,
       hint:
-        similar === null ? `use all, or ${disturbances.join(', ')}` : `did you mean ${similar}?`,
+        similar === null
+          ? `use all, or ${randomFaultKinds.join(', ')}`
+          : `did you mean ${similar}?`,
     });
   });
 }
 
 /** They occur together with others, because some bugs need both. */
-const noises: readonly Disturbance[] = ['slow', 'flaky', 'dup', 'reorder'];
+const noises: readonly RandomFaultKind[] = ['slow', 'flaky', 'dup', 'reorder'];
 
 const lastsMs = [500, 3000] as const;
 /** If nobody ends a fault, it ends by itself. */
@@ -231,16 +235,16 @@ export type FaultCounts = Readonly<
   Record<'injected' | 'effective', Readonly<Record<string, number>>>
 >;
 
-/** Disturbs the stage until it is over. */
-export async function disturb(options: {
-  readonly stage: BareStage;
+/** Disturbs the system under test until it is over. */
+export async function injectRandomFaults(options: {
+  readonly system: SystemUnderTest;
   readonly random: Random;
-  readonly kinds: readonly Disturbance[];
+  readonly kinds: readonly RandomFaultKind[];
   /** Set for faults as in Jepsen: they last, and pause, this long on average, and splits have its shapes. */
   readonly intervalMs?: number | undefined;
   readonly isOver: () => boolean;
 }): Promise<FaultCounts> {
-  const { stage, random, kinds, intervalMs, isOver } = options;
+  const { system, random, kinds, intervalMs, isOver } = options;
   const lengthMs = ([min, max]: readonly [number, number]): number =>
     intervalMs === undefined
       ? random.between(min, max)
@@ -250,21 +254,21 @@ export async function disturb(options: {
     const kind = pick(random, kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
     const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
-    const started = new Map<Disturbance, StartedFault>();
+    const started = new Map<RandomFaultKind, StartedFault>();
     for (const each of companion === undefined ? [kind] : [companion, kind]) {
       const isSymmetric = each === 'partition' && intervalMs !== undefined;
       started.set(
         each,
-        await (isSymmetric ? beginSymmetricSplit(stage, random) : begin(stage, random, each)),
+        await (isSymmetric ? beginSymmetricSplit(system, random) : begin(system, random, each)),
       );
     }
     injected.push(...started.keys());
-    await sleepUntil(stage, lengthMs(lastsMs), isOver);
+    await sleepUntil(system, lengthMs(lastsMs), isOver);
     for (const [each, { end, effect }] of started) {
       await end();
-      if (effect === undefined || tookEffect(stage, effect)) effective.push(each);
+      if (effect === undefined || tookEffect(system, effect)) effective.push(each);
     }
-    await sleepUntil(stage, lengthMs(restMs), isOver);
+    await sleepUntil(system, lengthMs(restMs), isOver);
   }
   return { injected: countsOf(injected), effective: countsOf(effective) };
 }
@@ -275,31 +279,35 @@ interface StartedFault {
   readonly effect?: LiveEffect;
 }
 
-async function begin(stage: BareStage, random: Random, kind: Disturbance): Promise<StartedFault> {
-  const victims = await drawVictims(stage, random);
-  const members = stage.nodes.map(nodeId);
-  const fault = drawFault(random, { kind, at: tick(0), members, victims });
+async function begin(
+  system: SystemUnderTest,
+  random: Random,
+  kind: RandomFaultKind,
+): Promise<StartedFault> {
+  const victims = await generateVictims(system, random);
+  const members = system.nodes.map(nodeId);
+  const fault = generateFault(random, { kind, at: tick(0), members, victims });
   switch (fault.kind) {
     case 'kill':
-      await stage.act('kill', fault.node);
-      return { end: () => stage.act('start', fault.node) };
+      await system.act('kill', fault.node);
+      return { end: () => system.act('start', fault.node) };
     case 'pause':
-      await stage.act('pause', fault.node);
-      return { end: () => stage.act('resume', fault.node) };
+      await system.act('pause', fault.node);
+      return { end: () => system.act('resume', fault.node) };
     case 'restart':
-      await stage.act('restart', fault.node);
+      await system.act('restart', fault.node);
       return { end: async () => undefined };
     case 'power-cut': {
       const busy = members.filter((node) => node !== fault.node);
-      return { end: await cutPower(stage, busy) };
+      return { end: await cutPower(system, busy) };
     }
     default: {
       const effect = effectOf(fault) as LiveEffect;
-      const endEffect = await stage.disturb(effect, lastsMsMax);
+      const endEffect = await system.inject(effect, lastsMsMax);
       const end = async (): Promise<void> => {
         await endEffect();
         // A full disk stops the node.
-        if (fault.kind === 'disk-full') await stage.act('start', 'all');
+        if (fault.kind === 'disk-full') await system.act('start', 'all');
       };
       return { end, effect };
     }
@@ -310,8 +318,8 @@ async function begin(stage: BareStage, random: Random, kind: Disturbance): Promi
  * Cuts off one node, less than a third, or half of them; or arranges them in a ring, in which each reaches
  * a different majority.
  */
-async function beginSymmetricSplit(stage: BareStage, random: Random): Promise<StartedFault> {
-  const nodes = shuffled(random, stage.nodes.map(nodeId));
+async function beginSymmetricSplit(system: SystemUnderTest, random: Random): Promise<StartedFault> {
+  const nodes = shuffled(random, system.nodes.map(nodeId));
   const { length } = nodes;
   const reach = Math.ceil(Math.floor(length / 2) / 2);
   const ring = nodes.map((_, at) => [...nodes, ...nodes].slice(at, at + reach + 1));
@@ -321,26 +329,32 @@ async function beginSymmetricSplit(stage: BareStage, random: Random): Promise<St
     (each) => each.length > 0,
   );
   const effect = { kind: 'partition', groups, oneWay: false, breaks: false } as const;
-  return { end: await stage.disturb(effect), effect };
+  return { end: await system.inject(effect), effect };
 }
 
 /** Of all nodes at once: only synced data survives. */
-async function cutPower(stage: BareStage, busy: readonly NodeId[]): Promise<() => Promise<void>> {
+async function cutPower(
+  system: SystemUnderTest,
+  busy: readonly NodeId[],
+): Promise<() => Promise<void>> {
   const ends: (() => Promise<void>)[] = [];
   for (const node of busy)
-    ends.push(await stage.disturb({ kind: 'disk-slow', node, delayMs: 50 }, lastsMsMax));
-  await stage.sleep(busyMs);
-  await stage.act('cut-power', 'all');
+    ends.push(await system.inject({ kind: 'disk-slow', node, delayMs: 50 }, lastsMsMax));
+  await system.sleep(busyMs);
+  await system.act('cut-power', 'all');
   return async () => {
     for (const end of ends) await end();
-    await stage.act('start', 'all');
+    await system.act('start', 'all');
   };
 }
 
 /** A minority. It often has the leader, whose faults matter most. */
-async function drawVictims(stage: BareStage, random: Random): Promise<readonly NodeId[]> {
-  const { nodes, consensus } = stage;
-  const leader = random.chance(0.5) ? await leaderOf(stage) : null;
+async function generateVictims(
+  system: SystemUnderTest,
+  random: Random,
+): Promise<readonly NodeId[]> {
+  const { nodes, consensus } = system;
+  const leader = random.chance(0.5) ? await leaderOf(system) : null;
   const others = shuffled(
     random,
     nodes.filter((node) => node !== leader),
@@ -349,7 +363,11 @@ async function drawVictims(stage: BareStage, random: Random): Promise<readonly N
   return [...(leader === null ? [] : [leader]), ...others].slice(0, minority).map(nodeId);
 }
 
-async function sleepUntil(stage: BareStage, ms: number, isOver: () => boolean): Promise<void> {
-  const endMs = stage.nowMs() + ms;
-  while (!isOver() && stage.nowMs() < endMs) await stage.sleep(20);
+async function sleepUntil(
+  system: SystemUnderTest,
+  ms: number,
+  isOver: () => boolean,
+): Promise<void> {
+  const endMs = system.nowMs() + ms;
+  while (!isOver() && system.nowMs() < endMs) await system.sleep(20);
 }

@@ -3,11 +3,11 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import {
-  answering,
-  type BareStage,
   leaderOf,
   placeOf,
   repeatUntil,
+  respondingNodes,
+  type SystemUnderTest,
   storeOf,
 } from '../system-under-test.ts';
 import { placeholder, type Step } from './scenario.ts';
@@ -16,14 +16,14 @@ export type Names = Readonly<Record<string, string>>;
 
 export const roles: readonly string[] = ['leader', 'follower', 'replica'];
 
-export class Cast {
-  readonly #stage: BareStage;
+export class Bindings {
+  readonly #system: SystemUnderTest;
   readonly #names: Map<string, string>;
   readonly #waitMs: number;
 
   /** `waitMs`: how long a role may be vacant. */
-  constructor(stage: BareStage, names: Names, waitMs: number) {
-    this.#stage = stage;
+  constructor(system: SystemUnderTest, names: Names, waitMs: number) {
+    this.#system = system;
     this.#names = new Map(Object.entries(names));
     this.#waitMs = waitMs;
   }
@@ -42,12 +42,12 @@ export class Cast {
   }
 
   fill(text: string): string {
-    return filled(text, this.names);
+    return fillPlaceholders(text, this.names);
   }
 
   /** The nodes to which the step applies. */
   async choose(step: Step): Promise<readonly string[]> {
-    if (step.subject === 'all') return this.#stage.nodes;
+    if (step.subject === 'all') return this.#system.nodes;
     const nodes: string[] = [];
     for (const word of step.subject.split(' ')) nodes.push(await this.node(word, step.options.of));
     this.remember(step, nodes[0] ?? '');
@@ -56,7 +56,7 @@ export class Cast {
 
   /** `key`: of which a `replica` is meant. */
   async node(word: string, key = ''): Promise<string> {
-    const { nodes } = this.#stage;
+    const { nodes } = this.#system;
     // After some have left and joined, the second node of a cluster may be called node4.
     const position = /^node(\d+)$/.exec(word)?.[1];
     const named = nodes.includes(word) ? word : nodes[Number(position ?? 0) - 1];
@@ -72,22 +72,22 @@ export class Cast {
   async #waitFor(role: string, key: string): Promise<string | null> {
     if (!roles.includes(role)) return null;
     const find = () => this.#find(role, key);
-    return repeatUntil(this.#stage, this.#waitMs, find, (node) => node !== null);
+    return repeatUntil(this.#system, this.#waitMs, find, (node) => node !== null);
   }
 
   /** A follower or replica is one that runs and has no name yet. */
   async #find(role: string, key: string): Promise<string | null> {
-    const leader = await leaderOf(this.#stage);
+    const leader = await leaderOf(this.#system);
     if (role === 'leader' || leader === null) return leader;
     const taken = [...this.#names.values()];
-    const free = (await answering(this.#stage)).filter((node) => !taken.includes(node));
+    const free = (await respondingNodes(this.#system)).filter((node) => !taken.includes(node));
     if (role === 'follower') return free.find((node) => node !== leader) ?? null;
-    const { replicas } = await placeOf(storeOf(this.#stage), key);
+    const { replicas } = await placeOf(storeOf(this.#system), key);
     return free.find((node) => replicas.includes(node)) ?? null;
   }
 }
 
 /** Replaces `{old}` by what has this name. */
-export function filled(text: string, names: Names): string {
+export function fillPlaceholders(text: string, names: Names): string {
   return text.replaceAll(placeholder, (found, name: string) => names[name] ?? found);
 }

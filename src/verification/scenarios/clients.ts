@@ -8,9 +8,9 @@ import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { checkText } from '../checkers/check.ts';
 import { formatHistory } from '../checkers/history/write-history.ts';
 import { latestCalls, operationsOf } from '../recordings/recorded-calls.ts';
-import type { Stage } from '../system-under-test.ts';
-import type { Cast } from './bindings.ts';
-import type { Finding, Step, StepOf } from './scenario.ts';
+import type { StoreUnderTest } from '../system-under-test.ts';
+import type { Bindings } from './bindings.ts';
+import type { Step, StepOf, StepResult } from './scenario.ts';
 
 /** Short, so that nobody waits long for a holder that is frozen. */
 const lockTtlMs = 2000;
@@ -28,10 +28,10 @@ const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
 
 type Request = Exclude<StepOf<'call'>['verb'], 'check'>;
 
-export class Callers {
-  readonly #stage: Stage;
-  readonly #cast: Cast;
-  readonly #patienceMs: number;
+export class ScenarioClients {
+  readonly #system: StoreUnderTest;
+  readonly #bindings: Bindings;
+  readonly #retryForMs: number;
   /** One for each node that steps name with `via`, and each holder. None has seen what the others did. */
   readonly #clients = new Map<string, Promise<Db>>();
   /** What each open transaction has read and wants to write. */
@@ -39,21 +39,21 @@ export class Callers {
 
   readonly #calls: RecordedCall[] = [];
 
-  constructor(stage: Stage, cast: Cast, patienceMs: number) {
-    this.#stage = stage;
-    this.#cast = cast;
-    this.#patienceMs = patienceMs;
+  constructor(system: StoreUnderTest, bindings: Bindings, retryForMs: number) {
+    this.#system = system;
+    this.#bindings = bindings;
+    this.#retryForMs = retryForMs;
   }
 
   /**
    * Finds the outcome of a write, or the value of a read. `isComplete`: the cluster was empty, and only these
    * clients have written.
    */
-  async call(step: StepOf<'call'>, isComplete: boolean): Promise<Finding> {
+  async call(step: StepOf<'call'>, isComplete: boolean): Promise<StepResult> {
     const { verb, options } = step;
     if (verb === 'check') return this.#check(isComplete);
-    const via = options.via === undefined ? null : await this.#cast.node(options.via);
-    const client = via === null ? this.#stage.db : await this.#clientOf(via);
+    const via = options.via === undefined ? null : await this.#bindings.node(options.via);
+    const client = via === null ? this.#system.db : await this.#clientOf(via);
     const db = recordedDb(client, {
       client: via ?? '',
       write: (call) => void this.#calls.push(call),
@@ -103,7 +103,7 @@ export class Callers {
   }
 
   /** Steps do not overlap, so their positions are their times. */
-  #check(isComplete: boolean): Finding {
+  #check(isComplete: boolean): StepResult {
     const calls = latestCalls(this.#calls).map((each, at) => ({
       ...each,
       call: 2 * at + 1,
@@ -138,22 +138,22 @@ export class Callers {
   async #lock(step: Step): Promise<string> {
     const db = await this.#clientOf(step.options.as ?? '');
     const { name, token } = await db.lock(step.subject, { ttlMs: lockTtlMs, waitMs: lockWaitMs });
-    this.#cast.remember(step, `${name}:${token}`);
+    this.#bindings.remember(step, `${name}:${token}`);
     return 'ok';
   }
 
   #optionsOf({ options: { consistency, fence: holder, expect = [] } }: Step): ReadOptions {
-    const [, name, token] = /^(.+):(\d+)$/s.exec(this.#cast.recall(holder ?? '')) ?? [];
+    const [, name, token] = /^(.+):(\d+)$/s.exec(this.#bindings.recall(holder ?? '')) ?? [];
     const expectsAnswer = !expect.includes('unknown') && !expect.includes('unavailable');
     return {
       ...(consistency !== undefined && { consistency }),
       ...(name !== undefined && { fence: { name, token: Number(token) } }),
-      ...(this.#patienceMs > 0 && expectsAnswer && { timeoutMs: this.#patienceMs }),
+      ...(this.#retryForMs > 0 && expectsAnswer && { timeoutMs: this.#retryForMs }),
     };
   }
 
   #clientOf(name: string): Promise<Db> {
-    const known = this.#clients.get(name) ?? this.#stage.connect();
+    const known = this.#clients.get(name) ?? this.#system.connect();
     this.#clients.set(name, known);
     return known;
   }

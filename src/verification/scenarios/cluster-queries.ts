@@ -3,61 +3,65 @@
 
 import type { GroupStatus } from '../../core/model/status.ts';
 import {
-  answering,
   controlStatuses,
   placementOf,
   placeOf,
-  type Stage,
+  respondingNodes,
+  type StoreUnderTest,
 } from '../system-under-test.ts';
-import type { Cast } from './bindings.ts';
-import type { Finding, Step, StepOf } from './scenario.ts';
+import type { Bindings } from './bindings.ts';
+import type { Step, StepOf, StepResult } from './scenario.ts';
 
-export async function survey(step: StepOf<'survey'>, stage: Stage, cast: Cast): Promise<Finding> {
+export async function queryCluster(
+  step: StepOf<'survey'>,
+  system: StoreUnderTest,
+  bindings: Bindings,
+): Promise<StepResult> {
   const { verb, subject } = step;
   switch (verb) {
     case 'count':
-      return count(subject, stage);
+      return count(subject, system);
     case 'role':
     case 'term': {
-      const node = await cast.node(subject);
-      const status = (await controlStatuses(stage)).get(node);
+      const node = await bindings.node(subject);
+      const status = (await controlStatuses(system)).get(node);
       const asked = `${verb} of ${node}`;
       if (status === undefined) return { asked, found: 'down', isUndecided: true, isFailure: true };
-      if (verb === 'term') return { asked, ...termOf(step, status, cast) };
+      if (verb === 'term') return { asked, ...termOf(step, status, bindings) };
       return { asked, found: status.role === 'pre-candidate' ? 'candidate' : status.role };
     }
     case 'replicas': {
-      const { partition, replicas } = await placeOf(stage, subject);
+      const { partition, replicas } = await placeOf(system, subject);
       const shown = `partition ${partition}, on ${replicas.join(' ')}`;
       return { asked: `replicas of ${subject}`, found: String(replicas.length), shown };
     }
     case 'join':
-      return join(subject, stage);
+      return join(subject, system);
   }
 }
 
-async function count(what: string, stage: Stage): Promise<Finding> {
-  if (what === 'members') return { asked: 'members', found: String(stage.nodes.length) };
-  const { length } = await answering(stage);
-  const isUndecided = length < stage.nodes.length;
+async function count(what: string, system: StoreUnderTest): Promise<StepResult> {
+  if (what === 'members') return { asked: 'members', found: String(system.nodes.length) };
+  const { length } = await respondingNodes(system);
+  const isUndecided = length < system.nodes.length;
   return { asked: 'running nodes', found: String(length), isUndecided };
 }
 
 /** How many elections were needed differs from run to run, so scenarios compare terms. */
-function termOf(step: Step, { term }: GroupStatus, cast: Cast): Omit<Finding, 'asked'> {
+function termOf(step: Step, { term }: GroupStatus, bindings: Bindings): Omit<StepResult, 'asked'> {
   const { since } = step.options;
-  const before = since === undefined ? null : Number(cast.recall(since));
-  cast.remember(step, String(term));
+  const before = since === undefined ? null : Number(bindings.recall(since));
+  bindings.remember(step, String(term));
   if (before === null) return { found: String(term) };
   const found = term === before ? 'same' : term > before ? 'higher' : 'lower';
   return { found, shown: String(term) };
 }
 
 /** Finds the share of all replicas that moved, such as `25%`. */
-async function join(node: string, stage: Stage): Promise<Finding> {
-  const before = await placementOf(stage);
-  await stage.join(node);
-  const after = await placementOf(stage);
+async function join(node: string, system: StoreUnderTest): Promise<StepResult> {
+  const before = await placementOf(system);
+  await system.join(node);
+  const after = await placementOf(system);
   const moved = after.flatMap((nodes, at) => nodes.filter((each) => !before[at]?.includes(each)));
   const all = after.flat().length;
   const receivers = [...new Set(moved)].sort().join(' ') || 'it';

@@ -2,7 +2,7 @@
 // lost.
 
 import { DsysError } from '../../foundation/errors.ts';
-import type { Stage } from '../system-under-test.ts';
+import type { StoreUnderTest } from '../system-under-test.ts';
 
 const clients = 4;
 const pauseMs = 20;
@@ -16,13 +16,13 @@ export interface LoadResult {
 }
 
 export class Load {
-  readonly #stage: Stage;
+  readonly #system: StoreUnderTest;
   readonly #counts = { ok: 0, failed: 0, unknown: 0, lost: 0 };
   readonly #work: Promise<void>[];
   #isOver = false;
 
-  constructor(stage: Stage) {
-    this.#stage = stage;
+  constructor(system: StoreUnderTest) {
+    this.#system = system;
     this.#work = Array.from({ length: clients }, (_, at) => this.#client(`load:${at}`));
   }
 
@@ -33,7 +33,7 @@ export class Load {
   }
 
   async #client(key: string): Promise<void> {
-    const { db, sleep } = this.#stage;
+    const { db, sleep } = this.#system;
     let possible = new Set<string | null>([null]);
     for (let number = 1; !this.#isOver; number++) {
       const value = String(number);
@@ -44,7 +44,7 @@ export class Load {
         const { text } = await db.get(key);
         if (!possible.has(text)) this.#counts.lost += 1;
       });
-      await sleep.call(this.#stage, pauseMs);
+      await sleep.call(this.#system, pauseMs);
     }
   }
 

@@ -1,48 +1,48 @@
 // Plays a scenario step by step. The first expectation that is not met ends it.
 //
-//   step ─► Player ─► Stage (act, disturb, wait)
+//   step ─► Player ─► SystemUnderTest (act, inject, wait)
 //             ├─────► Callers (what clients do), surveys (what the cluster looks like) ─► Finding
-//             └─────► Cast (which node or client a word stands for)
+//             └─────► Bindings (which node or client a word stands for)
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
-import { type Ability, abilityFor } from '../../database/client/capabilities.ts';
+import { type Capability, capabilityFor } from '../../database/client/capabilities.ts';
 import type { LiveEffect } from '../../database/faults/fault.ts';
-import type { Tell } from '../../database/timeline/passage.ts';
+import type { PassageListener } from '../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
 import {
-  answering,
-  type BareStage,
   isGoal,
-  missingFor,
   repeatUntil,
+  respondingNodes,
+  type SystemUnderTest,
   storeOf,
   tookEffect,
+  unmetCondition,
 } from '../system-under-test.ts';
-import { Cast, type Names, roles } from './bindings.ts';
-import { Callers } from './clients.ts';
-import { survey } from './cluster-queries.ts';
+import { Bindings, type Names, roles } from './bindings.ts';
+import { ScenarioClients } from './clients.ts';
+import { queryCluster } from './cluster-queries.ts';
 import { Load, type LoadResult } from './load.ts';
-import { type Finding, isOf, type Scenario, type Step, type StepOf } from './scenario.ts';
+import { isOf, type Scenario, type Step, type StepOf, type StepResult } from './scenario.ts';
 
 /** `isFresh`: the cluster is empty, and nobody else uses it. */
 export async function playScenario(
   scenario: Scenario,
-  stage: BareStage,
-  tell: Tell,
+  system: SystemUnderTest,
+  emit: PassageListener,
   { isFresh = false } = {},
 ): Promise<Evidence> {
-  if (scenario.consensus !== null && scenario.consensus !== stage.consensus)
+  if (scenario.consensus !== null && scenario.consensus !== system.consensus)
     throw wrongConsensus(scenario, scenario.consensus);
-  if (stage.nodes.length < scenario.nodes) throw tooSmall(scenario, stage);
-  const player = new Player(stage, { isFresh });
+  if (system.nodes.length < scenario.nodes) throw tooSmall(scenario, system);
+  const player = new Player(system, { isFresh });
   const missing = await player.missingNodes();
   if (missing.length > 0) throw nodesMissing(missing);
   try {
-    await tell({ kind: 'title', of: 'scenario', text: scenario.name, about: scenario.about });
-    await player.play(scenario.steps, tell);
+    await emit({ kind: 'title', of: 'scenario', text: scenario.name, about: scenario.about });
+    await player.play(scenario.steps, emit);
     return player.evidence;
   } catch (cause) {
     if (!(cause instanceof DsysError) || cause.details.line === undefined) throw cause;
@@ -53,14 +53,14 @@ export async function playScenario(
 }
 
 /** What a cluster must be able to do for the step, so that it can refuse before the first one. */
-export function abilitiesFor(step: Step): readonly Ability[] {
+export function capabilitiesFor(step: Step): readonly Capability[] {
   const { verb, subject, steps } = step;
   if (verb === 'say') return [];
   if (isOf(step, 'call') || isOf(step, 'survey') || verb === 'load') return ['store'];
   if (verb === 'wait' && subject === 'converged') return ['store'];
-  const needed = steps.flatMap(abilitiesFor);
+  const needed = steps.flatMap(capabilitiesFor);
   if (verb === 'cut-power') needed.push('unsynced writes');
-  if (isOf(step, 'fault')) needed.push(abilityFor(verb));
+  if (isOf(step, 'fault')) needed.push(capabilityFor(verb));
   if (subject.split(' ').some((word) => roles.includes(word))) needed.push('roles');
   return needed;
 }
@@ -70,17 +70,17 @@ const nodeMsMax = 5000;
 const reads: readonly string[] = ['get', 'vector', 'conflicts'];
 
 interface PlayerOptions {
-  /** How long a busy cluster may leave a step undecided. Default: the time limits of the library. */
-  readonly patienceMs?: number;
+  /** How long a busy cluster may leave a step undecided. Default: the timeouts of the library. */
+  readonly retryForMs?: number;
   /** The names that an earlier player has given. */
   readonly names?: Names;
   readonly isFresh?: boolean;
 }
 
 export class Player {
-  readonly cast: Cast;
-  readonly #stage: BareStage;
-  readonly #patienceMs: number;
+  readonly bindings: Bindings;
+  readonly #system: SystemUnderTest;
+  readonly #retryForMs: number;
   /** Nodes that steps have ended or paused. */
   readonly #down = new Set<string>();
   /** Actions on processes by their verbs, and the other faults. */
@@ -89,26 +89,26 @@ export class Player {
   readonly #warnings = new Set<string>();
   /** True while the steps that `check` knows are the only writes that the cluster has ever had. */
   #isComplete: boolean;
-  #callers: Callers | null = null;
+  #callers: ScenarioClients | null = null;
   #load: Load | null = null;
 
   constructor(
-    stage: BareStage,
-    { patienceMs = 0, names = {}, isFresh = false }: PlayerOptions = {},
+    system: SystemUnderTest,
+    { retryForMs = 0, names = {}, isFresh = false }: PlayerOptions = {},
   ) {
     this.#isComplete = isFresh;
-    this.#stage = stage;
-    this.#patienceMs = patienceMs;
-    this.cast = new Cast(stage, names, patienceMs || waitMsDefault);
+    this.#system = system;
+    this.#retryForMs = retryForMs;
+    this.bindings = new Bindings(system, names, retryForMs || waitMsDefault);
   }
 
   /** Operations are the steps that look at the cluster, and the requests of a load. */
   get evidence(): Evidence {
     const { answered, checked, unchecked } = this.#counts;
-    const warnings = [...this.#warnings, ...(this.#stage.warnings?.() ?? [])];
+    const warnings = [...this.#warnings, ...(this.#system.warnings?.() ?? [])];
     const kindOf = (fault: string | LiveEffect) => (typeof fault === 'string' ? fault : fault.kind);
     const hits = this.#faults.filter(
-      (each) => typeof each === 'string' || tookEffect(this.#stage, each),
+      (each) => typeof each === 'string' || tookEffect(this.#system, each),
     );
     return withContext(
       { ...noEvidence, operations: checked, answered, checked },
@@ -123,15 +123,15 @@ export class Player {
     );
   }
 
-  async play(steps: readonly Step[], tell: Tell): Promise<void> {
+  async play(steps: readonly Step[], emit: PassageListener): Promise<void> {
     for (const step of steps) {
       const { verb, subject, options } = step;
-      if (verb === 'say') await tell({ kind: 'prose', text: this.cast.fill(subject) });
+      if (verb === 'say') await emit({ kind: 'prose', text: this.bindings.fill(subject) });
       else if (verb === 'repeat')
-        for (let turn = 0; turn < Number(subject); turn++) await this.play(step.steps, tell);
+        for (let turn = 0; turn < Number(subject); turn++) await this.play(step.steps, emit);
       else {
         const text = await this.#execute(step);
-        await tell({ kind: 'step', verb, text, why: this.cast.fill(options.why ?? '') });
+        await emit({ kind: 'step', verb, text, why: this.bindings.fill(options.why ?? '') });
       }
     }
   }
@@ -139,10 +139,10 @@ export class Player {
   /** Nodes that do not answer, although no step has ended or paused them. */
   missingNodes(): Promise<readonly string[]> {
     const look = async (): Promise<readonly string[]> => {
-      const up = await answering(this.#stage);
-      return this.#stage.nodes.filter((node) => !up.includes(node) && !this.#down.has(node));
+      const up = await respondingNodes(this.#system);
+      return this.#system.nodes.filter((node) => !up.includes(node) && !this.#down.has(node));
     };
-    return repeatUntil(this.#stage, nodeMsMax, look, ({ length }) => length === 0);
+    return repeatUntil(this.#system, nodeMsMax, look, ({ length }) => length === 0);
   }
 
   async close(): Promise<void> {
@@ -153,25 +153,25 @@ export class Player {
   async #execute(step: Step): Promise<string> {
     if (isOf(step, 'call')) return this.#expect(step, () => this.#call(step));
     if (isOf(step, 'survey'))
-      return this.#expect(step, () => survey(step, storeOf(this.#stage), this.cast));
+      return this.#expect(step, () => queryCluster(step, storeOf(this.#system), this.bindings));
     if (isOf(step, 'action')) return this.#act(step);
-    if (isOf(step, 'fault')) return this.#disturb(step);
-    if (step.verb === 'choose') return `${step.options.as} is ${await this.cast.choose(step)}`;
+    if (isOf(step, 'fault')) return this.#inject(step);
+    if (step.verb === 'choose') return `${step.options.as} is ${await this.bindings.choose(step)}`;
     if (step.verb === 'wait') return this.#wait(step);
     if (step.verb === 'load') return this.#changeLoad(step);
-    await this.#stage.heal();
+    await this.#system.heal();
     return 'heal';
   }
 
-  #call(step: StepOf<'call'>): Promise<Finding> {
-    this.#callers ??= new Callers(storeOf(this.#stage), this.cast, this.#patienceMs);
+  #call(step: StepOf<'call'>): Promise<StepResult> {
+    this.#callers ??= new ScenarioClients(storeOf(this.#system), this.bindings, this.#retryForMs);
     return this.#callers.call(step, this.#isComplete);
   }
 
   async #act(step: StepOf<'action'>): Promise<string> {
-    const nodes = await this.cast.choose(step);
+    const nodes = await this.bindings.choose(step);
     for (const node of nodes) {
-      await this.#stage.act(step.verb, node);
+      await this.#system.act(step.verb, node);
       if (['kill', 'cut-power', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
       else this.#down.delete(node);
       if (!['start', 'resume'].includes(step.verb)) this.#faults.push(step.verb);
@@ -179,10 +179,10 @@ export class Player {
     return `${step.verb} ${nodes.join(' ')}`;
   }
 
-  async #disturb(step: StepOf<'fault'>): Promise<string> {
-    const nodes = await this.cast.choose(step);
+  async #inject(step: StepOf<'fault'>): Promise<string> {
+    const nodes = await this.bindings.choose(step);
     for (const effect of effectsOf(step, nodes.map(nodeId))) {
-      await this.#stage.disturb(effect);
+      await this.#system.inject(effect);
       this.#faults.push(effect);
     }
     return `${step.verb} ${nodes.join(' ')}`;
@@ -194,14 +194,14 @@ export class Player {
   }
 
   /** Asks again until the finding is as expected, or the time is over. */
-  async #expect(step: Step, ask: () => Promise<Finding>): Promise<string> {
+  async #expect(step: Step, ask: () => Promise<StepResult>): Promise<string> {
     const { options, line } = step;
     const { expect, within = 0 } = options;
-    const isExpected = ({ found, isFailure }: Finding): boolean =>
+    const isExpected = ({ found, isFailure }: StepResult): boolean =>
       expect === undefined ? !isFailure : expect.includes(found);
-    const isFinal = (finding: Finding): boolean => isExpected(finding) || !finding.isUndecided;
-    const askPatiently = () => repeatUntil(this.#stage, this.#patienceMs, ask, isFinal);
-    const finding = await repeatUntil(this.#stage, within, askPatiently, isExpected);
+    const isFinal = (finding: StepResult): boolean => isExpected(finding) || !finding.isUndecided;
+    const askWithRetries = () => repeatUntil(this.#system, this.#retryForMs, ask, isFinal);
+    const finding = await repeatUntil(this.#system, within, askWithRetries, isExpected);
     const { asked, found, shown = found, doubt, warnings = [] } = finding;
     // Without `expect`, a write must succeed, but a read may return anything.
     const isChecked = expect !== undefined || (isOf(step, 'call') && !reads.includes(step.verb));
@@ -215,18 +215,18 @@ export class Player {
   async #wait({ subject, options, line }: Step): Promise<string> {
     if (isGoal(subject)) {
       const { within = waitMsDefault } = options;
-      const look = () => missingFor(this.#stage, subject);
-      const missing = await repeatUntil(this.#stage, within, look, (text) => text === '');
+      const look = () => unmetCondition(this.#system, subject);
+      const missing = await repeatUntil(this.#system, within, look, (text) => text === '');
       this.#countStep(true);
       if (missing !== '') throw unexpected(line, `wait ${subject}: ${missing}`);
-    } else await this.#stage.sleep(parseDuration(subject));
+    } else await this.#system.sleep(parseDuration(subject));
     return `wait ${subject}`;
   }
 
   async #changeLoad({ subject, options, line }: Step): Promise<string> {
     if (subject === 'start') {
       this.#isComplete = false;
-      this.#load ??= new Load(storeOf(this.#stage));
+      this.#load ??= new Load(storeOf(this.#system));
       return 'load starts';
     }
     const result = await this.#stopLoad();
@@ -317,10 +317,10 @@ function wrongConsensus({ name, nodes }: Scenario, consensus: ConsensusName): Ds
   });
 }
 
-function tooSmall({ name, nodes }: Scenario, stage: BareStage): DsysError {
+function tooSmall({ name, nodes }: Scenario, system: SystemUnderTest): DsysError {
   return new DsysError({
     code: 'wrong-size',
-    message: `${name} needs ${nodes} nodes; this cluster has ${stage.nodes.length}`,
+    message: `${name} needs ${nodes} nodes; this cluster has ${system.nodes.length}`,
     hint: advice`create a larger one: ${dsys`up --name other --nodes ${nodes}`}`,
   });
 }

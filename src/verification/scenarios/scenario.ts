@@ -1,5 +1,6 @@
-// A scenario as data: steps that change, disturb and question a cluster. The same file runs on a live
-// cluster (`dsys play`) and in the simulator (`dsys sim --scenario`). Lessons consist of the same steps.
+// A scenario as data: steps that change a cluster, inject faults and check results. The same file runs on
+// a live cluster (`dsys play`) and in the simulator (`dsys sim --scenario`). Lessons consist of the same
+// steps.
 
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
 import { type Corruption, corruptions } from '../../database/faults/fault.ts';
@@ -8,7 +9,7 @@ import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';
 import { goals } from '../system-under-test.ts';
 
-export interface Heading {
+export interface ScenarioHeader {
   readonly name: string;
   readonly about: string;
   /** Smallest cluster on which it makes sense. */
@@ -17,7 +18,7 @@ export interface Heading {
   readonly consensus: ConsensusName | null;
 }
 
-export interface Scenario extends Heading {
+export interface Scenario extends ScenarioHeader {
   readonly steps: readonly Step[];
 }
 
@@ -63,7 +64,7 @@ interface Options {
 }
 
 /** What a step has found out about the cluster. */
-export interface Finding {
+export interface StepResult {
   readonly asked: string;
   /** What `expect` is compared with. */
   readonly found: string;
@@ -165,7 +166,7 @@ export async function parseScenario(text: string, file: string): Promise<Scenari
 export const proseKeys = ['name', 'about', 'say', 'why'];
 export const headingKeys = ['name', 'about', 'nodes', 'consensus'];
 
-export function headingOf(root: YamlValue, file: string): Heading {
+export function headingOf(root: YamlValue, file: string): ScenarioHeader {
   const consensus = root.maybe('consensus')?.oneOf(consensusNames) ?? null;
   const size = root.at('nodes');
   const nodes = Number(size.value ?? (consensus === 'pbft' ? 4 : 3));

@@ -1,5 +1,5 @@
-// What the clients of a stage were told, operation by operation. Every call and every return has its time on
-// one clock, so a checker knows what came before what.
+// What the clients of a system under test were told, operation by operation. Every call and every return
+// has its time on one clock, so a checker knows what came before what.
 
 import type { Outcome } from '../checkers/history/history.ts';
 import type { Json } from '../checkers/history/json.ts';
@@ -22,7 +22,7 @@ export interface Recorded {
 }
 
 /** What is known when the client begins. */
-export type Asked = Pick<Recorded, 'client' | 'f' | 'key' | 'input' | 'isFinal'>;
+export type Invocation = Pick<Recorded, 'client' | 'f' | 'key' | 'input' | 'isFinal'>;
 
 /** `More`: what else is recorded of each operation. */
 export class Recorder<More extends object = object> {
@@ -34,7 +34,7 @@ export class Recorder<More extends object = object> {
   }
 
   /** `call`: the time of the call, if it was before. */
-  begin(asked: Asked & More, call = this.#now()): Recorded & More {
+  begin(asked: Invocation & More, call = this.#now()): Recorded & More {
     const recorded = {
       call,
       ...asked,

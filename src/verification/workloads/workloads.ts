@@ -1,4 +1,4 @@
-// The workloads: what their clients do on a stage, and which model checks the history.
+// The workloads: what their clients do on a system under test, and which model checks the history.
 
 import { pick, type Random, seededRandom } from '../../core/model/random.ts';
 import type { Db, Transaction } from '../../database/client/api.ts';
@@ -6,13 +6,17 @@ import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Json } from '../checkers/history/json.ts';
 import type { HistoryFormat } from '../checkers/history/write-history.ts';
-import { type Disturbance, disturb, type FaultCounts } from '../faults/generate-faults.ts';
-import type { BareStage, Stage } from '../system-under-test.ts';
-import type { Asked, Recorder } from './recorder.ts';
+import {
+  type FaultCounts,
+  injectRandomFaults,
+  type RandomFaultKind,
+} from '../faults/generate-faults.ts';
+import type { StoreUnderTest, SystemUnderTest } from '../system-under-test.ts';
+import type { Invocation, Recorder } from './recorder.ts';
 
 type Consistency = 'one' | 'quorum' | 'all';
 
-export interface PerformerOptions {
+export interface BaseClientOptions {
   readonly random: Random;
   readonly number: number;
   /** Of the whole workload. */
@@ -21,13 +25,13 @@ export interface PerformerOptions {
 }
 
 /** A client of a workload. It executes one operation after the other, and records each. */
-export class Performer {
+export class BaseClient {
   readonly random: Random;
   readonly number: number;
-  readonly #options: PerformerOptions;
+  readonly #options: BaseClientOptions;
   #process: number;
 
-  constructor(options: PerformerOptions) {
+  constructor(options: BaseClientOptions) {
     this.random = options.random;
     this.number = options.number;
     this.#options = options;
@@ -44,7 +48,7 @@ export class Performer {
    * succeed.
    */
   async execute<Output extends Json>(
-    asked: Pick<Asked, 'f' | 'input' | 'isFinal'> & { readonly key?: string },
+    asked: Pick<Invocation, 'f' | 'input' | 'isFinal'> & { readonly key?: string },
     work: () => Promise<Output>,
   ): Promise<{ readonly output: Output } | null> {
     const { recorder, clients } = this.#options;
@@ -69,14 +73,14 @@ export class Performer {
 const viaShare = 0.25;
 
 /** Uses the client library. */
-class WorkloadClient extends Performer {
+class WorkloadClient extends BaseClient {
   readonly db: Db;
   readonly consistency: Consistency;
   readonly #nodes: readonly string[];
 
   /** `nodes`: those that may be asked alone. */
   constructor(
-    options: PerformerOptions,
+    options: BaseClientOptions,
     db: Db,
     consistency: Consistency,
     nodes: readonly string[],
@@ -326,7 +330,7 @@ export interface LoadPlan {
   readonly rate: number;
   readonly clients: number;
   readonly timeMs: number;
-  readonly faults: readonly Disturbance[];
+  readonly faults: readonly RandomFaultKind[];
   /** The mean length of faults and of the time between them. Default: up to 3 s. */
   readonly faultIntervalMs?: number;
   readonly seed: string;
@@ -335,18 +339,18 @@ export interface LoadPlan {
 /** A client that waits looks this often whether the workload is over. */
 const watchMs = 100;
 
-/** Connects the clients. They are closed with the stage. */
+/** Connects the clients. They are closed with the system under test. */
 export async function connectClients(
-  stage: Stage,
+  system: StoreUnderTest,
   plan: WorkloadPlan,
   recorder: Recorder,
 ): Promise<readonly WorkloadClient[]> {
   const { clients, consistency, seed } = plan;
   const random = seededRandom(seed);
-  const nodes = can(stage.consensus, 'single nodes') ? stage.nodes : [];
+  const nodes = can(system.consensus, 'single nodes') ? system.nodes : [];
   const connected: WorkloadClient[] = [];
   for (let number = 0; number < clients; number++) {
-    const db = await stage.connect();
+    const db = await system.connect();
     const stream = random.stream(`client/${number}`);
     const options = { number, clients, recorder, random: stream };
     connected.push(new WorkloadClient(options, db, consistency, nodes));
@@ -361,35 +365,38 @@ export interface PlayedWorkload {
 }
 
 /** Ends early when `signal` aborts. All faults are over afterwards. */
-export async function playWorkload<Client extends Performer>(options: {
-  readonly stage: BareStage;
+export async function playWorkload<Client extends BaseClient>(options: {
+  readonly system: SystemUnderTest;
   readonly workload: Workload<Client>;
   readonly clients: readonly Client[];
   readonly plan: LoadPlan;
   readonly signal: AbortSignal;
 }): Promise<PlayedWorkload> {
-  const { stage, workload, clients, plan, signal } = options;
-  const endMs = stage.nowMs() + plan.timeMs;
+  const { system, workload, clients, plan, signal } = options;
+  const endMs = system.nowMs() + plan.timeMs;
   let hasFailed = false;
-  const isOver = () => hasFailed || signal.aborted || stage.nowMs() >= endMs;
+  const isOver = () => hasFailed || signal.aborted || system.nowMs() >= endMs;
   const random = seededRandom(`${plan.seed}/faults`);
   const everyMs = (1000 * plan.clients) / plan.rate;
   let number = 0;
   const serve = async (client: Client): Promise<void> => {
     // The clients start at different times, so that their operations are spread evenly.
-    let dueMs = stage.nowMs() + (everyMs * client.number) / plan.clients;
+    let dueMs = system.nowMs() + (everyMs * client.number) / plan.clients;
     while (!isOver()) {
-      const waitMs = dueMs - stage.nowMs();
-      if (waitMs > 0) await stage.sleep(Math.min(waitMs, watchMs));
+      const waitMs = dueMs - system.nowMs();
+      if (waitMs > 0) await system.sleep(Math.min(waitMs, watchMs));
       if (waitMs > watchMs) continue;
       // At an even pace, the operations of different clients would never overlap.
       const pauseMs = (everyMs * client.random.between(0, 200)) / 100;
-      dueMs = Math.max(dueMs + pauseMs, stage.nowMs() - everyMs);
+      dueMs = Math.max(dueMs + pauseMs, system.nowMs() - everyMs);
       await workload.step(client, number++);
     }
   };
   const { faults: kinds, faultIntervalMs: intervalMs } = plan;
-  const work = [disturb({ stage, random, kinds, intervalMs, isOver }), ...clients.map(serve)];
+  const work = [
+    injectRandomFaults({ system, random, kinds, intervalMs, isOver }),
+    ...clients.map(serve),
+  ];
   // The others end before the error is thrown.
   for (const each of work) each.catch(() => (hasFailed = true));
   await Promise.allSettled(work);

@@ -248,7 +248,7 @@ describe('a request for a group without a replica on this node', () => {
 });
 
 describe('a forwarded cluster change', () => {
-  it('has an unknown outcome if no answer arrived', () => {
+  it('has an unknown outcome if no response arrived', () => {
     const world = ledWorld({ nodes: 3, partitions: 2 });
     const leader = world.leaderOf(0) as NodeId;
     const [asked, other] = world.names.filter((name) => name !== leader) as [NodeId, NodeId];

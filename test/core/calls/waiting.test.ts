@@ -66,7 +66,7 @@ describe('when as many clients as possible wait for a lock', () => {
   });
 });
 
-it('a call that has its answer does not count as waiting for others, if its entry is applied later', () => {
+it('a call that has its response does not count as waiting for others, if its entry is applied later', () => {
   const liveness = { self: leader, reachable: () => true } as unknown as Liveness;
   const calls = new Calls(new Outbox(), liveness, limits);
   const request = { id: 1, operation: { kind: 'get', key: 'a' }, consistency: 'quorum' } as const;

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { Partition } from '../../../src/core/data/partition.ts';
 import {
   type ItemRow,
-  itemsInHand,
+  inMemoryItems,
   type StateRow,
   type StoredItems,
 } from '../../../src/core/model/applied-state.ts';
@@ -36,7 +36,7 @@ class StoredRows implements StoredItems {
   readonly #taken = new Set<string>();
 
   constructor(rows: readonly ItemRow[]) {
-    this.#items = itemsInHand(rows);
+    this.#items = inMemoryItems(rows);
   }
 
   /** Number of items taken. */

@@ -194,7 +194,7 @@ describe('a fence', () => {
   });
 });
 
-describe('a value with a time limit', () => {
+describe('a value with a TTL', () => {
   const wallMs = 10_000;
   const write = (log: Script, ttlMs: number) => {
     const operation = { ...put('k', 'v'), ttlMs } as ReturnType<typeof put>;

@@ -152,7 +152,7 @@ describe('the buddy system', () => {
     expect(member.sentOf('ping')[0]?.message.rumours).toEqual([suspect(f, a), dead(e, a)]);
   });
 
-  test('lets the suspect refute in its answer, which ends the suspicion (IV, Buddy System)', () => {
+  test('lets the suspect refute in its response, which ends the suspicion (IV, Buddy System)', () => {
     const member = new SingleMember(six);
     member.rumours(a, suspect(f, a));
     const sequence = member.nextPingOf(f);

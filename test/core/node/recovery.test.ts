@@ -1,7 +1,7 @@
 // Tests the start of a node after a crash between two writes to its disk.
 
 import { describe, expect, it } from 'vitest';
-import { type AppliedPoint, itemsInHand } from '../../../src/core/model/applied-state.ts';
+import { type AppliedPoint, inMemoryItems } from '../../../src/core/model/applied-state.ts';
 import type { Entry } from '../../../src/core/model/configuration.ts';
 import {
   clusterId,
@@ -37,7 +37,7 @@ const point: AppliedPoint = {
 function recoveredFrom(replay: GroupReplay): RecoveredGroup {
   const joined = replay.join(point);
   if (joined.kind === 'hole') throw new Error(joined.why);
-  const items = itemsInHand([]);
+  const items = inMemoryItems([]);
   return { group, point, rows: [], items, ...joined, tentative: [] };
 }
 

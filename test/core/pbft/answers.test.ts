@@ -1,11 +1,11 @@
-// A PBFT node answers when everything is stored on which the answer depends.
+// A PBFT node answers when everything is stored on which the response depends.
 
 import { expect, test } from 'vitest';
 import { connectionId, nodeId } from '../../../src/core/model/ids.ts';
 import type { PbftNode } from '../../../src/core/pbft-node.ts';
 import { names, newNode, writeIssued } from './nodes.ts';
 
-/** Delivers everything until all nodes are quiet. Returns the answers of the first one. */
+/** Delivers everything until all nodes are quiet. Returns the responses of the first one. */
 function run(nodes: readonly PbftNode[], isDiskStopped: () => boolean): unknown[] {
   const answers: unknown[] = [];
   while (nodes.some((node) => node.hasOutput)) {

@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest';
 import { logIndex, nodeId, term } from '../../../src/core/model/ids.ts';
 import type { PbftVote, Signed, ViewChange } from '../../../src/core/model/statement.ts';
-import { beginningOf, Proofs } from '../../../src/core/pbft/proofs.ts';
+import { Proofs, viewStartOf } from '../../../src/core/pbft/proofs.ts';
 import { PbftCluster, request } from './cluster.ts';
 
 const cluster = new PbftCluster();
@@ -71,7 +71,7 @@ test('Of different batches at a place, the latest one remains, whoever reports i
     [old, latest],
     [latest, old],
   ]) {
-    const { places } = beginningOf(order.map((proof) => change(3, [proof])));
+    const { places } = viewStartOf(order.map((proof) => change(3, [proof])));
     expect(places).toEqual([{ sequence: logIndex(1), digest }]);
   }
 });

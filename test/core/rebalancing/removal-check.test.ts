@@ -33,7 +33,7 @@ function retires(voters: readonly NodeId[]): boolean {
 }
 
 // Found by the simulator: after a snapshot, the index of the configuration is that of the snapshot.
-it('a replica whose configuration does not contain it believes an answer with an earlier index', () => {
+it('a replica whose configuration does not contain it believes a response with an earlier index', () => {
   expect(retires([node1, node2])).toBe(true);
 });
 

@@ -87,7 +87,7 @@ describe('a coordinator', () => {
     expect(coordinator.isIdle).toBe(true);
   });
 
-  it('repeats questions without an answer, and gives up after half a second', () => {
+  it('repeats questions without a response, and gives up after half a second', () => {
     coordinator.begin(txn, parts(writing, g1, g2));
     take();
     for (let tick = 1; tick < limits.transactionTicks; tick++) coordinator.tick(1);

@@ -1,4 +1,4 @@
-// A node whose answers come from the script of a test. It has a real socket and key, and records
+// A node whose responses come from the script of a test. It has a real socket and key, and records
 // all requests.
 
 import { curveKeyPair, Reply as ReplySocket, Router } from 'zeromq';
@@ -10,7 +10,7 @@ import { ownHost } from '../../loopback.ts';
 
 export const testCluster = clusterId('00000000-0000-4000-8000-00000000c1d5');
 
-/** Returns the answer; null: none. */
+/** Returns the response; null: none. */
 export type Script = (request: Request, node: FakeNode) => Result | null;
 
 export class FakeNode {

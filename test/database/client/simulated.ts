@@ -7,7 +7,7 @@ import type { Db } from '../../../src/database/client/api.ts';
 import type { Fault } from '../../../src/database/faults/fault.ts';
 import type { Checks } from '../../../src/simulation/cluster/checks/checks.ts';
 import type { Workload } from '../../../src/simulation/cluster/clients/workload.ts';
-import { World } from '../../../src/simulation/cluster/environment.ts';
+import { Environment } from '../../../src/simulation/cluster/environment.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
 import { Run } from '../../../src/simulation/cluster/simulator.ts';
 import { planWith } from '../../simulation/cluster/plans.ts';
@@ -32,7 +32,7 @@ export async function inCluster(
   }: { readonly faults?: readonly Fault[] } & Omit<Partial<Plan>, 'faults'> = {},
 ): Promise<void> {
   const plan = planWith(faults, { operations: [], ticks: 2000, ...changes });
-  const world = new World({ plan, random: seededRandom('test'), observers: [] });
+  const world = new Environment({ plan, random: seededRandom('test'), observers: [] });
   const { loop } = world.clients;
   let clients = 0;
   const open = (name = 'client') => {
@@ -50,11 +50,11 @@ export async function inCluster(
     }
     unfinished = [];
   };
-  const workload: Pick<Workload, 'onTick' | 'onCalm' | 'openOperations' | 'isDone'> = {
+  const workload: Pick<Workload, 'onTick' | 'onRecovery' | 'openOperations' | 'isDone'> = {
     onTick: (now) => {
       if (now === readyTicks) loop.start(start);
     },
-    onCalm: () => undefined,
+    onRecovery: () => undefined,
     openOperations: () => unfinished,
     isDone: true,
   };
@@ -63,7 +63,7 @@ export async function inCluster(
     checkEnd: () => undefined,
   };
   const run = new Run({
-    world,
+    environment: world,
     ticks: plan.ticks,
     workload: workload as Workload,
     checks: checks as Checks,

@@ -20,7 +20,7 @@ export async function startFake(port?: number): Promise<{ fake: FakeEtcd; server
 
 export interface FakeOptions {
   readonly login?: { readonly name: string; readonly password: string };
-  /** Default: that of the first answer. */
+  /** Default: that of the first response. */
   readonly clusterId?: string;
 }
 

@@ -29,7 +29,7 @@ import {
   WatchService,
 } from '../../../src/database/etcd/rpc.ts';
 
-/** `null`: it is executed, but there is no answer. A text: the error that etcd reports. */
+/** `null`: it is executed, but there is no response. A text: the error that etcd reports. */
 type Reply = 'ok' | string | null;
 type WatchStream = ServerDuplexStream<WatchRequest, WatchResponse>;
 
@@ -43,7 +43,7 @@ export class FakeEtcd {
   revision = 7n;
   members = MemberListResponse.create().members;
   range = RangeResponse.create();
-  /** The answer to every transaction. */
+  /** The response to every transaction. */
   txn = TxnResponse.fromPartial({ succeeded: true });
   /** The requests that arrived: `txn`, `range`, … Every new connection begins with `status`. */
   readonly received: string[] = [];
@@ -114,7 +114,7 @@ export class FakeEtcd {
     this.#server.forceShutdown();
   }
 
-  /** As in the answers of etcd. */
+  /** As in the responses of etcd. */
   header(revision = this.revision): ResponseHeader {
     const { clusterId, memberId } = this;
     return ResponseHeader.fromPartial({ clusterId, memberId, revision });

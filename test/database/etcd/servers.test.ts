@@ -12,7 +12,7 @@ afterEach(endAll);
 const patient = { timeoutMs: 30_000 };
 
 describe('a write', () => {
-  test('without an answer has an unknown outcome, is sent once, and the next one goes elsewhere', async () => {
+  test('without a response has an unknown outcome, is sent once, and the next one goes elsewhere', async () => {
     const { db, first, second } = await startFakes(2);
     first.on('txn', null);
     const put = db.put('a', 'x', { timeoutMs: 300 });
@@ -81,7 +81,7 @@ describe('a write', () => {
   });
 });
 
-test('a read without an answer goes to another server', async () => {
+test('a read without a response goes to another server', async () => {
   const { db, first, second } = await startFakes(2);
   first.on('range', null);
   expect(await db.get('a', patient)).toMatchObject({ found: false, via: 'node2' });
@@ -151,7 +151,7 @@ test('a server without a leader is asked again, and nothing has happened', async
   expect(result).toMatchObject({ code: 'unavailable', outcome: 'failed' });
 });
 
-test('a lock survives lost answers', async () => {
+test('a lock survives lost responses', async () => {
   const { db, first, second } = await startFakes(2);
   first.on('grant', null);
   second.on('grant', 'lease already exists');

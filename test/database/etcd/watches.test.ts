@@ -11,7 +11,7 @@ const put = (key: Buffer | string, modRevision: bigint) => {
 };
 const binary = Buffer.from('bin\xff\xfe', 'latin1');
 
-/** From which revision a watch begins, and whether it wants its answers in parts. */
+/** From which revision a watch begins, and whether it wants its responses in parts. */
 const beginningOf = (request: WatchRequest['requestUnion']) => {
   if (request?.$case !== 'createRequest') return null;
   return { from: request.value.startRevision, fragment: request.value.fragment };
@@ -32,7 +32,7 @@ test('a key that is not text ends a watch, after everything before it', async ()
   });
 });
 
-test('an answer can have any number of changes', async () => {
+test('a response can have any number of changes', async () => {
   const { db, first } = await startFakes(1);
   const count = 150_000;
   const events = Array.from({ length: count }, (_, at) => put('a', BigInt(8 + at)));

@@ -144,7 +144,7 @@ test('clients are ignored, disconnected, refused or slow', () => {
   expect(seen).toHaveLength(2);
 });
 
-test('a node that loses its answers still gets the requests', () => {
+test('a node that loses its responses still gets the requests', () => {
   const world = new NetworkWorld();
   world.change({ kind: 'clients', node: node1, how: 'lose', delayMs: 0, first: null });
   world.request();

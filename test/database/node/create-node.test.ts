@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Member } from '../../../src/core/model/control-row.ts';
 import { clusterId, nodeId, storageId } from '../../../src/core/model/ids.ts';
-import { assemble } from '../../../src/database/node/create-node.ts';
+import { openNode } from '../../../src/database/node/create-node.ts';
 import { isRemoval, reportOf } from '../../../src/database/node/exit-report.ts';
 import {
   formatClusterFile,
@@ -50,7 +50,7 @@ function start(name: string, file: typeof created): Promise<unknown> {
   const onFatal = (error: unknown): void => {
     throw error;
   };
-  return assemble({ home, name, onFatal });
+  return openNode({ home, name, onFatal });
 }
 
 describe('a start', () => {

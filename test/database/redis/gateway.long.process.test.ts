@@ -85,7 +85,7 @@ test('fifty clients that change one key all succeed', async () => {
   for (const client of clients) client.disconnect();
 });
 
-test('what Redis clients see can be judged, although the gateway runs already', async () => {
+test('what Redis clients see can be checked, although the gateway runs already', async () => {
   await redis.set('seen', '1');
   await lab.run(['record', 'on']);
   await redis.set('seen', '2');
@@ -96,7 +96,7 @@ test('what Redis clients see can be judged, although the gateway runs already', 
   expect((await lab.run(['check'])).stdout).toContain('VALID');
 });
 
-test('in tests, check() judges what Redis clients see, since the last reset', async () => {
+test('in tests, check() checks what Redis clients see, since the last reset', async () => {
   await using cluster = await startCluster({ nodes: 1, redis: true });
   const client = new Redis(cluster.redisUrl ?? '');
   const db = await cluster.connect();
@@ -135,7 +135,7 @@ test('a second gateway or a busy port is an error', async () => {
   const other = await lab.run(['redis', '--port', String(port + 1)]);
   expect(other).toMatchObject({ code: 5, stderr: expect.stringContaining(`at port ${port}`) });
   await lab.run(['redis', '--stop']);
-  // Otherwise the client would wait for an answer from it.
+  // Otherwise the client would wait for a response from it.
   const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
   const busy = await lab.run(['redis', '--port', String(port)]);
   server.close();

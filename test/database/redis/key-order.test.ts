@@ -1,7 +1,7 @@
 // Which commands of one client wait for each other, and for how long.
 
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { KeyOrder, Patience } from '../../../src/database/redis/key-order.ts';
+import { Deadline, KeyOrder } from '../../../src/database/redis/key-order.ts';
 import { NotSent } from '../../../src/database/redis/resp.ts';
 
 const outage = new NotSent();
@@ -18,7 +18,7 @@ function starter() {
   const order = new KeyOrder();
   const begun: string[] = [];
   const start = (name: string, key: string, read: string | null = null) => {
-    const patience = new Patience();
+    const deadline = new Deadline();
     let resolve: (value: string) => void = () => undefined;
     let reject: (cause: Error) => void = () => undefined;
     const promise = new Promise<string>((...settle) => {
@@ -28,9 +28,9 @@ function starter() {
       begun.push(name);
       return promise;
     };
-    const result = order.run({ key, patience, run, read });
+    const result = order.run({ key, deadline, run, read });
     result.catch(() => undefined);
-    return { result, patience, resolve, reject } as const;
+    return { result, deadline, resolve, reject } as const;
   };
   return { begun, start };
 }
@@ -65,7 +65,7 @@ describe('the order of commands', () => {
   });
 });
 
-describe('the time limit', () => {
+describe('the timeout', () => {
   it('starts again when the command before has been answered', async () => {
     const { start } = starter();
     const first = start('append 1', 'a');
@@ -73,7 +73,7 @@ describe('the time limit', () => {
     vi.advanceTimersByTime(1900);
     first.resolve('1');
     await settled();
-    expect(second.patience.leftMs).toBe(2000);
+    expect(second.deadline.leftMs).toBe(2000);
   });
 
   it('does not start again when the cluster is silent', async () => {
@@ -85,7 +85,7 @@ describe('the time limit', () => {
     first.reject(outage);
     waiting[0]?.reject(outage);
     await settled();
-    expect(waiting.map(({ patience }) => patience.leftMs)).toEqual([0, 0]);
-    expect(late.patience.leftMs).toBe(2000);
+    expect(waiting.map(({ deadline }) => deadline.leftMs)).toEqual([0, 0]);
+    expect(late.deadline.leftMs).toBe(2000);
   });
 });

@@ -49,7 +49,7 @@ describe('protocol errors arrive before the connection closes', () => {
     expect(await answersTo(request)).toBe(`-ERR Protocol error: ${reason}\r\n`);
   });
 
-  it('after the answers to earlier requests', async () => {
+  it('after the responses to earlier requests', async () => {
     expect(await answersTo('PING\r\nGET a\r\n*x\r\n')).toBe(
       '+PONG\r\n$-1\r\n-ERR Protocol error: invalid multibulk length\r\n',
     );

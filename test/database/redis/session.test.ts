@@ -1,4 +1,4 @@
-// What one client gets, from a store in memory. test/peers/redis compares the answers with Redis.
+// What one client gets, from a store in memory. test/peers/redis compares the responses with Redis.
 
 import { describe, expect, it, vi } from 'vitest';
 import { Gateway } from '../../../src/database/redis/session.ts';
@@ -103,7 +103,7 @@ describe('many keys', () => {
     expect(store.asked.at(-1)).toBe('put k4');
   });
 
-  it('a mistake is found before anything is written', async () => {
+  it('an error is found before anything is written', async () => {
     const { store, send } = open();
     const pairs = keysUpTo(200).map((key) => `${key} 1`);
     expect(await send(`mset ${pairs.join(' ')} k`)).toContain('wrong number of arguments');
@@ -194,7 +194,7 @@ describe('errors', () => {
     expect(await send('get a')).toMatch(text);
   });
 
-  it('a time limit of more than a year is refused', async () => {
+  it('a TTL of more than a year is refused', async () => {
     const { send } = open();
     const year = /^ERR invalid expire time in '.*' command: .* up to a year$/;
     expect(await send('set a 1 ex 63072000')).toMatch(year);
@@ -243,7 +243,7 @@ it('a value whose time has passed is deleted by the first command that reads it'
 });
 
 describe('scripts', () => {
-  it('may compute their keys, also by chance, and still take effect once', async () => {
+  it('may compute their keys, also at random, and still take effect once', async () => {
     const { store, gateway, send } = open();
     const messages: unknown[] = [];
     await clientOf(gateway, messages)('subscribe done');

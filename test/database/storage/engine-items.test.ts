@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type ItemRow, itemsInHand } from '../../../src/core/model/applied-state.ts';
+import { type ItemRow, inMemoryItems } from '../../../src/core/model/applied-state.ts';
 import { groupId, logIndex, logOrigin, term } from '../../../src/core/model/ids.ts';
 import { GroupDigest } from '../../../src/database/storage/block.ts';
 import {
@@ -80,7 +80,7 @@ describe('stored items', () => {
     fc.assert(
       fc.property(rowSet, fc.array(action, { maxLength: 30 }), (rows, actions) => {
         const { items, digest } = stored(rows);
-        const inMemory = itemsInHand(inKeyOrder(rows));
+        const inMemory = inMemoryItems(inKeyOrder(rows));
         const expected = digestOf(rows);
         for (const [what, number, other] of actions) {
           const name = number % 5 === 0 ? other : (rows[number % rows.length]?.key ?? other);

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import type { Effect } from '../../../src/database/faults/fault.ts';
-import { Picture } from '../../../src/database/timeline/cluster-state.ts';
+import { ClusterState } from '../../../src/database/timeline/cluster-state.ts';
 import {
   type FaultEvent,
   faultEvent,
@@ -11,19 +11,19 @@ import {
 } from '../../../src/database/timeline/event.ts';
 import {
   activityOf,
-  type Line,
-  Narrator,
+  EventFormatter,
+  type EventLine,
   sentenceOf,
 } from '../../../src/database/timeline/format-event.ts';
 
-function tell(...events: readonly TimelineEvent[]): readonly string[] {
-  const picture = new Picture();
-  const narrator = new Narrator();
-  const lines: Line[] = [];
+function sentences(...events: readonly TimelineEvent[]): readonly string[] {
+  const clusterState = new ClusterState();
+  const formatter = new EventFormatter();
+  const lines: EventLine[] = [];
   for (const event of events) {
-    const line = narrator.tell(event, picture);
+    const line = formatter.describe(event, clusterState);
     if (line !== null) lines.push(line);
-    picture.apply(event);
+    clusterState.apply(event);
   }
   return lines.map(({ text }) => text);
 }
@@ -49,7 +49,7 @@ const fault = (t: number, effect: Effect, phase: 'start' | 'end' = 'start'): Tim
 describe('sentences', () => {
   it('say why there is a new leader', () => {
     expect(
-      tell(
+      sentences(
         role(0, 'node1', { role: 'leader', term: 1 }),
         condition(1000, 'node1', 'killed'),
         role(2000, 'node2', { role: 'leader', term: 2 }),
@@ -76,7 +76,7 @@ describe('sentences', () => {
       belief: 'suspect',
     });
     expect(
-      tell(
+      sentences(
         condition(0, 'node2', 'up'),
         condition(1, 'node1', 'up'),
         role(2, 'node1', { role: 'leader', term: 1, group: 4 }),
@@ -95,7 +95,7 @@ describe('sentences', () => {
 
   it('keep the order in which nodes restart one after the other', () => {
     expect(
-      tell(
+      sentences(
         ...['node4', 'node3'].map((node) => condition(0, node, 'up')),
         condition(1000, 'node4', 'killed'),
         condition(1200, 'node4', 'up'),
@@ -113,7 +113,7 @@ describe('sentences', () => {
 
   it('do not join what happened before and after an election', () => {
     expect(
-      tell(
+      sentences(
         condition(1000, 'node1', 'killed'),
         role(1300, 'node2', { role: 'leader', term: 2 }),
         condition(1400, 'node2', 'killed'),
@@ -127,7 +127,7 @@ describe('sentences', () => {
     const links = { from: [node1], to: [node2], oneWay: false };
     const slow = { kind: 'slow', ...links, delayMs: 100, jitterMs: 0 } as const;
     expect(
-      tell(
+      sentences(
         fault(0, split),
         fault(1, split, 'end'),
         fault(2, slow),
@@ -150,12 +150,12 @@ describe('sentences', () => {
       node: node1,
       breaks: false,
     }) as FaultEvent;
-    expect(tell(old)).toEqual(['Fault: isolate node1']);
+    expect(sentences(old)).toEqual(['Fault: isolate node1']);
   });
 
   it('leave out frequent events', () => {
     const applied = { t: 0, kind: 'applied', node: 'node1', group: 1, index: 5 } as const;
-    expect(sentenceOf(applied, new Picture())).toBeNull();
+    expect(sentenceOf(applied, new ClusterState())).toBeNull();
   });
 });
 
@@ -164,9 +164,9 @@ it('activityOf says what was done with a key', () => {
   const facts = { t: 0, node: 'node1', what: 'put', keys } as const;
   const operation = { ...facts, kind: 'operation', client: 'c1', level: 'quorum', ms: 2 } as const;
   const failed = { ...operation, outcome: 'failed', why: 'overloaded', index: null } as const;
-  expect(activityOf(failed, new Picture())).toBe('c1: put x at quorum: failed, overloaded');
+  expect(activityOf(failed, new ClusterState())).toBe('c1: put x at quorum: failed, overloaded');
   const place = { group: 3, index: 7, term: 1, client: null, transaction: null } as const;
   const entry = { ...facts, kind: 'entry', ...place } as const;
-  expect(activityOf(entry, new Picture())).toBe('node1 logged put x: entry 7 of partition 3');
+  expect(activityOf(entry, new ClusterState())).toBe('node1 logged put x: entry 7 of partition 3');
   expect(activityOf(entry, { isPbft: true })).toBe('node1 has put x in batch 7');
 });

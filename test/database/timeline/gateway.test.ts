@@ -1,7 +1,7 @@
 // The Redis gateway in timelines: shown by itself, not as a node, and gone when it was stopped.
 
 import { expect, it } from 'vitest';
-import { eventsOfPicture, Picture } from '../../../src/database/timeline/cluster-state.ts';
+import { ClusterState, eventsOfState } from '../../../src/database/timeline/cluster-state.ts';
 import type { GatewayEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
 import { sentenceOf } from '../../../src/database/timeline/format-event.ts';
 import { paletteFor } from '../../../src/ui/terminal/text.ts';
@@ -16,17 +16,17 @@ const cluster: readonly TimelineEvent[] = [
   { t: 0, kind: 'condition', node: 'node1', condition: 'up' },
 ];
 
-const pictureOf = (...events: readonly TimelineEvent[]): Picture => {
-  const picture = new Picture();
-  for (const event of events) picture.apply(event);
-  return picture;
+const pictureOf = (...events: readonly TimelineEvent[]): ClusterState => {
+  const clusterState = new ClusterState();
+  for (const event of events) clusterState.apply(event);
+  return clusterState;
 };
 
-it('is part of the picture until it is stopped', () => {
+it('is part of the cluster state until it is stopped', () => {
   const paused = pictureOf(...cluster, gateway('up'), gateway('paused'));
   expect(paused.gateway).toEqual({ address, condition: 'paused' });
   expect(paused.sortedNodes.map(({ name }) => name)).toEqual(['node1']);
-  expect(pictureOf(...eventsOfPicture(paused)).gateway).toEqual(paused.gateway);
+  expect(pictureOf(...eventsOfState(paused)).gateway).toEqual(paused.gateway);
   paused.apply(gateway('stopped'));
   expect(paused.gateway).toBeNull();
   expect(paused.shows(gateway('stopped'))).toBe(true);

@@ -3,13 +3,13 @@
 import { beforeAll, expect, it } from 'vitest';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
 import { pbftBounds } from '../../../src/core/pbft/contract.ts';
-import { Picture } from '../../../src/database/timeline/cluster-state.ts';
+import { ClusterState } from '../../../src/database/timeline/cluster-state.ts';
 import type { EntryEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
 import { explainElection } from '../../../src/database/timeline/explain/election.ts';
 import { explainKey } from '../../../src/database/timeline/explain/explain.ts';
-import { Narrator } from '../../../src/database/timeline/format-event.ts';
+import { EventFormatter } from '../../../src/database/timeline/format-event.ts';
 import { TimelineObserver } from '../../../src/simulation/cluster/observers/timeline.ts';
-import { drawAnyPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generateAnyPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
 /** Nodes have executed all writes that are older than this. */
@@ -19,7 +19,7 @@ let events: readonly TimelineEvent[];
 
 beforeAll(async () => {
   const plan = {
-    ...drawAnyPlan('told', { consensus: 'pbft', nodes: 4, ticks: 1500 }),
+    ...generateAnyPlan('told', { consensus: 'pbft', nodes: 4, ticks: 1500 }),
     pbft: pbftBounds,
     limits: {},
     network: { delayMin: 1, delayMax: 2, loss: 0, dup: 0, reorder: 0 },
@@ -35,10 +35,14 @@ beforeAll(async () => {
 });
 
 it('names the next primary, and why there is one', () => {
-  const [picture, narrator, lines] = [new Picture(), new Narrator(), [] as (string | undefined)[]];
+  const [clusterState, formatter, lines] = [
+    new ClusterState(),
+    new EventFormatter(),
+    [] as (string | undefined)[],
+  ];
   for (const event of events) {
-    lines.push(narrator.tell(event, picture)?.text);
-    picture.apply(event);
+    lines.push(formatter.describe(event, clusterState)?.text);
+    clusterState.apply(event);
   }
   expect(lines).toContain('node1 is the primary in view 0');
   expect(lines).toContain('node2 is the primary in view 1, because node1 was killed');

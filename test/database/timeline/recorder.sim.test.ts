@@ -1,7 +1,7 @@
 // The recorder, fed by the nodes of a simulated cluster with faults.
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { pictureAt } from '../../../src/database/timeline/cluster-state.ts';
+import { clusterStateAt } from '../../../src/database/timeline/cluster-state.ts';
 import {
   formatEvents,
   parseEvents,
@@ -9,10 +9,10 @@ import {
 } from '../../../src/database/timeline/event.ts';
 import type { MachineView, Observer } from '../../../src/simulation/cluster/observers/observers.ts';
 import { TimelineObserver } from '../../../src/simulation/cluster/observers/timeline.ts';
-import { drawPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
-const plan = drawPlan('7', { members: 'fixed', ticks: 1500 });
+const plan = generatePlan('7', { members: 'fixed', ticks: 1500 });
 
 /** Keeps the machines, to compare them with the timeline at the end. */
 class Machines implements Observer {
@@ -43,16 +43,16 @@ describe('the timeline of a simulated run', () => {
   });
 
   it('ends with the roles, terms and leaders that the nodes have', () => {
-    const picture = pictureAt(events, Number.POSITIVE_INFINITY);
+    const clusterState = clusterStateAt(events, Number.POSITIVE_INFINITY);
     expect(machines.byName.size).toBe(plan.nodes);
     for (const [name, { node }] of machines.byName) {
-      for (const [group, replica] of picture.nodes.get(name)?.replicas ?? []) {
+      for (const [group, replica] of clusterState.nodes.get(name)?.replicas ?? []) {
         const raft = node?.replica(group as never)?.raft;
         const { role, term, leader } = raft ?? {};
         expect({ role, term, leader }).toEqual(replica);
       }
       // A node whose disk is damaged does not run.
-      expect(picture.nodes.get(name)?.replicas.size === 0).toBe(node === null);
+      expect(clusterState.nodes.get(name)?.replicas.size === 0).toBe(node === null);
     }
   });
 

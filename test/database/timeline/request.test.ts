@@ -30,10 +30,10 @@ const messages = [
 const pathIn = (events: readonly MessageEvent[]) =>
   explainRequest({ client: 'c1', from: 10, until: 20 }, events).steps.map(({ text }) => text);
 
-it('shows the messages that follow from the request and lead to its answer', () => {
+it('shows the messages that follow from the request and lead to its response', () => {
   expect(pathIn(messages)).toEqual(['write', 'append', 'stored', 'write_ok']);
 });
 
-it('shows what the node has sent if there is no answer', () => {
+it('shows what the node has sent if there is no response', () => {
   expect(pathIn(messages.slice(0, 6))).toEqual(['write', 'append', 'lost: lost', 'too-late']);
 });

@@ -23,7 +23,7 @@ export interface TransportHarness {
   /** Creates a transport for a second process of `self`, with the same keys and another address. */
   openRival(self: NodeId): Transport;
   client(node: NodeId, onFrame: (frame: Uint8Array) => void): ContractClient;
-  /** Continues all work until the condition is true. Fails after a time limit. */
+  /** Continues all work until the condition is true. Fails after a timeout. */
   until(condition: () => boolean): Promise<void>;
   close(): Promise<void>;
 }

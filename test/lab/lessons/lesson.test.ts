@@ -1,4 +1,4 @@
-// Tests the files of lessons: which choice is right, and what a file with a mistake is told.
+// Tests the files of lessons: which choice is right, and what a file with an error is told.
 
 import { expect, it } from 'vitest';
 import { templateNames } from '../../../src/foundation/package.ts';

@@ -11,9 +11,9 @@ import { type Script, simulateScript } from '../../../src/simulation/cluster/sim
 async function take(lesson: Lesson, seed: string, answers: readonly number[], answered = 0) {
   const passages: Passage[] = [];
   let missing: string | null = null;
-  const play: Script['play'] = async (stage, tell) => {
-    const names = await teach(lesson, stage, scriptedLearner(tell, answers), answered);
-    missing = await missingOfTask(lesson, stage, names);
+  const play: Script['play'] = async (system, emit) => {
+    const names = await teach(lesson, system, scriptedLearner(emit, answers), answered);
+    missing = await missingOfTask(lesson, system, names);
   };
   const { failure } = await simulateScript({ ...lesson, play }, seed, (each) => {
     passages.push(each);

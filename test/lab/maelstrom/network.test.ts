@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import type { NetworkEffect } from '../../../src/database/faults/fault.ts';
-import { type Latency, type Parcel, Switchboard } from '../../../src/lab/maelstrom/network.ts';
+import { type Envelope, type Latency, Network } from '../../../src/lab/maelstrom/network.ts';
 import { nodeNames } from '../../../src/lab/maelstrom/program-system.ts';
 import { messageOf } from '../../../src/lab/maelstrom/protocol.ts';
 import { ManualTimer } from '../../database/faults/test-network.ts';
@@ -18,13 +18,13 @@ function network(
   distribution: Latency['distribution'] = 'constant',
 ) {
   const timer = new ManualTimer();
-  const [delays, numbers, lost]: [number[], unknown[], Parcel[]] = [[], [], []];
-  const deliver = ({ sentAt, message }: Parcel): void => {
+  const [delays, numbers, lost]: [number[], unknown[], Envelope[]] = [[], [], []];
+  const deliver = ({ sentAt, message }: Envelope): void => {
     delays.push(timer.monotonicMs() - sentAt);
     numbers.push(message.body.number);
   };
   const latency = { meanMs, distribution };
-  const board = new Switchboard({
+  const board = new Network({
     nodes,
     latency,
     timer,

@@ -3,13 +3,13 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { type Message, messageOf, parseMessage } from '../../../src/lab/maelstrom/protocol.ts';
-import { newStores, type Store } from '../../../src/lab/maelstrom/services.ts';
+import { createServices, type Service } from '../../../src/lab/maelstrom/services.ts';
 
-const open = (name: string) => newStores(seededRandom(1)).get(name) as Store;
+const open = (name: string) => createServices(seededRandom(1)).get(name) as Service;
 const numbers = Array.from({ length: 200 }, (_, at) => at + 1);
 
 /** What a node reads after each write of n1. */
-function readsOf(store: Store, reader: string): number[] {
+function readsOf(store: Service, reader: string): number[] {
   return numbers.map((value) => {
     store({ type: 'write', key: 'k', value }, 'n1');
     return Number(store({ type: 'read', key: 'k' }, reader).value ?? 0);
@@ -63,7 +63,7 @@ it('seq-kv may confirm an old value to a cas that changes nothing, but never ove
 
 it('lww-kv creates a key by cas, except as in Maelstrom', () => {
   const cas = { type: 'cas', key: 1, from: 0, to: 1, create_if_not_exists: true };
-  const strict = newStores(seededRandom(1), { isMaelstrom: true }).get('lww-kv') as Store;
+  const strict = createServices(seededRandom(1), { isMaelstrom: true }).get('lww-kv') as Service;
   expect([open('lww-kv')(cas, 'n1').type, strict(cas, 'n1').code]).toEqual(['cas_ok', 20]);
 });
 

@@ -6,12 +6,12 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import { undisturbed } from '../../../src/database/faults/links.ts';
+import { healthyLink } from '../../../src/database/faults/links.ts';
 import {
   loopback,
   Relay,
+  type StreamFaults,
   socketOptions,
-  type Treatment,
 } from '../../../src/lab/proxy/tcp-relay.ts';
 import { eventually } from '../../commands/lab.ts';
 
@@ -55,8 +55,8 @@ async function open(losses: boolean[] = []) {
   const relay = new Relay(inlet, back.port, { clock, random }, () => {
     state.isOver = true;
   });
-  const treat = (forth: Partial<Treatment> = {}) =>
-    relay.treat({ forth: { ...undisturbed, ...forth }, back: undisturbed });
+  const treat = (forth: Partial<StreamFaults> = {}) =>
+    relay.treat({ forth: { ...healthyLink, ...forth }, back: healthyLink });
   treat();
   const server = await back.accepted;
   for (const socket of [client, server]) socket.on('error', () => undefined);
@@ -67,7 +67,7 @@ async function open(losses: boolean[] = []) {
   return { client, server, inlet, clock, treat, state };
 }
 
-test('a client that has closed its half still gets the answer', async () => {
+test('a client that has closed its half still gets the response', async () => {
   const { client, server, state } = await open();
   client.end('question');
   await once(server.resume(), 'end');
@@ -94,9 +94,9 @@ test.each([
   ['a delay', { delayMs: 100 }, [], 100],
   ['one loss', { loss: 0.5 }, [true], 200],
   ['three losses', { loss: 0.5 }, [true, true, true], 1400],
-])('bytes are late after %s', async (_, treatment, losses, lateMs) => {
+])('bytes are late after %s', async (_, streamFaults, losses, lateMs) => {
   const { client, server, clock, treat } = await open(losses);
-  treat(treatment);
+  treat(streamFaults);
   client.write('x');
   expect(await clock.fire()).toBe(lateMs);
   expect(String(await once(server, 'data'))).toBe('x');

@@ -1,4 +1,4 @@
-// What clients of the library and of Redis experience when their connections are disturbed.
+// What clients of the library and of Redis experience when their connections have faults.
 
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
@@ -27,7 +27,7 @@ const dsys = (line: string) =>
   });
 
 describe('a rule', () => {
-  test('loses only the answer that it means, although the library asks again', async () => {
+  test('loses only the response that it means, although the library asks again', async () => {
     const db = await cluster.connect();
     const lost = await cluster.loseAnswer({ operation: 'put', key: 'order:*' });
     await db.incr('order:count');
@@ -140,7 +140,7 @@ describe('the Redis gateway', () => {
     expect(await valueOfKey('ignored')).toBeNull();
   });
 
-  test('holds an answer back, but not beyond the fault', async () => {
+  test('holds a response back, but not beyond the fault', async () => {
     await cluster.clients('slow', 'redis', { delayMs: 3_600_000 });
     using client = new RawClient(port);
     const answer = client.call('incr slow');

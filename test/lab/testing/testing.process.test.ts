@@ -13,7 +13,7 @@ const nodesIn = (home: string): number =>
   runningPrograms().filter(({ command }) => command.includes(`node.cjs --home ${home}/`)).length;
 
 describe('a cluster in a test', () => {
-  it('can be broken, healed, judged and emptied', async () => {
+  it('can be broken, healed, checked and emptied', async () => {
     await using cluster = await startCluster();
     expect(cluster.nodes).toEqual(['node1', 'node2', 'node3']);
     const db = await cluster.connect();

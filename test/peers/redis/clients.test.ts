@@ -1,4 +1,4 @@
-// The same programs on dsys and on Redis, with two widespread clients: every answer must be equal.
+// The same programs on dsys and on Redis, with two widespread clients: every response must be equal.
 // Needs `redis-server` and `redis-benchmark` on PATH.
 
 import { connect } from 'node:net';
@@ -13,7 +13,7 @@ const ports = useServers();
 const urlOf = (port: number): string => `redis://127.0.0.1:${port}`;
 
 interface Client {
-  /** Any command by its words. An error is an answer, too. */
+  /** Any command by its words. An error is a response, too. */
   call(name: string, ...args: string[]): Promise<unknown>;
   /** What an application writes with the methods of its library. */
   program(): Promise<unknown>;

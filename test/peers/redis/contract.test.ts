@@ -1,5 +1,5 @@
 // The same commands on dsys and on Redis 7.0: every reply must have the same bytes, in RESP2 and RESP3.
-// FAST_CHECK_SEED=N draws other random commands.
+// FAST_CHECK_SEED=N generates other random commands.
 
 import { describe, expect, test, vi } from 'vitest';
 import { commands } from '../../../src/database/redis/commands/commands.ts';

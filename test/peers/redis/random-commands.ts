@@ -1,4 +1,4 @@
-// Draws commands from a grammar. A few of them get a wrong word, or a key of another type.
+// Generates commands from a grammar. A few of them get a wrong word, or a key of another type.
 
 import fc from 'fast-check';
 

@@ -1,4 +1,4 @@
-// The rules of jumps of time, on simulated clusters under faults. Each rule has a planted bug that breaks it.
+// The rules of jumps of time, on simulated clusters under faults. Each rule has a mutant that breaks it.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -105,7 +105,7 @@ describe.each([
     expect((await simulate({ out, faults, seeds: 40 }, program)).undecided).toBeLessThan(10);
   });
 
-  test('is broken by a planted bug', async () => {
+  test('is broken by a mutant', async () => {
     plant();
     await expect(simulate({ out, faults }, program)).rejects.toThrow(symptom);
   });

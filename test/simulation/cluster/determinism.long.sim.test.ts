@@ -5,13 +5,13 @@ import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { memberNames } from '../../../src/simulation/cluster/machines/initial-cluster.ts';
 import { Fingerprint } from '../../../src/simulation/cluster/observers/trace.ts';
-import { drawFaults } from '../../../src/simulation/cluster/plans/generate-faults.ts';
-import { drawPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generateFaults } from '../../../src/simulation/cluster/plans/generate-faults.ts';
+import { generatePlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
 async function traceOf(seed: string, nodes: number) {
   const lines: string[] = [];
-  const plan = drawPlan(seed, { nodes, ticks: 800 });
+  const plan = generatePlan(seed, { nodes, ticks: 800 });
   const outcome = await simulate(plan, { trace: (line) => lines.push(line) });
   return { lines, outcome };
 }
@@ -31,13 +31,13 @@ describe('The same plan', () => {
   });
 
   test('has the same hash with and without a trace', async () => {
-    const plan = drawPlan('unread', { nodes: 3, ticks: 300 });
+    const plan = generatePlan('unread', { nodes: 3, ticks: 300 });
     const [read, unread] = [await simulate(plan, { trace: () => undefined }), await simulate(plan)];
     expect(unread.traceHash).toBe(read.traceHash);
   });
 
   test('can be stored as JSON', async () => {
-    const plan = drawPlan('json', { nodes: 3, ticks: 300 });
+    const plan = generatePlan('json', { nodes: 3, ticks: 300 });
     const again = JSON.parse(JSON.stringify(plan));
     expect(again).toEqual(plan);
     expect((await simulate(again)).traceHash).toBe((await simulate(plan)).traceHash);
@@ -51,7 +51,7 @@ describe('Another seed', () => {
   });
 });
 
-describe('An additional draw', () => {
+describe('An additional random number', () => {
   const draw = {
     random: seededRandom('streams'),
     members: memberNames(3),
@@ -60,21 +60,21 @@ describe('An additional draw', () => {
   };
 
   test('of another kind of fault does not change the others', () => {
-    const few = drawFaults(draw, { kill: 10, pause: 20 });
-    const more = drawFaults(draw, { kill: 10, pause: 20, slow: 30, skew: 5 });
+    const few = generateFaults(draw, { kill: 10, pause: 20 });
+    const more = generateFaults(draw, { kill: 10, pause: 20, slow: 30, skew: 5 });
     expect(few.length).toBeGreaterThan(5);
     expect(more.length).toBeGreaterThan(few.length);
     expect(more.filter(({ fault: { kind } }) => kind === 'kill' || kind === 'pause')).toEqual(few);
   });
 
   test('of a longer run only adds faults at the end', () => {
-    const short = drawFaults(draw, { kill: 10, pause: 20 });
-    const long = drawFaults({ ...draw, ticks: 9000 }, { kill: 10, pause: 20 });
+    const short = generateFaults(draw, { kill: 10, pause: 20 });
+    const long = generateFaults({ ...draw, ticks: 9000 }, { kill: 10, pause: 20 });
     expect(long.filter(({ fault }) => fault.at < draw.ticks)).toEqual(short);
   });
 
   test('of another cluster size does not change limits, network and disks', () => {
-    const [three, five] = [drawPlan('size', { nodes: 3 }), drawPlan('size', { nodes: 5 })];
+    const [three, five] = [generatePlan('size', { nodes: 3 }), generatePlan('size', { nodes: 5 })];
     expect(five.limits).toEqual(three.limits);
     expect(five.network).toEqual(three.network);
     expect(five.disk).toEqual(three.disk);

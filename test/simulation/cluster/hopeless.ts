@@ -2,14 +2,14 @@
 // never complete.
 
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
-import { drawPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import type {
   Plan,
-  PlannedFault,
   PlannedOperation,
+  ScheduledFault,
 } from '../../../src/simulation/cluster/plans/plan.ts';
 
-const wipe = (id: number, at: number): PlannedFault => ({
+const wipe = (id: number, at: number): ScheduledFault => ({
   id,
   turn: 0,
   fault: { kind: 'wipe', node: nodeId(`node${id}`), at: tick(at), for: 20 },
@@ -28,7 +28,7 @@ const write = (id: number, at: number): PlannedOperation => ({
 });
 
 export const hopeless: Plan = {
-  ...drawPlan('hopeless', { nodes: 3, ticks: 300 }),
+  ...generatePlan('hopeless', { nodes: 3, ticks: 300 }),
   partitions: 2,
   limits: {},
   network: { delayMin: 0, delayMax: 1, loss: 0, dup: 0, reorder: 0 },

@@ -11,8 +11,8 @@ import {
 } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import type {
   Plan,
-  PlannedFault,
   PlannedOperation,
+  ScheduledFault,
 } from '../../../src/simulation/cluster/plans/plan.ts';
 
 export const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
@@ -35,7 +35,7 @@ export function planWith(faults: readonly Fault[], changes: Partial<Plan> = {}):
     pace: { lazy: 0 },
     clocks: smallClockErrors,
     mix: {},
-    faults: faults.map((fault, at): PlannedFault => ({ id: at + 1, turn: 0, fault })),
+    faults: faults.map((fault, at): ScheduledFault => ({ id: at + 1, turn: 0, fault })),
     operations: writes(600),
     ...changes,
   };
@@ -78,7 +78,7 @@ export class Diary implements Observer {
   onDrop({ name }: MachineView, reason: string): void {
     this.#note(`${name} drops: ${reason}`);
   }
-  onFault(_: PlannedFault, phase: string): void {
+  onFault(_: ScheduledFault, phase: string): void {
     this.#note(`fault ${phase}`);
   }
   onInput({ name: to }: MachineView, input: Input): void {

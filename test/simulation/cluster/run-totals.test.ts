@@ -2,12 +2,12 @@
 
 import { describe, expect, it } from 'vitest';
 import { expectedCoverage } from '../../../src/simulation/cluster/observers/coverage.ts';
-import { drawPlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
 import {
-  holesIn,
   type RunReport,
   summaryOf,
   totalsOf,
+  uncoveredEvents,
 } from '../../../src/simulation/cluster/run-totals.ts';
 
 const report = (seed: string, changes: Partial<RunReport> = {}): RunReport => ({
@@ -30,8 +30,10 @@ describe('the totals of runs', () => {
   it('include expected events that never happened', () => {
     const { coverage } = totalsOf([report('1')]);
     expect(Object.keys(coverage)).toEqual(expect.arrayContaining([...expectedCoverage]));
-    expect(holesIn(coverage)).toEqual(expectedCoverage.filter((name) => name !== 'fault kill'));
-    expect(holesIn(coverage)).not.toContain('drop malformed');
+    expect(uncoveredEvents(coverage)).toEqual(
+      expectedCoverage.filter((name) => name !== 'fault kill'),
+    );
+    expect(uncoveredEvents(coverage)).not.toContain('drop malformed');
   });
 
   it('have the hash of a single run, or one over all runs in order', () => {
@@ -52,7 +54,7 @@ describe('the totals of runs', () => {
 
 describe('the summary of a plan', () => {
   it('has the number of faults of each kind and of clients', () => {
-    const plan = drawPlan('summary', { nodes: 5, ticks: 2000 });
+    const plan = generatePlan('summary', { nodes: 5, ticks: 2000 });
     const { faults, operations, clients } = summaryOf(plan);
     expect(Object.keys(faults)).toEqual(expect.arrayContaining(Object.keys(plan.mix)));
     expect(Object.values(faults).reduce((sum, times) => sum + times, 0)).toBe(plan.faults.length);

@@ -11,7 +11,10 @@ import type {
   ReplicaView,
 } from '../../../src/simulation/cluster/invariants/observations.ts';
 import { Observations } from '../../../src/simulation/cluster/invariants/observations.ts';
-import type { End, MachineView } from '../../../src/simulation/cluster/observers/observers.ts';
+import type {
+  EndReason,
+  MachineView,
+} from '../../../src/simulation/cluster/observers/observers.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
@@ -80,7 +83,7 @@ class Steps implements Invariant {
     this.#note('replica dropped', group);
   }
 
-  onEnd(_machine: MachineView, how: End): void {
+  onEnd(_machine: MachineView, how: EndReason): void {
     if (how === 'removed') this.#note('told of its removal');
   }
 

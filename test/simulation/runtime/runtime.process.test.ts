@@ -1,4 +1,4 @@
-// What a guest sees of time and chance, and what it is refused. The timers in this file are simulated.
+// What a guest sees of time and randomness, and what it is refused. The timers in this file are simulated.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { execSync } from 'node:child_process';
@@ -14,23 +14,23 @@ import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { setTimeout as realTimeout } from '../../../src/foundation/real-time.ts';
 import { Guest } from '../../../src/simulation/runtime/guest.ts';
-import { inSandbox } from '../../../src/simulation/runtime/runtime.ts';
-import { Agenda } from '../../../src/simulation/runtime/scheduler.ts';
+import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
+import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 
-function run(program: (guest: Guest, agenda: Agenda) => unknown, seed = 1): Promise<unknown> {
-  const agenda = new Agenda();
+function run(program: (guest: Guest, scheduler: Scheduler) => unknown, seed = 1): Promise<unknown> {
+  const scheduler = new Scheduler();
   const over = new Promise((resolve, reject) => {
     const guest = new Guest({
-      agenda,
+      scheduler,
       random: seededRandom(seed),
-      wallMs: () => 5000 + agenda.nowMs,
+      wallMs: () => 5000 + scheduler.nowMs,
       log: resolve,
       onError: reject,
       onRefusal: reject,
     });
-    guest.after(0, () => void Promise.resolve(program(guest, agenda)).then(resolve));
+    guest.after(0, () => void Promise.resolve(program(guest, scheduler)).then(resolve));
   });
-  return inSandbox(() => agenda.run(over));
+  return inRuntime(() => scheduler.run(over));
 }
 
 test('callbacks come in the order of Node.js, and can be cleared and refreshed', async () => {
@@ -104,9 +104,9 @@ test.each([
 });
 
 test('a paused guest gets its timers late', async () => {
-  const woke = run(async (guest, agenda) => {
+  const woke = run(async (guest, scheduler) => {
     guest.pause();
-    agenda.after(500, () => guest.resume());
+    scheduler.after(500, () => guest.resume());
     await sleep(1);
     return performance.now();
   });

@@ -72,12 +72,12 @@ describe('the model of a history', () => {
 
   it('never finds an order in real time valid if the history has no calls', () => {
     const returns = '[{:type :ok, :value [[:append :x 1]]} {:type :ok, :value [[:r :x [1]]]}]';
-    const judged = (isolation?: string): unknown => {
+    const checkedRun = (isolation?: string): unknown => {
       const options = isolation === undefined ? {} : { isolation };
       const result = checkText(returns, { ...options, budget: stepBudget(100) });
       return 'verdict' in result ? [result.model, result.verdict] : result;
     };
-    expect(judged()).toEqual(['serializable', 'valid']);
-    expect(judged('strict-serializable')).toEqual(['strict-serializable', 'unknown']);
+    expect(checkedRun()).toEqual(['serializable', 'valid']);
+    expect(checkedRun('strict-serializable')).toEqual(['strict-serializable', 'unknown']);
   });
 });

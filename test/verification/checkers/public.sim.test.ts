@@ -47,7 +47,7 @@ describe.skipIf(!hasExternalData)('public files (skipped without external test d
     expect(why).toMatch(/cannot be judged: 2 was written to key x twice/);
   });
 
-  it('an answer that does not fit the call is refused', async () => {
+  it('a response that does not fit the call is refused', async () => {
     const { error } = await check(path('own/txn-read-answered-as-append.edn'));
     expect(error?.message).toMatch(/line 3: expected an answer to \["r","a",null\]/);
   });

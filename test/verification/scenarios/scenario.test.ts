@@ -2,17 +2,17 @@
 // outcome in the simulator.
 
 import { describe, expect, it } from 'vitest';
-import type { Tell } from '../../../src/database/timeline/passage.ts';
+import type { PassageListener } from '../../../src/database/timeline/passage.ts';
 import { readTemplate, templateNames } from '../../../src/foundation/package.ts';
 import { scriptOf, simulateScript } from '../../../src/simulation/cluster/simulated-system.ts';
 import { playScenario } from '../../../src/verification/scenarios/player.ts';
 import { parseScenario, type Scenario } from '../../../src/verification/scenarios/scenario.ts';
-import type { Stage } from '../../../src/verification/system-under-test.ts';
+import type { StoreUnderTest } from '../../../src/verification/system-under-test.ts';
 import { hasExternalData, readExternal } from '../../external-data.ts';
 
 const noStep = () => undefined;
-const simulateScenario = (scenario: Scenario, seed: string, tell: Tell) =>
-  simulateScript(scriptOf(scenario), seed, tell);
+const simulateScenario = (scenario: Scenario, seed: string, emit: PassageListener) =>
+  simulateScript(scriptOf(scenario), seed, emit);
 
 async function refusal(text: string): Promise<{ message: string; hint: string }> {
   return parseScenario(text, 'mine.yaml').then(
@@ -101,8 +101,8 @@ describe.each(templateNames('scenario'))('the scenario %s', (name) => {
 
 it('a scenario for another consensus algorithm says how to create its cluster', async () => {
   const scenario = await parseScenario('consensus: pbft\nsteps:\n  - heal:\n', 'mine.yaml');
-  const stage = { consensus: 'raft', nodes: ['node1'] } as unknown as Stage;
-  await expect(playScenario(scenario, stage, () => undefined)).rejects.toMatchObject({
+  const system = { consensus: 'raft', nodes: ['node1'] } as unknown as StoreUnderTest;
+  await expect(playScenario(scenario, system, () => undefined)).rejects.toMatchObject({
     code: 'unsupported',
     hint: expect.stringContaining('--consensus pbft --nodes 4'),
   });

@@ -1,13 +1,13 @@
-// The workloads of `dsys workload` on a simulated stage: with random faults of all kinds their histories are
-// valid, and when a node lies, the checker finds it.
+// The workloads of `dsys workload` on a simulated system under test: with random faults of all kinds
+// their histories are valid, and when a node lies, the checker finds it.
 
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import { onSimulatedStage, planOf } from '../../../src/simulation/cluster/simulated-system.ts';
+import { onSimulatedSystem, planOf } from '../../../src/simulation/cluster/simulated-system.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import { formatHistory } from '../../../src/verification/checkers/history/write-history.ts';
-import { disturbances } from '../../../src/verification/faults/generate-faults.ts';
-import type { Stage } from '../../../src/verification/system-under-test.ts';
+import { randomFaultKinds } from '../../../src/verification/faults/generate-faults.ts';
+import type { StoreUnderTest } from '../../../src/verification/system-under-test.ts';
 import { Recorder } from '../../../src/verification/workloads/recorder.ts';
 import {
   connectClients,
@@ -27,22 +27,22 @@ const plan: WorkloadPlan = {
 async function verdictOf(
   name: WorkloadName,
   changes: Partial<WorkloadPlan>,
-  prepare: (stage: Stage) => Promise<unknown> = async () => undefined,
+  prepare: (system: StoreUnderTest) => Promise<unknown> = async () => undefined,
 ) {
   const workload = workloadNamed(name, 'run/');
   let text = '';
   let faults: Readonly<Record<string, number>> = {};
-  const outcome = await onSimulatedStage(planOf(size, '1'), async (stage) => {
-    const recorder = new Recorder(() => stage.nowMs() * 1000);
+  const outcome = await onSimulatedSystem(planOf(size, '1'), async (system) => {
+    const recorder = new Recorder(() => system.nowMs() * 1000);
     const wanted = { ...plan, ...changes };
-    const clients = await connectClients(stage, wanted, recorder);
-    await workload.setUp?.(stage.db);
-    await prepare(stage);
+    const clients = await connectClients(system, wanted, recorder);
+    await workload.setUp?.(system.db);
+    await prepare(system);
     const { signal } = new AbortController();
-    const played = await playWorkload({ stage, workload, clients, plan: wanted, signal });
+    const played = await playWorkload({ system, workload, clients, plan: wanted, signal });
     faults = played.faults.effective;
-    await stage.heal();
-    await stage.act('start', 'all');
+    await system.heal();
+    await system.act('start', 'all');
     if (clients[0] !== undefined) await workload.finish?.(clients[0]);
     text = formatHistory(workload.format, recorder.operations, []);
   });
@@ -51,15 +51,15 @@ async function verdictOf(
 }
 
 it.each(workloadNames)('%s is valid with random faults', async (name) => {
-  const result = await verdictOf(name, { faults: disturbances });
+  const result = await verdictOf(name, { faults: randomFaultKinds });
   expect(result).toMatchObject({ verdict: 'valid' });
   expect(Object.keys(result.faults).length).toBeGreaterThan(3);
 });
 
 it('register is invalid when a node lies', async () => {
   const lie = { kind: 'corrupt', how: 'wrong-value' } as const;
-  const result = await verdictOf('register', {}, async (stage) => {
-    for (const node of stage.nodes) await stage.disturb({ ...lie, node: nodeId(node) });
+  const result = await verdictOf('register', {}, async (system) => {
+    for (const node of system.nodes) await system.inject({ ...lie, node: nodeId(node) });
   });
   expect(result).toMatchObject({ verdict: 'invalid' });
 });

@@ -33,7 +33,7 @@ export interface CallOptions {
 }
 
 /** What an operation needs from the nodes. */
-export type Asked = Pick<CallOptions, 'operation'> & Partial<Omit<CallOptions, 'operation'>>;
+export type CallRequest = Pick<CallOptions, 'operation'> & Partial<Omit<CallOptions, 'operation'>>;
 
 /** What executes the operations of a client: the nodes of dsys (dispatcher.ts), or another database. */
 export interface Engine {
@@ -42,7 +42,7 @@ export interface Engine {
   /** The members, as far as they are known. */
   readonly nodes: readonly NodeId[];
   /** Throws `unsupported` for what these nodes can never do. Absent: `submit` finds out. */
-  readonly assertSupported?: (asked: Asked) => void;
+  readonly assertSupported?: (asked: CallRequest) => void;
   /** false: a transaction cannot wait for its turn with a key (transaction-retries.ts). */
   readonly hasTurns?: boolean;
   submit(options: CallOptions): Promise<Success>;
@@ -77,7 +77,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   session: SessionRef | null;
   /** null while the call waits for a node or for its next attempt. */
   attempt: Attempt | null;
-  /** Attempts at nodes that became silent. An answer to one of them still counts. */
+  /** Attempts at nodes that became silent. A response to one of them still counts. */
   readonly earlier: Attempt[];
   unresolved: number;
   /** Number of attempts; each starts at another node of the list. */
@@ -87,7 +87,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   pauses: number;
   /** Earliest time of the next attempt. */
   retryAt: number;
-  /** Since when every answer was that too few replicas are reachable. */
+  /** Since when every response was that too few replicas are reachable. */
   lackingReplicasSince: number | null;
   /** Since when no node that could answer has been reachable. */
   withoutNodeSince: number | null;
@@ -98,12 +98,12 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
 }
 
 /** Writes have a session, which prevents a second execution. */
-export function isWrite({ operation }: Asked): boolean {
+export function isWrite({ operation }: CallRequest): boolean {
   return isOf(operation, 'write', 'transaction');
 }
 
 /** Does the node wait for an event before it answers? */
-export function isPatient({ operation }: Asked): boolean {
+export function isLongRunning({ operation }: CallRequest): boolean {
   switch (operation.kind) {
     case 'watch':
     case 'observe':
@@ -118,12 +118,12 @@ export function isPatient({ operation }: Asked): boolean {
 }
 
 /** Changes of the cluster are idempotent. */
-export function isAdministration({ operation }: Asked): boolean {
+export function isAdministration({ operation }: CallRequest): boolean {
   return isOf(operation, 'administration');
 }
 
-/** An attempt without an answer may have changed something, which the caller must be told. */
-export function isChange({ operation }: Asked): boolean {
+/** An attempt without a response may have changed something, which the caller must be told. */
+export function isChange({ operation }: CallRequest): boolean {
   if (operation.kind === 'transact')
     return operation.parts.some(({ part }) => part.writes.length > 0);
   return isWrite({ operation }) || isAdministration({ operation });

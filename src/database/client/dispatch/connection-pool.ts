@@ -113,7 +113,7 @@ export class ConnectionPool {
     return waitedMs > silenceMsMax + connection.bytesInFlight / bytesPerMs ? 'slow' : 'up';
   }
 
-  /** Nodes that owe an answer and send nothing. */
+  /** Nodes that owe a response and send nothing. */
   slowNodes(): ReadonlySet<NodeId> {
     const nodes = [...this.#connections.keys()];
     return new Set(nodes.filter((node) => this.reachabilityOf(node) === 'slow'));
@@ -202,7 +202,7 @@ export interface DiscoveryOptions {
  *   a refusal names an unreachable leader  the members, from the node that refused
  *   no known node can be reached           cluster.json, because all known nodes may have left
  *
- * The control group decides who is a member. Its answers carry an index, and older ones are
+ * The control group decides who is a member. Its responses carry an index, and older ones are
  * ignored.
  */
 export class Discovery {
@@ -210,7 +210,7 @@ export class Discovery {
   readonly #askedForTopology = new Set<NodeId>();
   readonly #askedForMembers = new Set<NodeId | null>();
   #refreshedAt: number;
-  /** When the last question about the members was over, also without an answer. */
+  /** When the last question about the members was over, also without a response. */
   #askedAt = Number.NEGATIVE_INFINITY;
   #rereadAt = Number.NEGATIVE_INFINITY;
 
@@ -265,7 +265,7 @@ export class Discovery {
       await this.#askForMembers(null, timeoutMs);
   }
 
-  /** From every answer that has them, also to queries of the caller. */
+  /** From every response that has them, also to queries of the caller. */
   learnMembers({ index, row }: ControlState): void {
     const { platform, pool, routing, onMembersChanged } = this.#options;
     this.#refreshedAt = platform.nowMs();
@@ -300,7 +300,7 @@ export class Discovery {
     await this.#ask({ kind: 'control' }, node, timeoutMs);
   }
 
-  /** null when there was no answer. */
+  /** null when there was no response. */
   #ask(operation: NodeQuery, via: NodeId | null, timeoutMs: number): Promise<Success | null> {
     const group = operation.kind === 'control' ? controlGroup : null;
     const options = { operation, consistency: 'one', group, via, timeoutMs } as const;

@@ -18,7 +18,7 @@ import {
   type CallOptions,
   type Engine,
   isChange,
-  isPatient,
+  isLongRunning,
   isRepeatable,
   isWrite,
   mayHaveEffect,
@@ -37,12 +37,12 @@ import {
   callsMax,
   closed,
   expired,
-  noNodeAnswers,
+  noNodeResponds,
   outcomeUnknown,
   tooManyCalls,
 } from './failures.ts';
 import { isPermanent, type Session } from './node-connection.ts';
-import { failoverMs, leaderNamedBy, reactTo } from './retry-policy.ts';
+import { decideRetry, failoverMs, leaderNamedBy } from './retry-policy.ts';
 import type { RoutingTable } from './routing.ts';
 
 /** How long a call waits for the address of a leader that is not known yet. */
@@ -161,7 +161,7 @@ export class Dispatcher implements Engine {
       call,
       connection,
       startedAt,
-      isPatient: isPatient(call),
+      isPatient: isLongRunning(call),
       sent: false,
     };
     call.withoutNodeSince = null;
@@ -215,7 +215,7 @@ export class Dispatcher implements Engine {
     if (call.via === null && !isPermanentFor && waitedMs < failoverMs) return;
     const isOfGroup = call.via !== null && call.group !== null;
     if (isOfGroup && this.#discovery.mayKnowMore(call)) return;
-    if (!mayHaveEffect(call)) this.#reject(call, noNodeAnswers(call, faults));
+    if (!mayHaveEffect(call)) this.#reject(call, noNodeResponds(call, faults));
     else if (call.via !== null)
       this.#reject(call, outcomeUnknown(call, 'the connection was lost before an answer arrived'));
   }
@@ -242,7 +242,7 @@ export class Dispatcher implements Engine {
     const now = this.#platform.nowMs();
     const { random } = this.#platform;
     const openCalls = this.#calls.size;
-    const reaction = reactTo({ call, from, refusal, openCalls, startedAt, now, random });
+    const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
     if (reaction.kind === 'fail') this.#reject(call, reaction.error);
     else if (reaction.kind === 'rename') this.#rename(call, reaction.issueAfter);
     else if (this.#namesUnknownLeader(refusal, from)) call.retryAt = now + newLeaderMs;

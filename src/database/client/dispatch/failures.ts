@@ -11,7 +11,7 @@ import {
   dsys,
   type ErrorCode,
 } from '../../../foundation/errors.ts';
-import type { Ballot } from '../pbft/reply-quorum.ts';
+import type { ReplyQuorum } from '../pbft/reply-quorum.ts';
 import type { ConnectionFault } from '../platform/platform.ts';
 import { type Call, isAdministration, isWrite, mayHaveEffect } from './call.ts';
 import type { NodeFaults } from './connection-pool.ts';
@@ -96,7 +96,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
     if (refusal.reason === 'not-leader') return leaderless(call, refusal);
     if (refusal.reason === 'overloaded') return refused(call, refusal);
   }
-  if (call.attempt === null && refusal === null) return noNodeAnswers(call, faults);
+  if (call.attempt === null && refusal === null) return noNodeResponds(call, faults);
   return failureIn(call, (notation) => ({
     code: 'timeout',
     message: `${verbOf(call)}: no answer${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
@@ -108,18 +108,18 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
   }));
 }
 
-/** PBFT: too few nodes gave the same answer in time. */
+/** PBFT: too few nodes gave the same response in time. */
 export function undecided(
   call: Call,
-  { ballot, faults }: { readonly ballot: Ballot; readonly faults: NodeFaults },
+  { quorum, faults }: { readonly quorum: ReplyQuorum; readonly faults: NodeFaults },
 ): DsysError {
-  const { length } = ballot.answered;
+  const { length } = quorum.answered;
   const count = length === 0 ? 'no node' : `only ${length} of ${faults.size} nodes`;
   const down = [...faults].filter(([, { fault }]) => fault !== null).map(([node]) => node);
   const reason = [
     `${count} answered in ${timeoutOf(call)}`,
     ...(down.length === 0 ? [] : [`${down.join(', ')} cannot be reached`]),
-    ...(ballot.disagreement === null ? [] : [ballot.disagreement]),
+    ...(quorum.disagreement === null ? [] : [quorum.disagreement]),
   ].join('; ');
   if (mayHaveEffect(call)) return outcomeUnknown(call, reason);
   const [first] = down;
@@ -131,7 +131,7 @@ export function undecided(
     code: 'timeout',
     message: `${verbOf(call)}: ${reason}`,
     hint: advice`${start}, or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
-    details: { timeoutMs: call.timeoutMs, answered: ballot.answered, unreachable: down },
+    details: { timeoutMs: call.timeoutMs, answered: quorum.answered, unreachable: down },
   }));
 }
 
@@ -148,7 +148,7 @@ export function outcomeUnknown(call: Call, reason: string): DsysError {
 }
 
 /** No node that could answer is reachable. */
-export function noNodeAnswers(call: Call, faults: NodeFaults): DsysError {
+export function noNodeResponds(call: Call, faults: NodeFaults): DsysError {
   for (const [node, { address, fault }] of faults) {
     const permanent = fault === null ? undefined : permanentFaults[fault];
     if (permanent === undefined) continue;

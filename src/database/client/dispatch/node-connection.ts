@@ -2,7 +2,7 @@
 // itself.
 //
 // Requests are gathered as Nagle's algorithm gathers bytes (RFC 896): while most of the last frame
-// is unanswered, new requests wait, and leave together with those that the answers cause. A node
+// is unanswered, new requests wait, and leave together with those that the responses cause. A node
 // then serves many callers in a few large frames (docs/internals/decisions/009). Requests never wait for
 // longer than `gatherMsMax`, and not at all while only a few are unanswered.
 //
@@ -65,7 +65,7 @@ export class NodeConnection {
   #isUp = false;
   #fault: ConnectionFault | null = null;
   #isWriting = false;
-  /** Cancels the timer that runs while requests wait for the answers to the last frame. */
+  /** Cancels the timer that runs while requests wait for the responses to the last frame. */
   #stopGathering: (() => void) | null = null;
   #heardAt: number;
   /** Bytes of large replies that the node has not been told about. */
@@ -121,7 +121,7 @@ export class NodeConnection {
     this.#schedule();
   }
 
-  /** An unsent request is never sent. The answer to a sent one is ignored. */
+  /** An unsent request is never sent. The response to a sent one is ignored. */
   withdraw(attempt: Attempt): void {
     this.#outbox.remove(attempt);
     if (!this.#takeInFlight(attempt.request.id)) return;

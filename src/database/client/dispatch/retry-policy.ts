@@ -9,7 +9,7 @@ import type { Call } from './call.ts';
 import { isRepeatable, mayHaveEffect } from './call.ts';
 import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.ts';
 
-export type Reaction =
+export type RetryDecision =
   | { readonly kind: 'fail'; readonly error: DsysError }
   | { readonly kind: 'retry'; readonly delayMs: number }
   /** The write was never executed, and may start again under a name issued after this time. */
@@ -44,7 +44,7 @@ export interface RefusedAttempt {
 }
 
 /** The attempt must be closed already: counted as unresolved, or known to be without effect. */
-export function reactTo(attempt: RefusedAttempt): Reaction {
+export function decideRetry(attempt: RefusedAttempt): RetryDecision {
   const { call, refusal } = attempt;
   switch (refusal.reason) {
     // The log has decided, so another attempt has the same result.
@@ -91,7 +91,7 @@ export function leaderNamedBy({ leader, reachable }: Refusal, from: NodeId): Nod
   return reachable.length === 0 || reachable.includes(leader) ? leader : null;
 }
 
-/** Has every answer for longer than a failover been that too few replicas are reachable? */
+/** Has every response for longer than a failover been that too few replicas are reachable? */
 function lacksReplicasForGood({ call, refusal, startedAt, now }: RefusedAttempt): boolean {
   if (!lacksReplicas(call, refusal)) {
     call.lackingReplicasSince = null;
@@ -106,20 +106,20 @@ function electionBackoffMs({ call: { operation }, openCalls }: RefusedAttempt): 
   return electionBackoffMsMax * Math.max(1, openCalls / fewCalls, bytes / smallValueBytes);
 }
 
-function redirect(attempt: RefusedAttempt): Reaction {
+function redirect(attempt: RefusedAttempt): RetryDecision {
   attempt.call.redirects += 1;
   if (attempt.call.redirects > redirectsMax) return pause(attempt, electionBackoffMs(attempt));
   return { kind: 'retry', delayMs: 0 };
 }
 
 /** Doubles with each pause. Half of it is random, so that clients do not retry at the same time. */
-function pause({ call, random }: RefusedAttempt, msMax: number): Reaction {
+function pause({ call, random }: RefusedAttempt, msMax: number): RetryDecision {
   const fullMs = Math.min(msMax, backoffMsMax, backoffMsMin * 2 ** call.pauses);
   call.pauses += 1;
   call.redirects = 0;
   return { kind: 'retry', delayMs: fullMs * (0.5 + random() / 2) };
 }
 
-function fail(error: DsysError): Reaction {
+function fail(error: DsysError): RetryDecision {
   return { kind: 'fail', error };
 }

@@ -12,12 +12,12 @@ import type { Topology } from '../../../core/model/operation.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import type { Call } from './call.ts';
 
-/** `fresh`: not connected yet. `slow`: owes an answer. `down`: not reachable now. */
+/** `fresh`: not connected yet. `slow`: owes a response. `down`: not reachable now. */
 export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
 
 const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
 
-type Asked = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'>;
+type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'>;
 
 interface Route {
   replicas: readonly NodeId[];
@@ -108,7 +108,7 @@ export class RoutingTable {
   }
 
   /** The node to ask next. null: no node that could answer is reachable. */
-  choose(call: Asked, reachabilityOf: (node: NodeId) => Reachability): NodeId | null {
+  choose(call: RouteRequest, reachabilityOf: (node: NodeId) => Reachability): NodeId | null {
     const rankOf = (node: NodeId): number => rank[reachabilityOf(node)];
     const leader = this.leaderOf(call.group);
     const needsLeader = call.via === null && call.consistency !== 'one';
@@ -125,7 +125,7 @@ export class RoutingTable {
   }
 
   /** Every node that may answer the call. Among equally reachable nodes the first is preferred. */
-  candidates(call: Asked): NodeId[] {
+  candidates(call: RouteRequest): NodeId[] {
     if (call.via !== null) return [call.via];
     const route = call.group === null ? undefined : this.#routes.get(call.group);
     // A replica that has left the cluster may still be listed while its successor is unknown.

@@ -18,8 +18,8 @@ const renewalsPerTtl = 3;
 const requestMs = 5000;
 const retryMs = 50;
 /** How often a holder looks whether the time has jumped. */
-export const lookMs = 50;
-/** How long an election is observed without any answer. */
+export const leaseCheckMs = 50;
+/** How long an election is observed without any response. */
 const silenceMsMax = 15_000;
 
 export class LeasedLocks {
@@ -200,8 +200,8 @@ class Lease {
   #renewAt(dueMs: number): void {
     const { requests } = this.#options;
     const leftMs = Math.max(0, dueMs - leaseTime(requests));
-    const looksFirst = requests.platform.aheadMs !== undefined && leftMs > lookMs;
-    this.#stopTimer = requests.platform.startTimer(looksFirst ? lookMs : leftMs, () => {
+    const looksFirst = requests.platform.aheadMs !== undefined && leftMs > leaseCheckMs;
+    this.#stopTimer = requests.platform.startTimer(looksFirst ? leaseCheckMs : leftMs, () => {
       if (looksFirst && leaseTime(requests) < dueMs) this.#renewAt(dueMs);
       else this.#renew().catch(ignoreExpected);
     });

@@ -236,7 +236,7 @@ function valuesOf(
   });
 }
 
-/** The answer came from memory, without the values. */
+/** The response came from memory, without the values. */
 const repeated: AbortCause = { reason: 'timeout', name: '', issueAfter: null };
 
 function valuesLost(txn: string): DsysError {
@@ -360,7 +360,7 @@ class Attempt implements Transaction {
     this.#hasEnded = true;
   }
 
-  /** For a write that does not change the time limit of the key. null: the stored one. */
+  /** For a write that does not change the TTL of the key. null: the stored one. */
   #ttlOf(key: string): number | null {
     return this.#writes.get(key)?.ttlMs ?? null;
   }

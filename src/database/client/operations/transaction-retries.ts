@@ -1,4 +1,4 @@
-// The attempts of one transaction: their time limit, and what happens between them. After a conflict, a
+// The attempts of one transaction: their timeout, and what happens between them. After a conflict, a
 // transaction waits for its turn with the key (core/calls/reads.ts). Nodes that know no turns answer at once;
 // then it waits for a random time, so that rivals do not meet again.
 
@@ -31,7 +31,7 @@ export class Retries {
     return Math.max(1, this.#deadline - this.#requests.platform.nowMs());
   }
 
-  /** Without time for an answer, the outcome would be unknown. */
+  /** Without time for a response, the outcome would be unknown. */
   assertTime(): void {
     if (this.#requests.platform.nowMs() >= this.#deadline) throw endless(this.#timeoutMs);
   }

@@ -1,4 +1,4 @@
-// Counts the answers of a PBFT cluster to one request. Of 3f + 1 nodes, f may lie, so a result counts when
+// Counts the responses of a PBFT cluster to one request. Of 3f + 1 nodes, f may lie, so a result counts when
 // f + 1 nodes have given it: at least one of them is honest.
 
 import { liarsMax } from '../../../core/model/configuration.ts';
@@ -13,16 +13,16 @@ import type { NodeAnswer } from '../api.ts';
 const results = codecOf(schema);
 const noNode = nodeId('');
 
-interface Answer {
+interface NodeReply {
   readonly bytes: Buffer;
   readonly result: Result;
   /** In the order in which they answered. */
   readonly nodes: NodeId[];
 }
 
-export class Ballot {
+export class ReplyQuorum {
   readonly #liarsMax: number;
-  readonly #answers: Answer[] = [];
+  readonly #answers: NodeReply[] = [];
 
   constructor(nodes: number) {
     this.#liarsMax = liarsMax(nodes);
@@ -51,7 +51,7 @@ export class Ballot {
     return withNodes(result, { via: nodes[0] ?? node, acks: [...nodes].sort(compareIds) });
   }
 
-  /** Who has contradicted whom; null: the answers are equal. */
+  /** Who has contradicted whom; null: the responses are equal. */
   get disagreement(): string | null {
     const [most, ...others] = [...this.#answers].sort((a, b) => b.nodes.length - a.nodes.length);
     if (most === undefined || others.length === 0) return null;
@@ -64,7 +64,7 @@ export class Ballot {
   }
 }
 
-/** `via` and `acks` are different in the answers of honest nodes, too. */
+/** `via` and `acks` are different in the responses of honest nodes, too. */
 function withNodes(
   result: Result,
   { via, acks }: { readonly via: NodeId; readonly acks: readonly NodeId[] },

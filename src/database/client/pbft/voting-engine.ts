@@ -2,7 +2,7 @@
 // sent to all nodes, and sent again to those that are silent, until enough of them have given the same result
 // (reply-quorum.ts).
 //
-// Queries about a single node go through the usual dispatcher. No data depends on their answers.
+// Queries about a single node go through the usual dispatcher. No data depends on their responses.
 
 import { clientId, type NodeId } from '../../../core/model/ids.ts';
 import type { Operation, Refusal, Request, Result } from '../../../core/model/operation.ts';
@@ -10,10 +10,10 @@ import type { DsysError } from '../../../foundation/errors.ts';
 import { type SigningKey, sealRequest, signingKeyOf } from '../../../foundation/wire/seals.ts';
 import { expectOperation } from '../capabilities.ts';
 import {
-  type Asked,
   type Attempt,
   type Call,
   type CallOptions,
+  type CallRequest,
   type Engine,
   isWrite,
   newCall,
@@ -25,13 +25,13 @@ import {
   aborted,
   callsMax,
   closed,
-  noNodeAnswers,
+  noNodeResponds,
   tooManyCalls,
   undecided,
 } from '../dispatch/failures.ts';
 import { isPermanent, Session } from '../dispatch/node-connection.ts';
-import { failoverMs, reactTo } from '../dispatch/retry-policy.ts';
-import { Ballot } from './reply-quorum.ts';
+import { decideRetry, failoverMs } from '../dispatch/retry-policy.ts';
+import { ReplyQuorum } from './reply-quorum.ts';
 
 /** How long a node may be silent before it gets the request again. */
 const resendMs = 300;
@@ -51,7 +51,7 @@ interface VotingOptions extends PoolOptions {
 interface Poll {
   /** The same for all nodes. null: the write waits for a session number, because too many are open. */
   request: Request | null;
-  ballot: Ballot;
+  quorum: ReplyQuorum;
   /** The last one at each node. */
   readonly attempts: Map<NodeId, Attempt>;
   resendAt: number;
@@ -62,7 +62,7 @@ export class VotingEngine implements Engine {
   readonly nodes: readonly NodeId[];
   /** The public key of this client in hexadecimal digits, which is also its name. */
   readonly id: string;
-  readonly assertSupported = (asked: Asked): void => expectOperation('pbft', asked);
+  readonly assertSupported = (asked: CallRequest): void => expectOperation('pbft', asked);
   readonly #options: VotingOptions;
   readonly #key: SigningKey;
   readonly #pool: ConnectionPool;
@@ -124,8 +124,8 @@ export class VotingEngine implements Engine {
   #begin(call: Call): void {
     const { platform, clusterId } = this.#options;
     const now = platform.nowMs();
-    const ballot = new Ballot(this.nodes.length);
-    const poll: Poll = { request: null, ballot, attempts: new Map(), resendAt: now + resendMs };
+    const quorum = new ReplyQuorum(this.nodes.length);
+    const poll: Poll = { request: null, quorum, attempts: new Map(), resendAt: now + resendMs };
     this.#polls.set(call, poll);
     if (isWrite(call)) call.session = this.#session.begin();
     if (isWrite(call) && call.session === null) {
@@ -144,8 +144,8 @@ export class VotingEngine implements Engine {
     for (const node of this.nodes) this.#ask(call, poll, node);
   }
 
-  #ask(call: Call, { request, ballot, attempts }: Poll, node: NodeId): void {
-    if (request === null || ballot.hasAnswered(node)) return;
+  #ask(call: Call, { request, quorum, attempts }: Poll, node: NodeId): void {
+    if (request === null || quorum.hasAnswered(node)) return;
     const before = attempts.get(node);
     before?.connection.withdraw(before);
     // A refusal says nothing about the other copies of the request.
@@ -161,10 +161,10 @@ export class VotingEngine implements Engine {
     const { call, request, connection } = attempt;
     const poll = this.#polls.get(call);
     if (poll === undefined || poll.request !== request) return;
-    const counted = poll.ballot.add(connection.node, result);
+    const counted = poll.quorum.add(connection.node, result);
     if (counted === null) {
       // A read that was ordered twice can have several true answers. A write has only one.
-      const isUndecidable = poll.ballot.answered.length === this.nodes.length && !isWrite(call);
+      const isUndecidable = poll.quorum.answered.length === this.nodes.length && !isWrite(call);
       if (isUndecidable && this.#release(call)) this.#begin(call);
       return;
     }
@@ -177,7 +177,7 @@ export class VotingEngine implements Engine {
     const from = connection.node;
     const { platform } = this.#options;
     const [openCalls, now, random] = [this.#polls.size, platform.nowMs(), platform.random];
-    const reaction = reactTo({ call, from, refusal, openCalls, startedAt, now, random });
+    const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
     const poll = this.#polls.get(call);
     if (reaction.kind === 'fail') {
       if (this.#end(call)) call.reject(reaction.error);
@@ -186,7 +186,7 @@ export class VotingEngine implements Engine {
       this.#session.issueAfter(reaction.issueAfter);
       call.session = null;
       this.#begin(call);
-    } else if (poll !== undefined) poll.ballot = new Ballot(this.nodes.length);
+    } else if (poll !== undefined) poll.quorum = new ReplyQuorum(this.nodes.length);
   }
 
   #startSweeping(): void {
@@ -208,8 +208,8 @@ export class VotingEngine implements Engine {
       const isLate = now >= call.deadline;
       const hasWaited = isForGood || isLate || now - call.startedAt >= failoverMs;
       if (isCutOff && hasWaited && !wasSent(call, poll))
-        this.#fail(call, () => noNodeAnswers(call, faults));
-      else if (isLate) this.#fail(call, () => undecided(call, { ballot: poll.ballot, faults }));
+        this.#fail(call, () => noNodeResponds(call, faults));
+      else if (isLate) this.#fail(call, () => undecided(call, { quorum: poll.quorum, faults }));
       else if (now >= poll.resendAt) {
         poll.resendAt = now + resendMs;
         if (mayHaveMoved) this.#pool.update(readNodes());

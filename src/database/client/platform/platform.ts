@@ -4,7 +4,7 @@
 import type { Db, KeyPair, NodeAddress } from '../api.ts';
 
 /** Set by `dsys/sim`. For a simulated program, it returns a client of the simulated cluster. */
-export const detour: { connect?: () => Promise<Db> | undefined } = {};
+export const connectOverride: { connect?: () => Promise<Db> | undefined } = {};
 
 /** Why a node cannot be used at the moment. */
 export type ConnectionFault =

@@ -53,10 +53,10 @@ export async function loadPlatform(): Promise<ClientPlatform> {
 
 /** A timer that is later than this has waited for a process that was paused or busy. */
 const lateMsMin = 100;
-/** Enough to read the answers that have arrived meanwhile. */
+/** Enough to read the responses that have arrived meanwhile. */
 const catchUpMs = 50;
 
-/** Node.js runs late timers first, so a call would end just before its answer is read. */
+/** Node.js runs late timers first, so a call would end just before its response is read. */
 export function startTimer(delayMs: number, callback: () => void): () => void {
   const dueAt = monotonicMs() + delayMs;
   let timer = setTimeout(() => {

@@ -3,7 +3,7 @@
 
 import type { ClientSocket, ConnectionFault } from './platform.ts';
 import { loadSockets } from './real-platform.ts';
-import type { SocketOrder, SocketReport } from './socket-relay.ts';
+import type { SocketCommand, SocketReport } from './socket-relay.ts';
 
 const sockets = new Map<number, ClientSocket>();
 
@@ -14,7 +14,7 @@ function report(message: SocketReport): void {
 
 const openSocket = await loadSockets();
 
-async function follow(order: SocketOrder): Promise<void> {
+async function follow(order: SocketCommand): Promise<void> {
   const { id } = order;
   if (order.kind === 'open') {
     const events = {
@@ -33,7 +33,7 @@ async function follow(order: SocketOrder): Promise<void> {
   }
 }
 
-process.on('message', (order: SocketOrder) => void follow(order));
+process.on('message', (order: SocketCommand) => void follow(order));
 process.on('disconnect', () => {
   for (const socket of sockets.values()) void socket.close();
 });

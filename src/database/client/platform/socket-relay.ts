@@ -9,7 +9,7 @@ import { setTimeout } from '../../../foundation/real-time.ts';
 import type { ClientSocket, ConnectionFault, SocketOptions } from './platform.ts';
 
 /** To the process. `id` is the number of a socket. */
-export type SocketOrder = { readonly id: number } & (
+export type SocketCommand = { readonly id: number } & (
   | ({ readonly kind: 'open' } & Pick<SocketOptions, 'address' | 'keys'>)
   | { readonly kind: 'send'; readonly frame: Uint8Array }
   | { readonly kind: 'close' }
@@ -70,7 +70,7 @@ function restart(child: ChildProcess): void {
 }
 
 /** Returns false if there is no process at the moment. */
-function order(message: SocketOrder): boolean {
+function order(message: SocketCommand): boolean {
   if (!holder?.connected) return false;
   // The callback gets the error if the process has just ended; `restart` handles that.
   holder.send(message, undefined, {}, () => undefined);

@@ -13,7 +13,7 @@ export type OptionChecks<Options> = { readonly [Name in keyof Options]-?: Check 
 
 export function typeCheck(expected: string, test: (value: unknown) => boolean): Check {
   return (value, name, owner) => {
-    if (!test(value)) throw wrong(`${owner}: ${name}`, expected, value);
+    if (!test(value)) throw wrongArgument(`${owner}: ${name}`, expected, value);
   };
 }
 
@@ -48,7 +48,7 @@ export function oneOf(words: readonly string[]): Check {
 export function optionsOf<Options>(checks: OptionChecks<Options>): Check {
   const known = new Map<string, Check>(Object.entries(checks));
   return optional((options, name, owner) => {
-    if (!isObject(options)) throw wrong(`${owner}: ${name}`, 'an object', options);
+    if (!isObject(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
     for (const option of Object.keys(options)) {
       const [value, check] = [options[option], known.get(option)];
       if (value === undefined || value === null) continue;
@@ -86,7 +86,7 @@ function suggestionFor(word: string, words: readonly string[]): string {
   return similar === null ? `known are: ${words.join(', ') || 'none'}` : `did you mean ${similar}?`;
 }
 
-export function wrong(name: string, expected: string, found: unknown): DsysError {
+export function wrongArgument(name: string, expected: string, found: unknown): DsysError {
   const message = `${name} must be ${expected}, not ${shown(found)}`;
   return new DsysError({ code: 'invalid-argument', message });
 }

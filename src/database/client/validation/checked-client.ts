@@ -33,7 +33,7 @@ import {
   optional,
   optionsOf,
   typeCheck,
-  wrong,
+  wrongArgument,
 } from './arguments.ts';
 
 const key = aString;
@@ -77,7 +77,7 @@ const operations: Check = (given, name, owner) => {
   for (const each of given as readonly BatchOperation[]) {
     const form = isObject(each) ? batchForms.find(({ kind }) => kind in each) : undefined;
     if (form === undefined)
-      throw wrong(
+      throw wrongArgument(
         `${owner}: each operation`,
         'an object with get, check, put or del',
         isObject(each) ? Object.keys(each).join(', ') : each,

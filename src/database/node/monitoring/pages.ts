@@ -38,7 +38,7 @@ export function servePages(node: MonitoredNode): Server {
 async function pageFor(node: MonitoredNode, request: IncomingMessage): Promise<Page> {
   const { method = '', url = '', headers } = request;
   const { host = 'localhost' } = headers;
-  // Another name for this address may belong to a web page that wants to read the answer. Browsers always
+  // Another name for this address may belong to a web page that wants to read the response. Browsers always
   // send the name, and some health checkers do not.
   if (!/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i.test(host))
     return plain(403, `host ${host} is not allowed; use 127.0.0.1`);

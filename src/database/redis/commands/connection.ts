@@ -8,7 +8,7 @@ import {
   keyless,
   Options,
   oneOf,
-  type Shared,
+  type SharedState,
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, integerOf } from '../numbers.ts';
@@ -160,7 +160,7 @@ const tuning = new Map<string, string>([
 ]);
 
 /** A name is answered as it was asked; a pattern, with the names that match. */
-function parametersNamed(names: Words, shared: Shared): Map<string, string> {
+function parametersNamed(names: Words, shared: SharedState): Map<string, string> {
   const visible = [...Object.entries(parameters), ...tuning, ...shared.parameters];
   const all = new Map([...visible, ...Object.entries(hiddenParameters)]);
   const found = new Map<string, string>();

@@ -1,4 +1,4 @@
-// Commands about keys of any type: which exist, their names and their time limits.
+// Commands about keys of any type: which exist, their names and their TTLs.
 
 import { limits } from '../../../core/model/limits.ts';
 import { patternOf } from '../../../foundation/wire/key-pattern.ts';

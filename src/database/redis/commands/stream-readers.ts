@@ -36,12 +36,12 @@ import {
 
 const unknown = -1;
 
-interface Place {
+interface ReadPosition {
   readonly stream: Stream;
   readonly group: ConsumerGroup;
 }
 
-function placeOf(space: Keyspace, key: string, name: string, where = ''): Place {
+function placeOf(space: Keyspace, key: string, name: string, where = ''): ReadPosition {
   const group = space.read(key, 'stream').groups.get(name);
   if (group !== undefined) return { stream: space.edit(key, 'stream'), group };
   throw new RedisError(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
@@ -170,7 +170,7 @@ function groupReader(
 }
 
 function deliver(
-  { stream, group }: Place,
+  { stream, group }: ReadPosition,
   { consumer, count, isAcknowledged }: Reading & Member,
   at: number,
 ): Reply[] | null {
@@ -185,7 +185,7 @@ function deliver(
 }
 
 function deliverAgain(
-  { stream, group }: Place,
+  { stream, group }: ReadPosition,
   reading: Reading & Member,
   after: EntryId,
   at: number,
@@ -263,7 +263,7 @@ interface Claim {
 /** Gives a pending entry to another consumer. Returns its reply, or none; null: the entry was deleted. */
 function claim(
   space: Keyspace,
-  { stream, group }: Place,
+  { stream, group }: ReadPosition,
   id: EntryId,
   wanted: Claim,
 ): Reply[] | null {

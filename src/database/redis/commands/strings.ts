@@ -6,10 +6,10 @@ import {
   allKeys,
   type Command,
   type Commands,
+  type FastPath,
   Options,
   oneOf,
   reads,
-  type Shortcut,
   writes,
 } from '../command.ts';
 import { type Keyspace, storeKeyOf, timeOfDay } from '../keyspace.ts';
@@ -101,7 +101,7 @@ function assign(space: Keyspace, key: string, wanted: Assignment, command: strin
   return holds ? ok : null;
 }
 
-function putOf({ text, expiry, isGet, condition }: Assignment, command: string): Shortcut | null {
+function putOf({ text, expiry, isGet, condition }: Assignment, command: string): FastPath | null {
   if (isGet || condition !== undefined || expiry?.name === 'KEEPTTL') return null;
   return async (db, key, limit) => {
     const now = timeOfDay();
@@ -119,7 +119,7 @@ function putOf({ text, expiry, isGet, condition }: Assignment, command: string):
 function setter(name: string, arity: number, parse: (args: Words) => Assignment): Command {
   return writes(-3, (space, args) => assign(space, args[0], parse(args), name), {
     arity,
-    shortcut: (args) => putOf(parse(args), name),
+    fastPath: (args) => putOf(parse(args), name),
   });
 }
 
@@ -147,12 +147,12 @@ function increment(arity: 2 | 3, sign: bigint): Command {
       space.replace(args[0], 'string', String(sum));
       return sum;
     },
-    { arity, shortcut: (args) => incrementOf(Number(deltaOf(args))) },
+    { arity, fastPath: (args) => incrementOf(Number(deltaOf(args))) },
   );
 }
 
 /** The store counts with 53 bits, and knows no types. */
-function incrementOf(delta: number): Shortcut | null {
+function incrementOf(delta: number): FastPath | null {
   if (!Number.isSafeInteger(delta)) return null;
   return async (db, key, limit) => {
     try {
@@ -182,7 +182,7 @@ const mset = writes(
     keys: [1, -1, 2],
     isBlind: true,
     join: () => ok,
-    shortcut: (args) => putOf(assignmentOf(args), 'mset'),
+    fastPath: (args) => putOf(assignmentOf(args), 'mset'),
   },
 );
 

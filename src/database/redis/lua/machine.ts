@@ -136,7 +136,7 @@ export class Machine {
     this.#callTop([given]);
   }
 
-  /** The time limit covers `convert`, too. After an exception, the machine must not be used again. */
+  /** The timeout covers `convert`, too. After an exception, the machine must not be used again. */
   call<Result>(args: readonly LuaValue[], convert: (results: LuaValue[]) => Result): Result {
     this.#context.work = () => {
       this.#c.lua_pushvalue(this.#state, 1);

@@ -1,23 +1,26 @@
 // Explains the latest write of a key in a PBFT cluster: its place in the order, the votes of the nodes, and
-// their answers. The client believes an answer that more nodes have given than may lie.
+// their responses. The client believes a response that more nodes have given than may lie.
 //
 //   client ─ put ─► all nodes · node1 ─ pre-prepare ─► the others · prepare · commit ─ ok ─► client
 
 import { liarsMax, quorumOf } from '../../../core/model/configuration.ts';
-import { type Picture, pictureAt } from '../cluster-state.ts';
+import { type ClusterState, clusterStateAt } from '../cluster-state.ts';
 import type { EntryEvent, OperationEvent, TimelineEvent } from '../event.ts';
 import { listOf } from '../format-event.ts';
-import { type KeyFacts, type Outcome, type Step, stepsOfOperation } from './steps.ts';
+import { type DiagramStep, type KeyFacts, type Outcome, stepsOfOperation } from './steps.ts';
 
 /** Slow nodes may execute a write this much later than the others. */
 const aftermathMs = 2000;
 
 export function explainBatch(
   facts: KeyFacts,
-  { events, picture }: { readonly events: readonly TimelineEvent[]; readonly picture: Picture },
+  {
+    events,
+    clusterState,
+  }: { readonly events: readonly TimelineEvent[]; readonly clusterState: ClusterState },
 ) {
   const { key, partition, version, isRead } = facts;
-  const place = placeInOrder(facts, picture.leaderOf(partition), 'is');
+  const place = placeInOrder(facts, clusterState.leaderOf(partition), 'is');
   const entry = latestWrite(events, key);
   if (entry === undefined) {
     const none = isRead
@@ -27,7 +30,7 @@ export function explainBatch(
     return { sentences: [place, version === null ? none : old], steps: [], began: null };
   }
   const answers = answersTo(events, entry);
-  const then = pictureAt(events, entry.t);
+  const then = clusterStateAt(events, entry.t);
   const began = Math.min(entry.t, ...answers.map(({ t, ms }) => t - ms));
   const steps = [...answers.flatMap(stepsOfOperation), ...stepsOfBatch(events, entry)];
   return {
@@ -53,7 +56,7 @@ function latestWrite(events: readonly TimelineEvent[], key: string): EntryEvent 
 
 export function placeInOrder(
   { key, replicas }: KeyFacts,
-  primary: ReturnType<Picture['leaderOf']>,
+  primary: ReturnType<ClusterState['leaderOf']>,
   verb: 'is' | 'was',
 ): string {
   const stored = `${key} is stored by ${replicas.length === 0 ? 'all nodes' : listOf(replicas)}.`;
@@ -82,7 +85,7 @@ function isExecuted(events: readonly TimelineEvent[], entry: EntryEvent): boolea
   return events.some((event) => isExecutionOf(event, entry));
 }
 
-/** The first answer of each node after the request had its place. */
+/** The first response of each node after the request had its place. */
 function answersTo(
   events: readonly TimelineEvent[],
   { t, client, what, keys }: EntryEvent,
@@ -100,9 +103,9 @@ function answersTo(
 function stepsOfBatch(
   events: readonly TimelineEvent[],
   { t: proposed, group, index }: EntryEvent,
-): readonly Step[] {
-  const steps = new Map<string, Step>();
-  const add = (step: Step): void => {
+): readonly DiagramStep[] {
+  const steps = new Map<string, DiagramStep>();
+  const add = (step: DiagramStep): void => {
     const name = `${step.from} ${step.to} ${step.text}`;
     if (!steps.has(name)) steps.set(name, step);
   };
@@ -124,12 +127,12 @@ function stepsOfBatch(
 function voteSentences(
   events: readonly TimelineEvent[],
   entry: EntryEvent,
-  picture: Picture,
+  clusterState: ClusterState,
 ): readonly string[] {
-  const { nodes } = picture;
-  const primary = picture.followedLeaderOf(entry.group)?.node;
+  const { nodes } = clusterState;
+  const primary = clusterState.followedLeaderOf(entry.group)?.node;
   const steps = stepsOfBatch(events, entry);
-  const voters = (vote: Step['did']): readonly string[] =>
+  const voters = (vote: DiagramStep['did']): readonly string[] =>
     steps.flatMap(({ from, did }) => (did === vote ? [from] : [])).sort();
   const [prepared, committed] = [voters('prepare'), voters('commit')];
   const quorum = `${quorumOf('pbft', nodes.size)} of ${nodes.size} nodes are enough`;
@@ -141,11 +144,14 @@ function voteSentences(
 }
 
 /** Nodes record the true answer, also when they are corrupt and send another one. */
-function answerSentences(answers: readonly OperationEvent[], picture: Picture): readonly string[] {
+function answerSentences(
+  answers: readonly OperationEvent[],
+  clusterState: ClusterState,
+): readonly string[] {
   const names = answers.flatMap(({ node }) => node ?? []).sort();
-  const corrupt = names.filter((node) => picture.isCorrupt(node));
+  const corrupt = names.filter((node) => clusterState.isCorrupt(node));
   const honest = names.filter((node) => !corrupt.includes(node));
-  const needed = `The client needs ${liarsMax(picture.nodes.size) + 1} equal answers.`;
+  const needed = `The client needs ${liarsMax(clusterState.nodes.size) + 1} equal answers.`;
   return [
     ...(honest.length === 0 ? [] : [`${listOf(honest)} gave the same answer. ${needed}`]),
     ...corrupt.map((node) => `${node} is corrupt, so it may have given another answer.`),

@@ -2,25 +2,25 @@
 // rounds of the election (rounds.ts). A PBFT cluster has no elections, so its view change is explained.
 
 import { quorumOf } from '../../../core/model/configuration.ts';
-import { Picture } from '../cluster-state.ts';
+import { ClusterState } from '../cluster-state.ts';
 import type { RoleEvent, TimelineEvent } from '../event.ts';
 import { listOf, sentenceOf } from '../format-event.ts';
 import type { Explanation } from './explain.ts';
 import { type Round, roundsOf, sentencesOfRound, stepsOfRound } from './rounds.ts';
-import type { Step } from './steps.ts';
+import type { DiagramStep } from './steps.ts';
 
 /** `subject`: a node, or `leader`. null: the nodes do not remember that this node has been the leader. */
 export function explainElection(
   subject: string,
   events: readonly TimelineEvent[],
 ): Explanation | null {
-  const now = pictureAfter(events);
+  const now = stateAfter(events);
   const leaderships = leadershipsOf(events, now.isPbft);
   if (subject === 'leader' && !hasLeader(now)) return explainVacancy(leaderships.at(-1), events);
   const at = leaderships.findLastIndex(({ leader }) => subject === 'leader' || leader === subject);
   const won = leaderships[at];
   if (won === undefined) return null;
-  const before = pictureAfter(events.slice(0, events.indexOf(won)));
+  const before = stateAfter(events.slice(0, events.indexOf(won)));
   const change = { won, previous: leaderships[at - 1], before, events };
   return now.isPbft ? explainView(change) : explainVictory(change);
 }
@@ -29,14 +29,14 @@ interface Change {
   readonly won: RoleEvent;
   readonly previous: RoleEvent | undefined;
   /** The cluster just before `won`. */
-  readonly before: Picture;
+  readonly before: ClusterState;
   readonly events: readonly TimelineEvent[];
 }
 
-function pictureAfter(events: readonly TimelineEvent[]): Picture {
-  const picture = new Picture();
-  for (const event of events) picture.apply(event);
-  return picture;
+function stateAfter(events: readonly TimelineEvent[]): ClusterState {
+  const clusterState = new ClusterState();
+  for (const event of events) clusterState.apply(event);
+  return clusterState;
 }
 
 /** The first event of each term that has a leader. Every node of a PBFT cluster knows the primary. */
@@ -54,7 +54,7 @@ function isControlRole(event: TimelineEvent): event is RoleEvent {
 }
 
 /** A node that is paused or was replaced may still believe that it leads. */
-function hasLeader({ elected, nodes }: Picture): boolean {
+function hasLeader({ elected, nodes }: ClusterState): boolean {
   const node = nodes.get(elected.get(0)?.node ?? '');
   return node?.replicas.get(0)?.role === 'leader' && node.condition !== 'paused';
 }
@@ -134,7 +134,7 @@ function explainVacancy(
   last: RoleEvent | undefined,
   events: readonly TimelineEvent[],
 ): Explanation {
-  const now = pictureAfter(events);
+  const now = stateAfter(events);
   const rounds = roundsAfter(last, events);
   const told = tellRounds(rounds, events);
   const voters = rounds.findLast(({ campaign }) => campaign !== null)?.campaign?.voters;
@@ -153,7 +153,7 @@ function explainVacancy(
   );
 }
 
-function lastLeaderSentence({ leader, term }: RoleEvent, { nodes, words }: Picture): string {
+function lastLeaderSentence({ leader, term }: RoleEvent, { nodes, words }: ClusterState): string {
   const condition = nodes.get(leader ?? '')?.condition ?? 'removed';
   const state =
     condition === 'up' ? 'It runs, but has given up that role' : `Its state is now "${condition}"`;
@@ -165,7 +165,7 @@ function majoritySentence(voters: readonly string[] | undefined): string {
   return `A leader needs ${quorumOf('raft', voters.length)} of ${voters.length} votes, including its own.`;
 }
 
-function quorumSentence({ nodes: { size } }: Picture): string {
+function quorumSentence({ nodes: { size } }: ClusterState): string {
   return `A new view begins when ${quorumOf('pbft', size)} of the ${size} nodes ask for it.`;
 }
 
@@ -192,7 +192,7 @@ function explainView({ won, previous, before, events }: Change): Explanation {
       ...(askers.length === 0
         ? []
         : [`${listOf(askers)} asked for view ${view}, which is the turn of ${primary}.`]),
-      quorumSentence(pictureAfter(events)),
+      quorumSentence(stateAfter(events)),
     ],
     [
       ...stepsOfLoss(previous, t, events),
@@ -207,7 +207,7 @@ function stepsOfLoss(
   previous: RoleEvent | undefined,
   until: number,
   events: readonly TimelineEvent[],
-): readonly Step[] {
+): readonly DiagramStep[] {
   const last = events
     .filter((event) => event.kind === 'condition')
     .findLast(({ t, node }) => node === previous?.leader && t <= until);
@@ -215,7 +215,10 @@ function stepsOfLoss(
   return [{ t: last.t, from: last.node, to: null, text: `is ${last.condition}` }];
 }
 
-function explanationOf(sentences: readonly string[], unsorted: readonly Step[]): Explanation {
+function explanationOf(
+  sentences: readonly string[],
+  unsorted: readonly DiagramStep[],
+): Explanation {
   const steps = unsorted.toSorted((a, b) => a.t - b.t);
   return { sentences, steps, began: steps[0]?.t ?? null };
 }

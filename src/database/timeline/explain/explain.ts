@@ -4,37 +4,37 @@
 
 import { quorumOf } from '../../../core/model/configuration.ts';
 import { scopeOf } from '../../faults/fault.ts';
-import { type Picture, pictureAt } from '../cluster-state.ts';
+import { type ClusterState, clusterStateAt } from '../cluster-state.ts';
 import type { EntryEvent, OperationEvent, TimelineEvent } from '../event.ts';
 import { listOf } from '../format-event.ts';
 import { explainBatch, orderSentence, placeInOrder } from './batch.ts';
 import {
+  type DiagramStep,
   type FailedOperation,
   type KeyFacts,
   type Outcome,
-  type Step,
   stepsOfAttempts,
   stepsOfEntry,
+  stepsOfFailure,
   stepsOfOperation,
-  stepsOfTrouble,
 } from './steps.ts';
 
 export interface Explanation {
   readonly sentences: readonly string[];
   /** In order of time. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly DiagramStep[];
   /** When the operation began: the zero of the steps. */
   readonly began: number | null;
 }
 
-/** Replicas may apply a write this much later than the client gets its answer. */
+/** Replicas may apply a write this much later than the client gets its response. */
 const aftermathMs = 2000;
 
 export function explainKey(facts: KeyFacts, events: readonly TimelineEvent[]): Explanation {
   const { key, partition: group, version } = facts;
-  const picture = pictureAt(events, Number.POSITIVE_INFINITY);
-  if (picture.isPbft) return explainBatch(facts, { events, picture });
-  const leader = picture.leaderOf(group);
+  const clusterState = clusterStateAt(events, Number.POSITIVE_INFINITY);
+  if (clusterState.isPbft) return explainBatch(facts, { events, clusterState });
+  const leader = clusterState.leaderOf(group);
   const where = [`${placeOf(facts)} ${leaderWords(leader, 'leads')}`];
   const conflicts = conflictSentences(facts);
   const entry = events.findLast(
@@ -60,9 +60,9 @@ export function explainKey(facts: KeyFacts, events: readonly TimelineEvent[]): E
   const steps = [
     ...(operation === undefined ? [] : stepsOfOperation(operation)),
     ...stepsOfEntry(events, entry),
-    ...stepsOfTrouble(events, { group, from: began, until: operation?.t ?? entry.t }),
+    ...stepsOfFailure(events, { group, from: began, until: operation?.t ?? entry.t }),
   ].filter(({ t }) => t <= until);
-  // The answer may be to a second attempt, which began after the first had reached the log.
+  // The response may be to a second attempt, which began after the first had reached the log.
   const first = Math.min(began, ...steps.map(({ t }) => t));
   return {
     sentences: [
@@ -87,7 +87,7 @@ export function explainFailure(
     (event): event is EntryEvent =>
       event.kind === 'entry' && event.group === group && client !== null && event.client === client,
   );
-  const before = pictureAt(events, began);
+  const before = clusterStateAt(events, began);
   const { isPbft } = before;
   const leader = before.followedLeaderOf(group);
   // In a PBFT cluster, a request that was not executed gets another place.
@@ -104,7 +104,7 @@ export function explainFailure(
       // Later, another entry has its position.
       ({ t }) => t <= ended || (entry !== undefined && isKept(events, entry)),
     ),
-    ...stepsOfTrouble(events, { group, from: began, until: ended }),
+    ...stepsOfFailure(events, { group, from: began, until: ended }),
   ];
   return {
     sentences: [
@@ -120,7 +120,7 @@ export function explainFailure(
   };
 }
 
-function inOrder(steps: readonly Step[]): readonly Step[] {
+function inOrder(steps: readonly DiagramStep[]): readonly DiagramStep[] {
   return [...steps].sort((a, b) => a.t - b.t);
 }
 
@@ -180,7 +180,7 @@ function placeOf({ key, partition, replicas }: KeyFacts): string {
   return `${key} is in partition ${partition}${nodes}.`;
 }
 
-function leaderWords(leader: ReturnType<Picture['leaderOf']>, verb: 'leads' | 'led'): string {
+function leaderWords(leader: ReturnType<ClusterState['leaderOf']>, verb: 'leads' | 'led'): string {
   if (leader !== null) return `${leader.node} ${verb} it (term ${leader.term}).`;
   return verb === 'leads' ? 'No running node leads it.' : 'No node remembers its leader.';
 }
@@ -195,8 +195,8 @@ function writeSentence(entry: EntryEvent, operation: OperationEvent | undefined)
 }
 
 /** Only what was recorded: a node that was busy or restarted may have done more. */
-function ackSentences(steps: readonly Step[], { replicas }: KeyFacts): readonly string[] {
-  const having = (what: Step['did']): readonly string[] =>
+function ackSentences(steps: readonly DiagramStep[], { replicas }: KeyFacts): readonly string[] {
+  const having = (what: DiagramStep['did']): readonly string[] =>
     replicas.filter((node) => steps.some(({ from, did }) => from === node && did === what));
   const [stored, applied] = [having('stored'), having('applied')];
   return [
@@ -250,13 +250,13 @@ interface Failure {
  */
 function causesOf(failure: Failure): readonly string[] {
   const { failed, events } = failure;
-  const picture = pictureAt(events, failed.ended);
+  const clusterState = clusterStateAt(events, failed.ended);
   const causes = [
     ...lostLeader(failure),
-    ...separated(failure, picture),
-    ...stopped(failure, picture),
+    ...separated(failure, clusterState),
+    ...stopped(failure, clusterState),
     ...locked(failure),
-    ...corrupt(picture),
+    ...corrupt(clusterState),
   ];
   return [...causes, ...elected(failure)];
 }
@@ -265,7 +265,7 @@ const ended: readonly string[] = ['killed', 'paused', 'stopped', 'crashed'];
 
 /** The leader was killed or paused during the operation. */
 function lostLeader({ failed, facts, events }: Failure): readonly string[] {
-  const before = pictureAt(events, failed.began).followedLeaderOf(facts.partition)?.node;
+  const before = clusterStateAt(events, failed.began).followedLeaderOf(facts.partition)?.node;
   const lost = events.findLast(
     (event) =>
       event.kind === 'condition' &&
@@ -276,16 +276,16 @@ function lostLeader({ failed, facts, events }: Failure): readonly string[] {
   );
   if (lost?.kind !== 'condition') return [];
   const ms = Math.round(lost.t - failed.began);
-  const { leader } = pictureAt(events, failed.began).words;
+  const { leader } = clusterStateAt(events, failed.began).words;
   return [`${lost.node}, the ${leader}, was ${wordOf(lost.condition)} ${ms} ms after the request.`];
 }
 
 /** A fault cuts a node off from so many replicas that it has no quorum. */
-function separated({ facts }: Failure, picture: Picture): readonly string[] {
+function separated({ facts }: Failure, clusterState: ClusterState): readonly string[] {
   const { replicas } = facts;
-  const quorum = quorumOf(picture.isPbft ? 'pbft' : 'raft', replicas.length);
-  const { enough } = picture.words;
-  return [...picture.faults.values()].flatMap(({ id, text, cuts }) => {
+  const quorum = quorumOf(clusterState.isPbft ? 'pbft' : 'raft', replicas.length);
+  const { enough } = clusterState.words;
+  return [...clusterState.faults.values()].flatMap(({ id, text, cuts }) => {
     const isCut = (a: string, b: string): boolean =>
       cuts.some(([from, to]) => from === a && to === b);
     const alone = replicas.filter((node) => {
@@ -299,7 +299,7 @@ function separated({ facts }: Failure, picture: Picture): readonly string[] {
   });
 }
 
-function stopped({ facts: { replicas } }: Failure, { nodes }: Picture): readonly string[] {
+function stopped({ facts: { replicas } }: Failure, { nodes }: ClusterState): readonly string[] {
   const down = replicas.flatMap((name) => {
     const condition = nodes.get(name)?.condition ?? 'up';
     return condition === 'up' || condition === 'suspect' ? [] : [{ name, condition }];
@@ -312,7 +312,7 @@ function stopped({ facts: { replicas } }: Failure, { nodes }: Picture): readonly
 }
 
 /** Silence and forged messages look like a node that is down. */
-function corrupt({ faults }: Picture): readonly string[] {
+function corrupt({ faults }: ClusterState): readonly string[] {
   const nodes = [...faults.values()].flatMap(({ effect }) =>
     effect?.kind === 'corrupt' ? [scopeOf(effect)] : [],
   );
@@ -350,7 +350,7 @@ function elected({ failed, facts, events }: Failure): readonly string[] {
   );
   if (next?.kind !== 'role') return [];
   const ms = Math.round(next.t - failed.began);
-  const { leader, term } = pictureAt(events, next.t).words;
+  const { leader, term } = clusterStateAt(events, next.t).words;
   return [`${next.node} became the ${leader} ${ms} ms after the request (${term} ${next.term}).`];
 }
 

@@ -1,14 +1,14 @@
 // Explains one request to a program under test. dsys cannot look into the program, so it shows the
-// messages that can have carried the request: the chain from it to its answer, in which each is sent
+// messages that can have carried the request: the chain from it to its response, in which each is sent
 // after the one before has arrived.
 
-import { pictureAt } from '../cluster-state.ts';
+import { clusterStateAt } from '../cluster-state.ts';
 import type { MessageEvent, TimelineEvent } from '../event.ts';
 import { faultText, listOf, messageText } from '../format-event.ts';
 import type { Explanation } from './explain.ts';
 
 const stepsMax = 40;
-/** How long a request without an answer is followed. */
+/** How long a request without a response is followed. */
 const silenceMs = 1000;
 
 /** The request of the client that was made between `from` and `until`. */
@@ -72,7 +72,7 @@ function causedBy(
   });
 }
 
-/** Those whose receivers can have passed them on to the answer. */
+/** Those whose receivers can have passed them on to the response. */
 function leadingTo(
   answer: MessageEvent,
   messages: readonly MessageEvent[],
@@ -103,7 +103,7 @@ function outcomeOf(
 }
 
 function troubleAt(events: readonly TimelineEvent[], t: number): readonly string[] {
-  const { faults, sortedNodes } = pictureAt(events, t);
+  const { faults, sortedNodes } = clusterStateAt(events, t);
   const down = sortedNodes.filter(({ condition }) => condition !== 'up');
   const all = [
     ...[...faults.values()].map(faultText),

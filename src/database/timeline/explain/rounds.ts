@@ -3,10 +3,10 @@
 
 import { assertNever } from '../../../core/model/assert.ts';
 import type { Campaign, Verdict, VoteRule } from '../../../core/raft/contract.ts';
-import { type Picture, pictureAt } from '../cluster-state.ts';
+import { type ClusterState, clusterStateAt } from '../cluster-state.ts';
 import type { MessageEvent, TimelineEvent } from '../event.ts';
 import { listOf } from '../format-event.ts';
-import type { Step } from './steps.ts';
+import type { DiagramStep } from './steps.ts';
 
 export interface Round {
   readonly t: number;
@@ -16,13 +16,13 @@ export interface Round {
   /** null: only the voters remember the round. */
   readonly campaign: Campaign | null;
   /** By voter. */
-  readonly answers: Map<string, Answer>;
+  readonly answers: Map<string, VoteResponse>;
 }
 
-interface Answer {
+interface VoteResponse {
   readonly t: number;
   readonly isGranted: boolean;
-  /** null: only the candidate remembers the answer. */
+  /** null: only the candidate remembers the response. */
   readonly verdict: Verdict | null;
 }
 
@@ -63,14 +63,14 @@ function addReceivedAnswer(rounds: readonly Round[], message: MessageEvent): voi
   if (!isGranted || term === round.term) round.answers.set(from, { t, isGranted, verdict: null });
 }
 
-/** Who asked and why, then the answers. Voters with the same answer share a sentence. */
+/** Who asked and why, then the responses. Voters with the same response share a sentence. */
 export function sentencesOfRound(round: Round, events: readonly TimelineEvent[]): string[] {
   const { candidate, campaign, answers } = round;
-  const picture = pictureAt(events, round.t);
+  const clusterState = clusterStateAt(events, round.t);
   const silent = campaign?.voters.filter((node) => node !== candidate && !answers.has(node)) ?? [];
   const told = (voter: string, it: string): string => {
     const answer = answers.get(voter);
-    if (answer === undefined) return silenceOf(voter, candidate, picture);
+    if (answer === undefined) return silenceOf(voter, candidate, clusterState);
     const yes = round.pre ? 'said yes' : `voted for ${candidate}`;
     const did = answer.isGranted ? yes : 'refused';
     if (answer.verdict === null) return `${did}; the reason is no longer on record`;
@@ -163,7 +163,7 @@ function logsOf({ ownLog: own, candidateLog: other }: Verdict): string {
     : `last entry from term ${own.term} against term ${other.term}`;
 }
 
-function silenceOf(voter: string, candidate: string, { nodes, faults }: Picture): string {
+function silenceOf(voter: string, candidate: string, { nodes, faults }: ClusterState): string {
   const condition = nodes.get(voter)?.condition;
   if (condition === 'killed' || condition === 'crashed' || condition === 'paused')
     return `could not answer (${condition})`;
@@ -184,7 +184,7 @@ const labels: Readonly<Record<VoteRule, string>> = {
 };
 
 /** Requests that nobody is known to have received have no arrow. */
-export function stepsOfRound({ t, candidate, term, pre, answers }: Round): readonly Step[] {
+export function stepsOfRound({ t, candidate, term, pre, answers }: Round): readonly DiagramStep[] {
   const what = pre ? 'pre-vote' : 'vote';
   const text = `${what} for term ${term}?`;
   if (answers.size === 0) return [{ t, from: candidate, to: null, text }];

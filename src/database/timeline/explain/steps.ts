@@ -5,7 +5,7 @@
 import type { EntryEvent, OperationEvent, TimelineEvent } from '../event.ts';
 
 /** A message from one lane to another, or (`to` null) something that happens in one lane. */
-export interface Step {
+export interface DiagramStep {
   readonly t: number;
   readonly from: string;
   readonly to: string | null;
@@ -24,8 +24,8 @@ interface Position {
   readonly term: number;
 }
 
-/** The request of a client and the answer, as the node that answered has recorded them. */
-export function stepsOfOperation(operation: OperationEvent): readonly Step[] {
+/** The request of a client and the response, as the node that answered has recorded them. */
+export function stepsOfOperation(operation: OperationEvent): readonly DiagramStep[] {
   const { t, ms, node, what, keys, level, outcome, why } = operation;
   if (node === null) return [];
   const answer = outcome === 'ok' ? 'ok' : `${outcome}: ${why ?? 'no reason'}`;
@@ -41,7 +41,7 @@ export function stepsOfOperation(operation: OperationEvent): readonly Step[] {
 }
 
 /** A client may try again many times until its deadline. Shows the first and the last attempt. */
-export function stepsOfAttempts(attempts: readonly OperationEvent[]): readonly Step[] {
+export function stepsOfAttempts(attempts: readonly OperationEvent[]): readonly DiagramStep[] {
   const [first, second, ...others] = attempts;
   const last = others.pop();
   if (first === undefined || second?.node == null || last === undefined || others.length === 0)
@@ -58,7 +58,7 @@ export function stepsOfAttempts(attempts: readonly OperationEvent[]): readonly S
 export function stepsOfEntry(
   events: readonly TimelineEvent[],
   { group, index, term }: Position,
-): readonly Step[] {
+): readonly DiagramStep[] {
   const added = events.find(
     (event) =>
       event.kind === 'entry' &&
@@ -79,7 +79,7 @@ export function stepsOfEntry(
       event.t <= added.t,
   );
   const logged = { t: added.t, from: added.node, to: null, text: `logs ${index}` };
-  const steps: Step[] = [];
+  const steps: DiagramStep[] = [];
   const seen = new Set<string>();
   for (const event of events) {
     if (event === added) steps.push(logged);
@@ -93,7 +93,10 @@ export function stepsOfEntry(
 }
 
 /** null: the event does not concern the entry. */
-function stepOf(event: TimelineEvent, { group, index }: Omit<Position, 'term'>): Step | null {
+function stepOf(
+  event: TimelineEvent,
+  { group, index }: Omit<Position, 'term'>,
+): DiagramStep | null {
   if (!('group' in event) || event.group !== group) return null;
   const { t } = event;
   if (event.kind === 'applied' && event.index >= index)
@@ -105,11 +108,11 @@ function stepOf(event: TimelineEvent, { group, index }: Omit<Position, 'term'>):
 }
 
 /** What happened to nodes and links in this time: it may explain a failure. */
-export function stepsOfTrouble(
+export function stepsOfFailure(
   events: readonly TimelineEvent[],
   { group, from, until }: { readonly group: number; readonly from: number; readonly until: number },
-): readonly Step[] {
-  return events.flatMap((event): Step[] => {
+): readonly DiagramStep[] {
+  return events.flatMap((event): DiagramStep[] => {
     if (event.t < from || event.t > until) return [];
     const { t } = event;
     if (event.kind === 'condition')

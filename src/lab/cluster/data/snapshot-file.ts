@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { policyOf } from '../../../core/model/control-row.ts';
 import { limits } from '../../../core/model/limits.ts';
 import type { Entry } from '../../../database/client/api.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { checkKey, checkValue, invalid } from '../../../database/client/dispatch/requests.ts';
 import { jsonObjectIn } from '../../../foundation/atomic-files.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
@@ -21,7 +21,7 @@ import {
 import { findStrayInSyntax } from '../../../foundation/input/characters.ts';
 import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
-import { breathe } from '../wait-until.ts';
+import { yieldToEventLoop } from '../wait-until.ts';
 import type { CopiedEntry } from './copy.ts';
 
 /** Changes when the lines have another meaning. */
@@ -52,7 +52,7 @@ function encoded({ text, value }: Pick<Entry, 'text'> & { value: Uint8Array | nu
   return text === null ? { bytes: Buffer.from(value ?? []).toString('base64') } : { text };
 }
 
-/** Reads the whole file. Rejects with the first mistake and its line. */
+/** Reads the whole file. Rejects with the first error and its line. */
 export async function validateSnapshot(path: string): Promise<Header> {
   const header = await readHeader(path);
   const lines = new Map<string, number>();
@@ -99,7 +99,7 @@ async function* objectsIn(path: string): AsyncGenerator<{ line: number; fields: 
       if (!isObject(fields)) throw damaged(path, `line ${line} ${whyNoObject(text)}`);
       yield { line, fields };
     }
-    await breathe();
+    await yieldToEventLoop();
   }
 }
 
@@ -162,7 +162,7 @@ function parseEntry(fields: Fields, settings: ClusterConfig): CopiedEntry {
   const { expiresAt, siblings } = fields;
   if (siblings !== undefined && policyOf(settings.conflicts ?? {}, key) !== 'siblings')
     throw invalid('the key has siblings, but the settings give it another conflict policy');
-  if (expiresAt !== undefined) expectAbility(settings.consensus ?? 'raft', 'expiry');
+  if (expiresAt !== undefined) expectCapability(settings.consensus ?? 'raft', 'expiry');
   return {
     key,
     value: parseValue(fields),

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Db } from '../../../database/client/api.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import {
@@ -24,7 +24,7 @@ import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
 import { LineFile } from '../processes/logs.ts';
-import type { Limit, WaitProgress } from '../wait-until.ts';
+import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { copyEntries, onMachineTime } from './copy.ts';
 import {
   formatEntry,
@@ -108,7 +108,7 @@ interface RestorePlan {
   readonly exists: boolean;
 }
 
-/** Changes nothing. Rejects if the file has a mistake or the cluster is running. `name`: default as saved. */
+/** Changes nothing. Rejects if the file has an error or the cluster is running. `name`: default as saved. */
 export async function planRestore(
   snapshot: string,
   name: string | undefined,
@@ -118,7 +118,7 @@ export async function planRestore(
   const paths = clusterPaths(name ?? header.cluster);
   const exists = clusterNames().includes(paths.name);
   if (exists) {
-    expectAbility(kindOf(readCluster(paths)), 'processes');
+    expectCapability(kindOf(readCluster(paths)), 'processes');
     assertStopped(paths);
   }
   return { path, header, name: paths.name, exists };
@@ -183,7 +183,7 @@ async function firstFree(
 }
 
 interface Restoration {
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
   readonly progress: WaitProgress;
 }
 

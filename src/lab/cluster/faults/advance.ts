@@ -5,8 +5,8 @@
 
 import { existsSync } from 'node:fs';
 import { majority } from '../../../core/model/configuration.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
-import { lookMs } from '../../../database/client/operations/leased-locks.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
+import { leaseCheckMs } from '../../../database/client/operations/leased-locks.ts';
 import { CallRecord, recordTo } from '../../../database/client/recording-client.ts';
 import { syncAll } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
@@ -37,7 +37,7 @@ export async function advanceTime(
   timeoutMs = settleMsDefault,
 ): Promise<Advanced> {
   const { paths, nodes } = cluster;
-  expectAbility(kindOf(cluster), 'time jumps');
+  expectCapability(kindOf(cluster), 'time jumps');
   const { byMs, aheadMs, record } = await withFaultsLock(paths, async () => {
     const { aheadMs: beforeMs } = readJump(paths.root);
     const byMs = jumpOf(time, beforeMs);
@@ -47,7 +47,10 @@ export async function advanceTime(
       () => [],
     );
     writeJump(paths.root, { atMs: wallMs() + noticeMs, beforeMs, aheadMs: beforeMs + byMs });
-    await Promise.all([syncAll([clockFile(paths.root), paths.root]), pause(noticeMs + lookMs)]);
+    await Promise.all([
+      syncAll([clockFile(paths.root), paths.root]),
+      pause(noticeMs + leaseCheckMs),
+    ]);
     return { byMs, aheadMs: beforeMs + byMs, record };
   });
   recordEvent(paths, { kind: 'advance', detail: { byMs, aheadMs } });

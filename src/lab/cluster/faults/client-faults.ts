@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import {
   type ClientFault,
   clientWays,
@@ -17,7 +17,7 @@ import { hasProxy } from '../processes/proxy-process.ts';
 import { gatewayOf } from '../processes/redis-gateway.ts';
 import { gatewayName } from '../processes/sidecar.ts';
 
-interface Disturbance {
+interface RandomFaultKind {
   readonly how: ClientFault['how'];
   readonly delayMs: number;
   readonly first?: number | undefined;
@@ -25,13 +25,13 @@ interface Disturbance {
 }
 
 /** Why `first` does not work with these. */
-const uncounted: Partial<Record<Disturbance['how'], string>> = {
+const uncounted: Partial<Record<RandomFaultKind['how'], string>> = {
   refuse: 'no request arrives that could be counted',
   lose: 'it affects answers, not requests',
   readonly: 'it lasts until a client connects again',
 };
 
-export function checkDisturbance({ how, first, after }: Disturbance): void {
+export function checkClientFault({ how, first, after }: RandomFaultKind): void {
   if (!clientWays.includes(how))
     throw usage(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
   if (first !== undefined && uncounted[how])
@@ -43,8 +43,8 @@ export function checkDisturbance({ how, first, after }: Disturbance): void {
     throw usage(`--after cannot be used with ${how}`, 'use it with reset');
 }
 
-export function clientFaults(nodes: readonly NodeId[], wanted: Disturbance): LiveEffect[] {
-  checkDisturbance(wanted);
+export function clientFaults(nodes: readonly NodeId[], wanted: RandomFaultKind): LiveEffect[] {
+  checkClientFault(wanted);
   const { how, first = null, after } = wanted;
   if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
     throw usage(`${after ? '--after' : how} works only for Redis clients`, 'use redis as the node');
@@ -68,7 +68,7 @@ interface Loss {
 
 /** `named`: empty for all nodes and the gateway. */
 export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Loss): LossRule {
-  expectAbility(kindOf(cluster), 'store');
+  expectCapability(kindOf(cluster), 'store');
   const { key = '*', times = 1, before = false } = wanted;
   const operation = wanted.operation?.toLowerCase() ?? null;
   const gateways = gatewayOf(cluster.paths).map(nodeId);

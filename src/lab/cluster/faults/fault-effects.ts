@@ -1,4 +1,4 @@
-// Describes in a few words how the active faults disturb the connections of a node, for tables.
+// Describes in a few words how the active faults affect the connections of a node, for tables.
 
 import { type ConsensusName, liarsMax, majority } from '../../../core/model/configuration.ts';
 import { nodeId } from '../../../core/model/ids.ts';

@@ -4,10 +4,10 @@
 import { byNumber, type NodeId } from '../../../core/model/ids.ts';
 import { describeEffect, isNetworkEffect } from '../../../database/faults/fault.ts';
 import type { ActiveFault } from '../../../database/faults/file.ts';
-import { linkState, undisturbed } from '../../../database/faults/links.ts';
+import { healthyLink, linkState } from '../../../database/faults/links.ts';
 import type { FaultWarning } from '../../../database/faults/warning.ts';
 import type { Cluster } from '../cluster.ts';
-import { type Ends, listSockets, type OpenSocket } from '../ports/port-occupant.ts';
+import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
 import { liveProcess, nodesByPid } from '../processes/node-process.ts';
 import { ProcessTree, recordedProcess } from '../processes/processes.ts';
 import {
@@ -67,7 +67,7 @@ function affects({ effect }: ActiveFault, { from, to }: Link): boolean {
     { from, to },
     { from: to, to: from },
   ];
-  return directions.some((direction) => linkState([effect], direction) !== undisturbed);
+  return directions.some((direction) => linkState([effect], direction) !== healthyLink);
 }
 
 function faultsOn({ faults }: Facts, links: readonly Link[]): readonly string[] {
@@ -93,7 +93,7 @@ type Socket = OpenSocket<NodeId | typeof proxyName>;
 
 interface Bypass extends Link {
   readonly port: number;
-  readonly ends: Ends;
+  readonly ends: PortPair;
 }
 
 /** From here on, Linux and macOS choose the ports of sockets that only send, such as those of DNS. */
@@ -135,7 +135,7 @@ function bypassesIn(cluster: Cluster, sockets: readonly Socket[]): readonly Bypa
     const listening = new Set(own.filter(({ remote }) => remote === 0).map(({ local }) => local));
     const { client } = ownPorts(cluster, to);
     return own.flatMap(({ local: port, remote }): Bypass[] => {
-      const ends: Ends = `${remote}>${port}`;
+      const ends: PortPair = `${remote}>${port}`;
       const from = listening.has(port) ? byEnds.get(ends)?.owner : undefined;
       if (from === undefined || from === to || from === proxyName) return [];
       return from === null && port !== client ? [] : [{ from, to, port, ends }];

@@ -5,7 +5,7 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodeId } from '../../../core/model/ids.ts';
-import { abilityFor, can, expectAbility } from '../../../database/client/capabilities.ts';
+import { can, capabilityFor, expectCapability } from '../../../database/client/capabilities.ts';
 import { describeEffect, type LiveEffect, type LossRule } from '../../../database/faults/fault.ts';
 import {
   type ActiveFault,
@@ -86,7 +86,7 @@ export async function startFaults(
   for (const effect of effects) {
     expectFault(cluster, effect.kind === 'lose' ? 'clients' : effect.kind);
     if (effect.kind === 'clients' && effect.first !== null && effect.node !== gatewayName)
-      expectAbility(kindOf(cluster), 'counted faults');
+      expectCapability(kindOf(cluster), 'counted faults');
     if (effect.kind === 'lose') startTally(cluster, effect);
   }
   const result = await withFaultsLock(cluster.paths, async () => {
@@ -141,10 +141,10 @@ export function unmatchedRules(
 
 /** Throws `unsupported` if the cluster cannot play this kind of fault. */
 export function expectFault(cluster: Cluster, fault: string): void {
-  const ability = abilityFor(fault);
-  if (ability === 'inner faults') expectAbility(kindOf(cluster), 'network faults');
-  expectAbility(kindOf(cluster), ability);
-  if (ability !== 'network faults' || !runsWithoutProxy(cluster)) return;
+  const capability = capabilityFor(fault);
+  if (capability === 'inner faults') expectCapability(kindOf(cluster), 'network faults');
+  expectCapability(kindOf(cluster), capability);
+  if (capability !== 'network faults' || !runsWithoutProxy(cluster)) return;
   const { name } = cluster.paths;
   throw new DsysError({
     code: 'unsupported',

@@ -25,7 +25,7 @@ export interface TargetFacts {
   readonly quorum: number;
 }
 
-export interface Drawn {
+export interface TargetSelection {
   /** In cluster order, without duplicates. */
   readonly nodes: readonly string[];
   /** True if every node was given by name. */
@@ -51,7 +51,11 @@ export function needsLeader(words: readonly string[]): boolean {
 }
 
 /** Resolves the arguments; throws `node-not-found` for an unknown word. */
-export function drawTargets(words: readonly string[], facts: TargetFacts, seed: string): Drawn {
+export function selectTargets(
+  words: readonly string[],
+  facts: TargetFacts,
+  seed: string,
+): TargetSelection {
   const random = seededRandom(`target/${seed}`);
   const parts = split(words).map((word) => resolveWord(word, facts, random));
   if (parts.length === 0) throw noTarget(facts.nodes);
@@ -92,7 +96,7 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
   if (name !== null) return { nodes: [name], named: true, isRandom: false };
   if (isRole(word)) return { nodes: nodesOfRole(word, facts), named: false, isRandom: false };
   if (isQuantity(word)) {
-    const nodes = drawQuantity(word, facts, random);
+    const nodes = selectQuantity(word, facts, random);
     return { nodes, named: false, isRandom: word !== 'all' };
   }
   throw nodeNotFound(word, facts.nodes, [...names, ...roles, ...quantities]);
@@ -110,7 +114,7 @@ function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
   return facts.candidates.filter((node) => node !== facts.leader);
 }
 
-function drawQuantity(quantity: Quantity, facts: TargetFacts, random: Random): readonly string[] {
+function selectQuantity(quantity: Quantity, facts: TargetFacts, random: Random): readonly string[] {
   const { candidates } = facts;
   if (quantity === 'all') return candidates;
   const count = quantityCount(quantity, facts);
@@ -169,7 +173,7 @@ function nodeNotFound(
 // Turns the arguments of fault commands into effects: node names, roles and quantities into nodes, and
 // the shapes of partitions into groups.
 
-export interface DrawnNodes {
+export interface SelectedNodes {
   /** One list for each argument. */
   readonly sets: readonly (readonly NodeId[])[];
   /** Set if nodes were selected at random. */
@@ -177,17 +181,17 @@ export interface DrawnNodes {
 }
 
 /** Resolves each argument to nodes. Stopped and paused nodes count, too. */
-export async function drawNodes(
+export async function selectNodes(
   cluster: Cluster,
   words: readonly string[],
   seed = String(freshSeed()),
   others: readonly string[] = [],
-): Promise<DrawnNodes> {
+): Promise<SelectedNodes> {
   const { nodes } = cluster;
   const leader = needsLeader(words) ? await findLeader(cluster) : null;
   const quorum = quorumOf(consensusOf(cluster), nodes.length);
   const facts = { nodes, others, candidates: nodes, leader, quorum };
-  const drawn = words.map((word) => drawTargets([word], facts, seed));
+  const drawn = words.map((word) => selectTargets([word], facts, seed));
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),
     seed: drawn.some((each) => each.seed !== null) ? seed : null,

@@ -26,7 +26,7 @@ import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
-import type { Limit } from '../wait-until.ts';
+import type { WaitLimit } from '../wait-until.ts';
 
 export interface NewCluster {
   readonly paths: ClusterPaths;
@@ -217,7 +217,7 @@ function notACluster(paths: ClusterPaths): DsysError {
 // `dsys attach`: lets commands use an etcd cluster that runs elsewhere.
 
 /** Rejects if no server answers at the address. */
-export async function attach(name: string, url: string, limit: Limit): Promise<Cluster> {
+export async function attach(name: string, url: string, limit: WaitLimit): Promise<Cluster> {
   const paths = clusterPaths(name);
   const { parseEtcdUrl, withAbsolutePaths } = await import('../../../database/etcd/address.ts');
   const { findMembers } = await import('../../../database/etcd/members.ts');

@@ -8,9 +8,9 @@ import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { killNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
-import { assertNotInterrupted, type Limit, waitUntil } from '../wait-until.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../wait-until.ts';
 import { stopNodes } from './down.ts';
-import { withFreshCluster } from './temporary-cluster.ts';
+import { withTemporaryCluster } from './temporary-cluster.ts';
 
 export interface DemoStep {
   readonly step: 'up' | 'put' | 'get' | 'role' | 'kill' | 'elected' | 'down';
@@ -20,7 +20,7 @@ export interface DemoStep {
 
 interface DemoOptions {
   readonly report: (step: DemoStep) => void;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 const users = [
@@ -40,7 +40,7 @@ export function runDemo({ report, limit }: DemoOptions): Promise<void> {
     assertNotInterrupted(limit);
     report({ step: kind, text, facts });
   };
-  return withFreshCluster('demo', { nodes: 3 }, { limit }, async (cluster, startedMs) => {
+  return withTemporaryCluster('demo', { nodes: 3 }, { limit }, async (cluster, startedMs) => {
     const { name } = cluster.paths;
     const text = `three nodes are ready after ${(startedMs / 1000).toFixed(1)} s`;
     step('up', text, { cluster: name, nodes: cluster.nodes });

@@ -2,7 +2,7 @@
 // cluster.json is damaged: processes are then found by their pid files.
 
 import { readdirSync } from 'node:fs';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths, resolveCluster } from '../../../foundation/home/home.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
@@ -33,7 +33,7 @@ export async function openStoppable(name: string | undefined): Promise<Stoppable
   const paths = await resolveCluster(name);
   try {
     const cluster = readCluster(paths);
-    expectAbility(kindOf(cluster), 'processes');
+    expectCapability(kindOf(cluster), 'processes');
     return { ...cluster, damage: null };
   } catch (cause) {
     const isDamage = cause instanceof DsysError && damageCodes.includes(cause.code);

@@ -12,7 +12,12 @@ import { groupViews, waitFailed } from '../membership/pending-moves.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { assertNotInterrupted, type Limit, type WaitProgress, waitUntil } from '../wait-until.ts';
+import {
+  assertNotInterrupted,
+  type WaitLimit,
+  type WaitProgress,
+  waitUntil,
+} from '../wait-until.ts';
 import { bringUp } from './start.ts';
 
 interface RollingOptions {
@@ -23,7 +28,7 @@ interface RollingOptions {
   /** Wait until the cluster is healthy instead of failing. */
   readonly waitHealthy: boolean;
   /** Applies to each node. */
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
   /** Called after the canaries; a rejection ends the command. */
   readonly confirm: (done: readonly string[]) => Promise<void>;
 }
@@ -75,7 +80,7 @@ async function inOrder(cluster: Cluster): Promise<string[]> {
   return [...cluster.nodes].sort((a, b) => Number(a === leader) - Number(b === leader));
 }
 
-async function restart(cluster: Cluster, node: string, limit: Limit): Promise<RestartedNode> {
+async function restart(cluster: Cluster, node: string, limit: WaitLimit): Promise<RestartedNode> {
   const startedAt = monotonicMs();
   assertNotInterrupted(limit);
   recordEvent(cluster.paths, { kind: 'rolling-restart', node });
@@ -94,7 +99,7 @@ async function waitUntilCaughtUp(options: {
   readonly cluster: Cluster;
   readonly db: Db;
   readonly node: string;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }): Promise<void> {
   const { cluster, db, node, limit } = options;
   const goals = await committed(cluster, db);

@@ -42,7 +42,7 @@ import {
 import { exitReason, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { type Limit, notReady, waitUntil } from '../wait-until.ts';
+import { notReady, type WaitLimit, waitUntil } from '../wait-until.ts';
 
 export interface StartedNode {
   readonly name: string;
@@ -88,11 +88,11 @@ async function startNode(cluster: Cluster, name: string): Promise<StartedNode> {
   return { name, record, tail: new Tail({ name, path }, offset) };
 }
 
-/** Resolves when every node has logged that it started. Of an etcd server only an answer counts. */
+/** Resolves when every node has logged that it started. Of an etcd server only a response counts. */
 export async function waitUntilListening(
   cluster: Cluster,
   nodes: readonly StartedNode[],
-  limit: Limit,
+  limit: WaitLimit,
 ): Promise<void> {
   const pending = new Set(cluster.file.etcd === undefined ? nodes : []);
   const done = await waitUntil({
@@ -116,7 +116,7 @@ export async function waitUntilListening(
  */
 export async function waitUntilReady(
   cluster: Cluster,
-  options: { readonly db: Db; readonly started: readonly StartedNode[]; readonly limit: Limit },
+  options: { readonly db: Db; readonly started: readonly StartedNode[]; readonly limit: WaitLimit },
 ): Promise<readonly NodeStatus[]> {
   const { db, started, limit } = options;
   const { partitions } = cluster.file.settings;
@@ -368,7 +368,7 @@ function lostPeers(status: NodeStatus, nodes: readonly string[]): string[] {
 const answerPollMs = 25;
 
 /** Resolves when no node is starting and every partition has a leader. */
-export async function waitUntilAvailable(cluster: Cluster, limit: Limit): Promise<void> {
+export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Promise<void> {
   const { servers } = cluster.file;
   if (servers) return waitForServers(cluster, cluster.nodes, limit, servers.readyPath);
   await withConnection(cluster, async (db) => {

@@ -10,7 +10,7 @@ import type { ClusterConfig } from '../../../foundation/home/settings.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { blockSize, randomBlock } from '../ports/port-blocks.ts';
-import { type Guard, spawnGuard } from '../processes/child-process.ts';
+import { type Reaper, spawnReaper } from '../processes/child-process.ts';
 import { assertNodeVersion } from '../processes/node-process.ts';
 import { noProgress, type WaitProgress } from '../wait-until.ts';
 import { executePlan, type UpResult } from './up.ts';
@@ -18,38 +18,38 @@ import { nodesOf, planCreate, type UpOptions, type UpPlan } from './up-plan.ts';
 
 const triesMax = 10;
 
-export interface FreshOptions
+export interface TemporaryClusterOptions
   extends Pick<UpOptions, 'basePort' | 'servers' | 'home' | 'seed' | 'bug' | 'limit'> {
   readonly servesRedis?: boolean | undefined;
   readonly progress?: WaitProgress;
 }
 
-export function freshName(purpose: string): string {
+export function temporaryName(purpose: string): string {
   return `${purpose}-${randomBytes(3).toString('hex')}`;
 }
 
 /** `purpose`: the name begins with it. `startedMs`: how long the start took. */
-export async function withFreshCluster<Result>(
+export async function withTemporaryCluster<Result>(
   purpose: string,
   wanted: ClusterConfig,
-  options: FreshOptions,
+  options: TemporaryClusterOptions,
   work: (cluster: Cluster, startedMs: number) => Promise<Result>,
 ): Promise<Result> {
-  const paths = clusterPaths(freshName(purpose));
-  const guard = guardCluster(paths);
+  const paths = clusterPaths(temporaryName(purpose));
+  const reaper = reapOnExit(paths);
   try {
-    const { elapsedMs } = await startFresh(paths.name, wanted, options);
+    const { elapsedMs } = await startTemporaryCluster(paths.name, wanted, options);
     return await work(readCluster(paths), elapsedMs);
   } finally {
-    await guard.end();
+    await reaper.end();
   }
 }
 
 /** Resolves when every partition has a leader. */
-export async function startFresh(
+export async function startTemporaryCluster(
   name: string,
   wanted: ClusterConfig,
-  { servesRedis, progress = noProgress, ...given }: FreshOptions,
+  { servesRedis, progress = noProgress, ...given }: TemporaryClusterOptions,
 ): Promise<UpResult> {
   assertNodeVersion();
   const options = { ...given, wait: 'ready' } as const;
@@ -69,17 +69,17 @@ export async function startFresh(
   return executePlan(await plan(), { options, progress, again: () => plan() });
 }
 
-/** When the guard or this process ends, the nodes in the directory are killed, and it is deleted. */
-export function guardCluster({ root }: Pick<ClusterPaths, 'root'>): Guard {
-  const guard = newGuard();
-  guard.watchDirectory(root);
-  return guard;
+/** When the reaper or this process ends, the nodes in the directory are killed, and it is deleted. */
+export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
+  const reaper = newReaper();
+  reaper.watchDirectory(root);
+  return reaper;
 }
 
-export function newGuard(): Guard {
-  return spawnGuard([join(packageRoot(), 'dist/src/lab/cluster/processes/reaper.js')]);
+export function newReaper(): Reaper {
+  return spawnReaper([join(packageRoot(), 'dist/src/lab/cluster/processes/reaper.js')]);
 }
 
 export function destroyCluster(paths: ClusterPaths): Promise<void> {
-  return guardCluster(paths).end();
+  return reapOnExit(paths).end();
 }

@@ -5,7 +5,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isPbftSize, liarsMax } from '../../../core/model/configuration.ts';
 import type { ConflictRules } from '../../../core/model/control-row.ts';
-import { can, expectAbility, unsupported } from '../../../database/client/capabilities.ts';
+import { can, expectCapability, unsupported } from '../../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../../foundation/atomic-files.ts';
 import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import {
@@ -31,7 +31,7 @@ import { bugOf, expectBug } from '../processes/known-bugs.ts';
 import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
-import type { Limit } from '../wait-until.ts';
+import type { WaitLimit } from '../wait-until.ts';
 import type { NewCluster } from './create.ts';
 import { nodesPaused, portsOf } from './start.ts';
 
@@ -50,7 +50,7 @@ export interface UpOptions extends Settings {
   /** The nodes of a new cluster are this program. */
   readonly servers?: ServerFacts | undefined;
   readonly wait: WaitFor;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 export interface UpPlan {
@@ -105,7 +105,7 @@ async function planResume(
   config: ClusterConfig,
 ): Promise<UpPlan> {
   const cluster = readCluster(clusterPaths(name));
-  expectAbility(kindOf(cluster), 'processes');
+  expectCapability(kindOf(cluster), 'processes');
   assertSameShape(cluster, options, config);
   const nodes = cluster.nodes.length;
   const start = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) === null);
@@ -120,7 +120,7 @@ async function planResume(
   else await assertOwnPortsFree(cluster, start);
   const redis = options.redis ?? config.redis ?? gatewayPort(cluster.paths);
   if (redis !== null) {
-    expectAbility(kindOf(cluster), 'redis');
+    expectCapability(kindOf(cluster), 'redis');
     await assertGatewayFits(cluster.paths, redis);
   }
   return { name, create: null, start, basePort, isMove, nodes, redis };

@@ -16,7 +16,7 @@ import { blockSize } from '../ports/port-blocks.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
-import { probeCluster, reportOfAnswers } from '../status/probe.ts';
+import { probeCluster, reportOfResponses } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeCluster } from './create.ts';
@@ -191,7 +191,7 @@ async function waitForLeaders(
 ): Promise<ClusterReport> {
   const { cluster, limit, progress } = attempt;
   const answers = await waitUntilReady(cluster, { db, started, limit });
-  const report = await reportOfAnswers(cluster, db, answers);
+  const report = await reportOfResponses(cluster, db, answers);
   const { algorithm, control, partitions } = report.consensus;
   const led = partitions.filter((partition) => partition.leader !== null).length;
   const share = `${led} ${led === 1 ? 'partition' : 'partitions'} led`;

@@ -1,13 +1,13 @@
 // `dsys configure` changes the settings of a running cluster. The control group commits them. A new
 // replication factor then moves data, which the command can wait for.
 
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { type Cluster, changeCluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
-import type { Limit, WaitProgress } from '../wait-until.ts';
+import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import {
   isAllInPlace,
   movesOf,
@@ -20,7 +20,7 @@ interface ConfigureRequest {
   readonly replication: number | undefined;
   readonly deadNodeTimeoutMs: number | undefined;
   readonly wait: 'ready' | 'none';
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 interface Settings {
@@ -44,7 +44,7 @@ export async function configureCluster(
   progress: WaitProgress,
 ): Promise<ConfigureResult> {
   const startedAt = monotonicMs();
-  expectAbility(kindOf(cluster), 'members');
+  expectCapability(kindOf(cluster), 'members');
   const { replication, deadNodeTimeoutMs, wait, limit } = request;
   return withConnection(cluster, async (db) => {
     const before = await readPlacement(db);

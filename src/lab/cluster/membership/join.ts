@@ -13,7 +13,7 @@ import { dirname, join } from 'node:path';
 import type { Member } from '../../../core/model/control-row.ts';
 import { type ClusterId, incarnation, nodeId, storageId } from '../../../core/model/ids.ts';
 import type { Db } from '../../../database/client/api.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { newKeyPair } from '../../../database/client/platform/real-platform.ts';
 import {
   readJsonObjectIfAny,
@@ -54,7 +54,7 @@ import {
   portsOfAddresses,
 } from '../ports/port-blocks.ts';
 import { liveProcess } from '../processes/node-process.ts';
-import type { Limit, WaitProgress } from '../wait-until.ts';
+import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import {
   isInPlace,
   type NodeMoves,
@@ -67,7 +67,7 @@ interface JoinOptions {
   readonly name: string | null;
   readonly zone: string;
   readonly wait: 'ready' | 'none';
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 export interface JoinResult {
@@ -94,7 +94,7 @@ export async function joinNode(
   progress: WaitProgress,
 ): Promise<JoinResult> {
   const startedAt = monotonicMs();
-  expectAbility(kindOf(cluster), 'members');
+  expectCapability(kindOf(cluster), 'members');
   const draft = await draftJoin(cluster.paths, options.name, options.zone);
   try {
     const joined = await withConnection(cluster, (db) =>
@@ -111,7 +111,7 @@ interface Admission {
   readonly db: Db;
   readonly draft: Draft;
   readonly wait: 'ready' | 'none';
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
   readonly progress: WaitProgress;
 }
 
@@ -194,7 +194,7 @@ async function waitInPlace(
 // deleted when the node is ready, so an interrupted join can continue with the same keys and
 // storage.
 
-interface Place {
+interface NodePlacement {
   readonly name: string;
   /** First of three consecutive ports. */
   readonly port: number;
@@ -205,7 +205,7 @@ interface Place {
 export async function makeMember(
   paths: ClusterPaths,
   id: ClusterId,
-  place: Place,
+  place: NodePlacement,
 ): Promise<Member> {
   const { name } = place;
   const node = nodePaths(paths, name);
@@ -222,7 +222,10 @@ export async function makeMember(
  * Marks the node as joining. From here on an interrupted join can continue, even after a power
  * failure.
  */
-async function markJoining(paths: ClusterPaths, { name, port, zone }: Place): Promise<void> {
+async function markJoining(
+  paths: ClusterPaths,
+  { name, port, zone }: NodePlacement,
+): Promise<void> {
   await syncAll([nodePaths(paths, name).identity, keyPath(paths, name), paths.keys, paths.root]);
   const text = `${JSON.stringify({ schema: 1, port, zone })}\n`;
   await writeFileDurably(joiningPath(paths, name), text);
@@ -319,7 +322,7 @@ export function makeDirectory(path: string): void {
 }
 
 function memberAt(
-  { name, port, zone }: Place,
+  { name, port, zone }: NodePlacement,
   { storage, publicKey }: { storage: Member['storageId']; publicKey: string },
 ): Member {
   return { node: nodeId(name), storageId: storage, addresses: addressesAt(port), publicKey, zone };

@@ -7,7 +7,7 @@ import type { ControlRow, Member } from '../../../core/model/control-row.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import type { TentativeWrite } from '../../../core/model/operation.ts';
 import type { Db } from '../../../database/client/api.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { nodeProgram } from '../../../foundation/package.ts';
@@ -28,7 +28,7 @@ import { nodeArguments, recordedProcess } from '../processes/processes.ts';
 import { exitReason } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { type Limit, type WaitProgress, waitUntil } from '../wait-until.ts';
+import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
   admit,
   draftReplacement,
@@ -43,7 +43,7 @@ import { waitFailed, waitForControl } from './pending-moves.ts';
 interface LeaveOptions {
   readonly node: string;
   readonly force: boolean;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 interface LeaveResult {
@@ -71,7 +71,7 @@ export async function leaveCluster(
   progress: WaitProgress,
 ): Promise<LeaveResult> {
   const startedAt = monotonicMs();
-  expectAbility(kindOf(cluster), 'members');
+  expectCapability(kindOf(cluster), 'members');
   const node = expectNode(options.node, cluster.nodes);
   const release = lockMember(cluster.paths, node);
   try {
@@ -100,7 +100,7 @@ interface DepartRequest {
   readonly node: string;
   readonly how: 'leaving' | 'lost';
   readonly force: boolean;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
   readonly progress: WaitProgress;
 }
 
@@ -312,7 +312,7 @@ function tooFew(facts: {
 
 interface ReplaceOptions {
   readonly node: string;
-  readonly limit: Limit;
+  readonly limit: WaitLimit;
 }
 
 interface ReplaceResult extends JoinResult {
@@ -329,7 +329,7 @@ export async function replaceNode(
   progress: WaitProgress,
 ): Promise<ReplaceResult> {
   const startedAt = monotonicMs();
-  expectAbility(kindOf(cluster), 'members');
+  expectCapability(kindOf(cluster), 'members');
   const node = expectNode(word, cluster.nodes);
   const release = lockMember(cluster.paths, node);
   try {

@@ -7,7 +7,7 @@ import type { GroupStatus, NodeStatus } from '../../../core/model/status.ts';
 import type { ControlState, Db } from '../../../database/client/api.ts';
 import { type Advice, DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { type Limit, waitUntil } from '../wait-until.ts';
+import { type WaitLimit, waitUntil } from '../wait-until.ts';
 
 export interface NodeMoves {
   readonly node: string;
@@ -166,7 +166,7 @@ export async function readPlacement(db: Db): Promise<PlacementState> {
 /** Polls until `isDone`; null on timeout. Rejects if no node answers for a long time. */
 export function waitForPlacement(
   db: Db,
-  limit: Limit,
+  limit: WaitLimit,
   isDone: (look: PlacementState) => boolean,
 ): Promise<PlacementState | null> {
   return waitForState(() => readPlacement(db), limit, isDone);
@@ -175,7 +175,7 @@ export function waitForPlacement(
 /** Like `waitForPlacement`, but reads only the control group. */
 export function waitForControl(
   db: Db,
-  limit: Limit,
+  limit: WaitLimit,
   isDone: (state: ControlState) => boolean,
 ): Promise<ControlState | null> {
   return waitForState(() => db.control({ timeoutMs: deadlineMs }), limit, isDone);
@@ -183,7 +183,7 @@ export function waitForControl(
 
 async function waitForState<Look>(
   readState: () => Promise<Look>,
-  limit: Limit,
+  limit: WaitLimit,
   isDone: (look: Look) => boolean,
 ): Promise<Look | null> {
   let seenAt = monotonicMs();
@@ -200,7 +200,7 @@ async function waitForState<Look>(
 }
 
 /** The error for a wait that timed out or was interrupted while the cluster continues the work. */
-export function waitFailed(limit: Limit, state: { message: string; hint: Advice }): DsysError {
+export function waitFailed(limit: WaitLimit, state: { message: string; hint: Advice }): DsysError {
   if (limit.signal?.aborted)
     return new DsysError({
       code: 'interrupted',

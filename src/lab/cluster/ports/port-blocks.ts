@@ -208,7 +208,7 @@ function canBind(port: number): Promise<boolean> {
 
 /**
  * macOS lets a program bind a port at 127.0.0.1 while another one listens at all addresses, and so take
- * its clients from it. A connection that was given this port itself is no answer.
+ * its clients from it. A connection that was given this port itself is no response.
  */
 export function isAnswered(port: number): Promise<boolean> {
   return new Promise((resolve) => {

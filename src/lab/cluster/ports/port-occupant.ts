@@ -45,7 +45,7 @@ function socketsIn(table: string) {
 }
 
 /** The local and the remote port of a socket. */
-export type Ends = `${number}>${number}`;
+export type PortPair = `${number}>${number}`;
 type Protocol = 'tcp' | 'udp';
 
 export interface OpenSocket<Owner> {

@@ -30,7 +30,7 @@ export async function runProgram(options: {
   return { ok: !run.failed, output: String(output ?? '') };
 }
 
-export interface Launch {
+export interface LaunchOptions {
   /** The program and its arguments. */
   readonly command: readonly string[];
   readonly cwd: string;
@@ -46,7 +46,7 @@ export function gated(command: readonly string[]): readonly string[] {
  * Starts a process that outlives this one, in a session of its own, and appends its output to `logFile`.
  * Returns its pid, or null if that fails.
  */
-export function spawnDetached(launch: Launch, logFile: string): number | null {
+export function spawnDetached(launch: LaunchOptions, logFile: string): number | null {
   return withFile(logFile, (log) => detach(launch, ['ignore', log, log]))?.pid ?? null;
 }
 
@@ -70,7 +70,7 @@ const monitorScript = `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${gateScr
  * stays as its monitor and writes the exit status to a file.
  */
 export async function spawnMonitored(
-  launch: Launch,
+  launch: LaunchOptions,
   files: { readonly log: string; readonly exitStatus: string },
 ): Promise<GatedProcess | null> {
   const command = ['/bin/sh', '-c', monitorScript, 'dsys-monitor', ...launch.command];
@@ -98,7 +98,7 @@ function withFile<Result>(path: string, use: (descriptor: number) => Result): Re
   }
 }
 
-function detach({ command, cwd, env }: Launch, stdio: StdioOptions): ChildProcess | null {
+function detach({ command, cwd, env }: LaunchOptions, stdio: StdioOptions): ChildProcess | null {
   const [file = '', ...args] = command;
   try {
     const child = spawn(file, args, { cwd, env, detached: true, stdio });
@@ -112,12 +112,12 @@ function detach({ command, cwd, env }: Launch, stdio: StdioOptions): ChildProces
   }
 }
 
-/** One line of JSON to the guard (reaper.ts). */
-export type GuardOrder =
+/** One line of JSON to the reaper (reaper.ts). */
+export type ReaperCommand =
   | { readonly directory: string }
   | { readonly group: number; readonly runs: boolean };
 
-export interface Guard {
+export interface Reaper {
   /** At the end, the nodes in this directory are killed, and it is deleted. */
   watchDirectory(directory: string): void;
   /** At the end, this process group is killed. Returns what says that it is gone. */
@@ -129,7 +129,7 @@ export interface Guard {
 }
 
 /** Starts a program that outlives this process and learns of its end, because its stdin closes then. */
-export function spawnGuard(args: readonly string[]): Guard {
+export function spawnReaper(args: readonly string[]): Reaper {
   const stdio = ['pipe', 'ignore', 'ignore'] as const;
   const options = { detached: true, stdio: [...stdio], env: ownEnvironment() };
   const child = spawn(process.execPath, args, options);
@@ -141,7 +141,8 @@ export function spawnGuard(args: readonly string[]): Guard {
   if (child.stdin instanceof Socket) child.stdin.unref();
   // After `dismiss`, the pipe is broken.
   child.stdin?.on('error', () => undefined);
-  const give = (order: GuardOrder): void => void child.stdin?.write(`${JSON.stringify(order)}\n`);
+  const give = (order: ReaperCommand): void =>
+    void child.stdin?.write(`${JSON.stringify(order)}\n`);
   return {
     watchDirectory: (directory) => give({ directory }),
     watchGroup(group) {

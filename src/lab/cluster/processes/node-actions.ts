@@ -3,7 +3,7 @@
 // until the other nodes trust the node again. The action is recorded in the event history.
 
 import { quorumOf } from '../../../core/model/configuration.ts';
-import { can, expectAbility } from '../../../database/client/capabilities.ts';
+import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
@@ -11,7 +11,7 @@ import { type Cluster, consensusOf, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { confirmFaults } from '../faults/faults.ts';
-import { type Drawn, drawTargets, freshSeed, needsLeader } from '../faults/target.ts';
+import { freshSeed, needsLeader, selectTargets, type TargetSelection } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../membership/leave.ts';
 import { findLeader, probeCluster } from '../status/probe.ts';
@@ -78,8 +78,8 @@ const actsOn: Readonly<Record<NodeAction, readonly ProcessCondition[]>> = {
 
 export async function actOnNodes(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
   const { action, words, losesUnsynced } = request;
-  expectAbility(kindOf(cluster), 'processes');
-  if (losesUnsynced) expectAbility(kindOf(cluster), 'unsynced writes');
+  expectCapability(kindOf(cluster), 'processes');
+  if (losesUnsynced) expectCapability(kindOf(cluster), 'unsynced writes');
   const leader = needsLeader(words) ? await findLeader(cluster) : null;
   const quorum = quorumOf(consensusOf(cluster), cluster.nodes.length);
   const others = gatewayOf(cluster.paths);
@@ -89,7 +89,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const known = starts ? await removedNodes(cluster) : [];
   const fits = (node: string): boolean =>
     actsOn[action].includes(conditions.get(node) ?? 'gone') && !known.includes(node);
-  const drawn = drawTargets(
+  const drawn = selectTargets(
     words,
     { nodes: cluster.nodes, others, candidates: cluster.nodes.filter(fits), leader, quorum },
     request.seed ?? String(freshSeed()),
@@ -170,7 +170,7 @@ function conditionOf(cluster: Cluster, node: string): ProcessCondition {
 /** Rejects a named node to which the action does not apply, and a fault without any target. */
 function assertActable(options: {
   readonly action: NodeAction;
-  readonly drawn: Drawn;
+  readonly drawn: TargetSelection;
   readonly conditions: ReadonlyMap<string, ProcessCondition>;
 }): void {
   const { action, drawn, conditions } = options;

@@ -12,7 +12,7 @@ import { ownEnvironment } from '../../../foundation/package.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { waitUntil } from '../wait-until.ts';
-import { type Launch, spawnDetached, spawnMonitored } from './child-process.ts';
+import { type LaunchOptions, spawnDetached, spawnMonitored } from './child-process.ts';
 import { programOf } from './known-bugs.ts';
 import {
   descriptorMark,
@@ -67,12 +67,12 @@ export async function spawnNode(
 
 /**
  * Starts a program of the user. Nothing in its command line says that it is a node, so it begins only when
- * its record is written: the guard finds it there, whenever this command dies. `prepare` runs in between.
+ * its record is written: the reaper finds it there, whenever this command dies. `prepare` runs in between.
  */
 export async function spawnServer(
   cluster: ClusterPaths,
   node: string,
-  launch: Launch,
+  launch: LaunchOptions,
   prepare: () => Promise<void>,
 ): Promise<PidRecord> {
   const paths = preparePaths(cluster, node);
@@ -95,7 +95,7 @@ export async function spawnServer(
       await killProcess(record);
       throw cause;
     });
-    // The guard deletes cluster.json before it reads the records.
+    // The reaper deletes cluster.json before it reads the records.
     mayStart = existsSync(cluster.clusterFile);
     return record;
   } finally {

@@ -6,7 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { clusterNames, clusterPaths, nodePaths } from '../../../foundation/home/home.ts';
 import { pause } from '../wait-until.ts';
-import type { GuardOrder } from './child-process.ts';
+import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
 import { nodeOfCommand, readPidRecord, runningPrograms, signalIfAlive } from './processes.ts';
 
@@ -18,7 +18,7 @@ const groups = new Set<number>();
 createInterface({ input: process.stdin }).on('line', obey).on('error', end).on('close', end);
 
 function obey(line: string): void {
-  const order = JSON.parse(line) as GuardOrder;
+  const order = JSON.parse(line) as ReaperCommand;
   if ('directory' in order) directories.push(order.directory);
   else if (order.runs) groups.add(order.group);
   else groups.delete(order.group);

@@ -3,7 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
@@ -94,7 +94,7 @@ export async function assertGatewayFits(paths: ClusterPaths, port: number): Prom
 
 /** Resolves when it accepts clients, or at once if it runs already. */
 export async function startGateway(cluster: Cluster, port: number): Promise<RedisGateway> {
-  expectAbility(kindOf(cluster), 'redis');
+  expectCapability(kindOf(cluster), 'redis');
   const { paths, nodes } = cluster;
   if (nodes.every((node) => liveProcess(paths, node) === null)) throw notRunning(paths);
   return withStartLock(paths, async () => {

@@ -11,7 +11,7 @@ import { ProcessTree } from './processes.ts';
 const stopMs = 5000;
 const pollMs = 50;
 
-export async function runGuarded(options: {
+export async function runWithLock(options: {
   readonly lock: Lock;
   readonly command: readonly string[];
   /** Aborted when this process gets a signal, which is the reason. */

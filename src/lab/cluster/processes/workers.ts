@@ -19,7 +19,7 @@ interface WorkersOptions {
   readonly onAnswer: (answer: unknown, job: string) => void;
 }
 
-export function machineWorkers(): number {
+export function defaultWorkerCount(): number {
   return availableParallelism();
 }
 
@@ -27,7 +27,7 @@ export function machineWorkers(): number {
  * For work that is spread over thousands of functions. V8 would spend a third of the processor time on
  * compiling them into each other, and with a worker on every core, no core is free for that.
  */
-export function compileSparingly(): void {
+export function limitInlining(): void {
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');
 }
 

@@ -1,7 +1,7 @@
 // `dsys explain`: collects what is known of a key, and explains it.
 
 import type { Db, ReadResult } from '../../../database/client/api.ts';
-import { expectAbility } from '../../../database/client/capabilities.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
 import { explainElection } from '../../../database/timeline/explain/election.ts';
 import {
@@ -19,7 +19,7 @@ import { findRun, programTests } from '../../runs/runs.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { readFailures } from './failed-operations.ts';
-import { pastOf } from './timelines.ts';
+import { pastEventsOf } from './timelines.ts';
 
 const readMs = 500;
 
@@ -34,9 +34,9 @@ function onClockOf(events: readonly TimelineEvent[], failed: FailedOperation): F
  * stands for the last election that it has won.
  */
 export async function explain(cluster: Cluster, subject: string): Promise<Explanation> {
-  expectAbility(kindOf(cluster), 'memory');
+  expectCapability(kindOf(cluster), 'memory');
   const stored = readFailures(cluster.paths).find(({ id }) => id === subject);
-  const events = await pastOf(cluster);
+  const events = await pastEventsOf(cluster);
   const failed = stored && onClockOf(events, stored);
   const db = await connectTo(cluster);
   try {

@@ -32,7 +32,7 @@ const explained: readonly ErrorCode[] = [
  * Stores the failure, and adds the command that explains it to the error. The times are milliseconds
  * since the epoch: the clock of timelines starts again with the machine.
  */
-export function explainable(
+export function withExplainHint(
   paths: ClusterPaths,
   cause: unknown,
   call: Pick<FailedOperation, 'level' | 'began' | 'ended'>,

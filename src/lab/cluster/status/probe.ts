@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from '../../../core/model/status.ts';
 import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.ts';
-import { can, expectAbility } from '../../../database/client/capabilities.ts';
+import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
 import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
 import type { ActiveFault } from '../../../database/faults/file.ts';
@@ -81,7 +81,7 @@ function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>)
 }
 
 /** Builds the report from answers that are already known; asks only the control group. */
-export async function reportOfAnswers(
+export async function reportOfResponses(
   cluster: Cluster,
   db: Db,
   answers: readonly NodeStatus[],
@@ -128,7 +128,7 @@ function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
   }
 }
 
-/** Checks the processes after the answers, so that a node that has just died is not shown as up. */
+/** Checks the processes after the responses, so that a node that has just died is not shown as up. */
 function reportFrom(
   cluster: Cluster,
   answered: ReadonlyMap<string, NodeStatus>,
@@ -384,7 +384,7 @@ export async function waitForGoal(
     });
   };
   const kind = kindOf(cluster);
-  if (goal === 'leader') expectAbility(kind, 'roles');
+  if (goal === 'leader') expectCapability(kind, 'roles');
   if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
   return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
 }
@@ -421,7 +421,7 @@ async function stillMoving(db: Db): Promise<string> {
 }
 
 export async function findLeader(cluster: Cluster): Promise<string | null> {
-  expectAbility(kindOf(cluster), 'roles');
+  expectCapability(kindOf(cluster), 'roles');
   const report = await probeOnce(cluster);
   return report.consensus.control.leader;
 }

@@ -7,7 +7,11 @@ import { nodeId } from '../../../core/model/ids.ts';
 import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../../database/client/api.ts';
 import type { LiveEffect } from '../../../database/faults/fault.ts';
-import { eventsOfPicture, Picture, pictureAt } from '../../../database/timeline/cluster-state.ts';
+import {
+  ClusterState,
+  clusterStateAt,
+  eventsOfState,
+} from '../../../database/timeline/cluster-state.ts';
 import {
   faultEvent,
   formatEvents,
@@ -30,7 +34,7 @@ import { type ClusterEvent, parseEvent } from '../events.ts';
 import { Tail } from '../processes/logs.ts';
 import { gatewayName } from '../processes/sidecar.ts';
 import { pause } from '../wait-until.ts';
-import { probeCluster, reportOfAnswers } from './probe.ts';
+import { probeCluster, reportOfResponses } from './probe.ts';
 import type { ClusterReport } from './report.ts';
 
 const roundMs = 250;
@@ -66,7 +70,7 @@ export async function* followTimeline(
 }
 
 /** What the nodes remember, and the history of the cluster. */
-export async function pastOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   for await (const events of followTimeline(cluster, new AbortController().signal)) return events;
   throw new DsysError({
     code: 'cluster-not-found',
@@ -87,7 +91,7 @@ export function recordPassage({ passages }: ClusterPaths, passage: Passage): voi
 }
 
 /** Collects a timeline for a page. It does nothing unless it has begun. */
-export class Film {
+export class TimelineCollector {
   readonly events: TimelineEvent[] = [];
   #db: Db | null = null;
   #follower: Follower | null = null;
@@ -96,9 +100,9 @@ export class Film {
   async begin(cluster: Cluster): Promise<void> {
     this.#db = await connectIfStore(cluster);
     this.#follower = new Follower(cluster, this.#db);
-    const now = pictureAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
+    const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
     now.t = monotonicMs();
-    this.events.push(...eventsOfPicture(now));
+    this.events.push(...eventsOfState(now));
   }
 
   /** Called after every step, because a node that is killed loses its records. */
@@ -116,7 +120,7 @@ export class Film {
 class Follower {
   #cluster: Cluster;
   readonly #db: Db | null;
-  readonly #picture = new Picture();
+  readonly #clusterState = new ClusterState();
   readonly #clusterEvents: ClusterEvents;
   readonly #file: Tail;
   readonly #passages: Tail;
@@ -219,7 +223,7 @@ class Follower {
     return true;
   }
 
-  /** Events that make the picture equal to the status. */
+  /** Events that make the cluster state equal to the status. */
   async #corrections(
     statuses: readonly NodeAnswer<NodeStatus>[],
     isFirst: boolean,
@@ -228,7 +232,7 @@ class Follower {
     const { nodes, redis } =
       this.#db === null
         ? await probeCluster(this.#cluster, null)
-        : await reportOfAnswers(this.#cluster, this.#db, answers);
+        : await reportOfResponses(this.#cluster, this.#db, answers);
     const t = Math.max(monotonicMs(), this.#lastAt);
     const events = [
       ...nodes.map(
@@ -241,7 +245,7 @@ class Follower {
       ),
       ...answers.flatMap((status) => eventsOf(status, t)),
       this.#gatewayEvent(redis, t),
-    ].filter((event) => !this.#picture.shows(event));
+    ].filter((event) => !this.#clusterState.shows(event));
     const before = this.#differences;
     const nameOf = (event: TimelineEvent): string => JSON.stringify({ ...event, t: 0 });
     this.#differences = new Set(events.map(nameOf));
@@ -250,14 +254,14 @@ class Follower {
   }
 
   #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {
-    const address = redis?.address ?? this.#picture.gateway?.address ?? '';
+    const address = redis?.address ?? this.#clusterState.gateway?.address ?? '';
     return { t, kind: 'gateway', address, condition: redis?.state ?? 'stopped' };
   }
 
   /** Nodes and commands may report the same change. */
   #isNews(event: TimelineEvent): boolean {
-    if (this.#picture.shows(event)) return false;
-    this.#picture.apply(event);
+    if (this.#clusterState.shows(event)) return false;
+    this.#clusterState.apply(event);
     return true;
   }
 }

@@ -6,13 +6,16 @@ import { type NodeId, tick } from '../../../core/model/ids.ts';
 import { pick, type Random, seededRandom, shuffled } from '../../../core/model/random.ts';
 import { effectOf } from '../../../database/faults/fault.ts';
 import { DefaultMap } from '../../../simulation/cluster/observers/observers.ts';
-import type { Agenda } from '../../../simulation/runtime/scheduler.ts';
-import type { Saboteur, StageEffect } from '../../../simulation/search/nemesis.ts';
+import type { Scheduler } from '../../../simulation/runtime/scheduler.ts';
+import type { FaultEffect, Nemesis } from '../../../simulation/search/nemesis.ts';
 import type { Cues, WorldPlan } from '../../../simulation/search/search.ts';
-import { type Disturbance, drawFault } from '../../../verification/faults/generate-faults.ts';
+import {
+  generateFault,
+  type RandomFaultKind,
+} from '../../../verification/faults/generate-faults.ts';
 import { nodeNames } from '../program-system.ts';
 import { isClient, type Message } from '../protocol.ts';
-import type { TrialPlan } from '../test-run.ts';
+import type { TestPlan } from '../test-run.ts';
 
 export interface Ambush {
   /** A type of message, whose sender replaces the first node in the effect. null: the workload's start. */
@@ -23,38 +26,39 @@ export interface Ambush {
   /** One with a cue also ends when the next one begins. */
   readonly forMs: number;
   /** null: the clients send nothing, so that all nodes catch up. */
-  readonly effect: StageEffect | null;
+  readonly effect: FaultEffect | null;
 }
 
 export interface AmbushPlan extends WorldPlan {
-  readonly trial: TrialPlan;
+  readonly trial: TestPlan;
   readonly faults: readonly Ambush[];
 }
 
 /** `cues`: for each type of message, how much it looks like the mark of a role. */
-export function drawAmbushes(seed: string, cues: Cues | null, wanted: TrialPlan): AmbushPlan {
+export function generateAmbushes(seed: string, cues: Cues | null, wanted: TestPlan): AmbushPlan {
   const random = seededRandom(`${seed}/ambushes`);
   // With a single node, there are no links.
   const possible = wanted.faults.filter((kind) => wanted.nodes > 1 || ofOneNode.includes(kind));
-  const trial = { ...wanted, seed, ...drawPace(cues === null ? null : random, wanted) };
+  const trial = { ...wanted, seed, ...generatePace(cues === null ? null : random, wanted) };
   if (cues === null || possible.length === 0) return { seed, trial, faults: [] };
-  const mayDuel = wanted.nodes > 2 && possible.includes('partition') && possible.includes('pause');
-  const mayHunt = wanted.nodes > 1 && Object.keys(cues).length > 0;
+  const maySplitVote =
+    wanted.nodes > 2 && possible.includes('partition') && possible.includes('pause');
+  const mayTargetLeader = wanted.nodes > 1 && Object.keys(cues).length > 0;
   const draw = pick(random, [
-    drawStorm,
-    mayDuel ? drawDuels : drawStorm,
-    ...(mayHunt ? [drawHunt, drawHunt] : []),
+    generateRandom,
+    maySplitVote ? generateSplitVotes : generateRandom,
+    ...(mayTargetLeader ? [generateLeaderTargeted, generateLeaderTargeted] : []),
   ]);
   return { seed, trial, faults: draw(random, { ...trial, faults: possible }, cues) };
 }
 
-const ofOneNode: readonly Disturbance[] = ['kill', 'restart', 'pause', 'clients'];
+const ofOneNode: readonly RandomFaultKind[] = ['kill', 'restart', 'pause', 'clients'];
 
 /** Messages always take time: otherwise two nodes that keep answering each other would stop the clock. */
-function drawPace(
+function generatePace(
   random: Random | null,
-  { latency, rate, faults, clients }: TrialPlan,
-): Pick<TrialPlan, 'latency' | 'rate' | 'clients'> {
+  { latency, rate, faults, clients }: TestPlan,
+): Pick<TestPlan, 'latency' | 'rate' | 'clients'> {
   const drawn = <Item>(items: readonly [Item, ...Item[]]) =>
     random === null ? items[0] : pick(random, items);
   const distribution = faults.includes('reorder')
@@ -68,7 +72,7 @@ function drawPace(
   };
 }
 
-function drawStorm(random: Random, trial: TrialPlan): readonly Ambush[] {
+function generateRandom(random: Random, trial: TestPlan): readonly Ambush[] {
   const { nodes, timeMs, faults } = trial;
   // Worlds with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
   // 2012).
@@ -89,7 +93,12 @@ function drawStorm(random: Random, trial: TrialPlan): readonly Ambush[] {
     );
     for (const node of hit) {
       const victims = ofOneNode.includes(kind) ? [node] : undefined;
-      storm.push({ cue: null, afterMs, forMs, effect: drawEffect(random, kind, members, victims) });
+      storm.push({
+        cue: null,
+        afterMs,
+        forMs,
+        effect: generateEffect(random, kind, members, victims),
+      });
     }
   }
   return storm;
@@ -99,7 +108,7 @@ function drawStorm(random: Random, trial: TrialPlan): readonly Ambush[] {
  * Two nodes that know as much as all others wake up with expired timers. Both reach the others, but not each
  * other.
  */
-function drawDuels(random: Random, trial: TrialPlan): readonly Ambush[] {
+function generateSplitVotes(random: Random, trial: TestPlan): readonly Ambush[] {
   const { timeMs, latency } = trial;
   const sleepMs = pick(random, [400, 400, 700, 2000]);
   const tripMs = 2 * latency.meanMs;
@@ -132,7 +141,7 @@ function drawDuels(random: Random, trial: TrialPlan): readonly Ambush[] {
 }
 
 /** Hits one node after the other as soon as it takes up a role. */
-function drawHunt(random: Random, trial: TrialPlan, cues: Cues): readonly Ambush[] {
+function generateLeaderTargeted(random: Random, trial: TestPlan, cues: Cues): readonly Ambush[] {
   const members = nodeNames(trial);
   const types = Object.entries(cues).flatMap(([type, weight]) => Array<string>(weight).fill(type));
   const cue = pick(random, types);
@@ -143,18 +152,18 @@ function drawHunt(random: Random, trial: TrialPlan, cues: Cues): readonly Ambush
     awaitsSuccess: random.chance(0.5),
     afterMs: random.chance(0.8) ? 0 : random.between(1, 300),
     forMs: random.between(1000, 3000),
-    effect: drawEffect(random, kind, members, members.slice(0, 1)),
+    effect: generateEffect(random, kind, members, members.slice(0, 1)),
   }));
 }
 
-function drawEffect(
+function generateEffect(
   random: Random,
-  kind: Disturbance,
+  kind: RandomFaultKind,
   members: readonly NodeId[],
   victims: readonly NodeId[] | undefined,
-): StageEffect {
+): FaultEffect {
   const effect = effectOf(
-    drawFault(random, { kind, at: tick(0), members, ...(victims && { victims }) }),
+    generateFault(random, { kind, at: tick(0), members, ...(victims && { victims }) }),
   );
   if (effect.kind === 'partition' && victims !== undefined)
     return {
@@ -163,15 +172,15 @@ function drawEffect(
       breaks: false,
     };
   // Programs have no connections that could break.
-  return ('breaks' in effect ? { ...effect, breaks: false } : effect) as StageEffect;
+  return ('breaks' in effect ? { ...effect, breaks: false } : effect) as FaultEffect;
 }
 
 /** A node that has not sent a type of message for so long has given up the role. */
 const silenceMs = 200;
 
 export class Ambusher {
-  readonly #agenda: Agenda;
-  readonly #saboteur: Saboteur;
+  readonly #scheduler: Scheduler;
+  readonly #nemesis: Nemesis;
   readonly #types = new DefaultMap(() => ({ count: 0, sentAt: new Map<string, number>() }));
   /** Springs the ambush that has had its cue. */
   #onSuccess: (() => void) | null = null;
@@ -181,14 +190,14 @@ export class Ambusher {
   #firstNode = '';
   #isOver = false;
 
-  constructor(agenda: Agenda, saboteur: Saboteur) {
-    this.#agenda = agenda;
-    this.#saboteur = saboteur;
+  constructor(scheduler: Scheduler, nemesis: Nemesis) {
+    this.#scheduler = scheduler;
+    this.#nemesis = nemesis;
   }
 
   /** How long clients must wait. */
   get quietMs(): number {
-    return Math.max(0, this.#quietUntil - this.#agenda.nowMs);
+    return Math.max(0, this.#quietUntil - this.#scheduler.nowMs);
   }
 
   /** What few nodes send, and send often, is the mark of a role. */
@@ -205,13 +214,13 @@ export class Ambusher {
     this.#firstNode = nodeNames(trial)[0] ?? '';
     this.#waiting = faults.filter(({ cue }) => cue !== null);
     for (const { afterMs, effect, forMs } of faults.filter(({ cue }) => cue === null))
-      this.#agenda.after(afterMs, () => {
-        if (effect === null) this.#quietUntil = this.#agenda.nowMs + forMs;
-        else if (!this.#isOver) this.#saboteur.start(effect, forMs);
+      this.#scheduler.after(afterMs, () => {
+        if (effect === null) this.#quietUntil = this.#scheduler.nowMs + forMs;
+        else if (!this.#isOver) this.#nemesis.start(effect, forMs);
       });
-    await this.#agenda.sleep(trial.timeMs);
+    await this.#scheduler.sleep(trial.timeMs);
     this.#isOver = true;
-    await this.#saboteur.heal();
+    await this.#nemesis.heal();
   }
 
   onMessage(node: string, { dest, body: { type } }: Message): void {
@@ -220,7 +229,7 @@ export class Ambusher {
       if (type.endsWith('_ok')) this.#onSuccess?.();
       return;
     }
-    const { nowMs } = this.#agenda;
+    const { nowMs } = this.#scheduler;
     const known = this.#types.get(type);
     const isNew = nowMs - (known.sentAt.get(node) ?? -silenceMs) >= silenceMs;
     known.count += 1;
@@ -232,12 +241,12 @@ export class Ambusher {
 
   #spring({ cue, afterMs, effect, forMs }: Ambush, node: string, cueMs: number): void {
     this.#onSuccess = null;
-    this.#agenda.after(afterMs, () => this.#endLast());
-    this.#agenda.after(afterMs, () => {
+    this.#scheduler.after(afterMs, () => this.#endLast());
+    this.#scheduler.after(afterMs, () => {
       if (this.#isOver || effect === null) return;
-      const sinceMs = this.#agenda.nowMs - cueMs;
+      const sinceMs = this.#scheduler.nowMs - cueMs;
       const moment = sinceMs === 0 ? `as ${node} begins` : `${sinceMs} ms after ${node} began`;
-      this.#endLast = this.#saboteur.start(
+      this.#endLast = this.#nemesis.start(
         withNodesSwapped(effect, this.#firstNode, node),
         forMs,
         `, ${moment} to send ${cue}`,
@@ -246,7 +255,7 @@ export class Ambusher {
   }
 }
 
-function withNodesSwapped(effect: StageEffect, one: string, other: string): StageEffect {
+function withNodesSwapped(effect: FaultEffect, one: string, other: string): FaultEffect {
   const swapped = (_: string, value: unknown) =>
     value === one ? other : value === other ? one : value;
   return JSON.parse(JSON.stringify(effect), swapped);

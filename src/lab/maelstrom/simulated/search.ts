@@ -9,25 +9,25 @@ import {
   search,
 } from '../../../simulation/search/search.ts';
 import { createRun, programTests, type Run } from '../../runs/runs.ts';
-import type { TrialPlan } from '../test-run.ts';
-import { type AmbushPlan, drawAmbushes } from './generate-faults.ts';
+import type { TestPlan } from '../test-run.ts';
+import { type AmbushPlan, generateAmbushes } from './generate-faults.ts';
 import { scriptIn } from './script.ts';
-import type { PlayedTrial } from './test-run.ts';
-import { type OnSlowRun, TrialThreads } from './worker-pool.ts';
+import type { SimulatedTestResult } from './test-run.ts';
+import { type OnSlowRun, WorkerPool } from './worker-pool.ts';
 
-export type TrialFinding = Finding<AmbushPlan, PlayedTrial>;
+export type TestSearchResult = Finding<AmbushPlan, SimulatedTestResult>;
 
-export async function searchTrials(
-  wanted: TrialPlan,
+export async function searchTestRuns(
+  wanted: TestPlan,
   seeds: readonly string[],
   signal: AbortSignal,
-  { onSeed, onSlowRun }: { onSeed: (played: PlayedTrial) => void; onSlowRun: OnSlowRun },
-): Promise<TrialFinding> {
+  { onSeed, onSlowRun }: { onSeed: (played: SimulatedTestResult) => void; onSlowRun: OnSlowRun },
+): Promise<TestSearchResult> {
   const trial = { ...wanted, command: scriptIn(wanted.command) };
-  const threads = new TrialThreads(signal, onSlowRun);
-  const subject: Subject<AmbushPlan, PlayedTrial> = {
+  const threads = new WorkerPool(signal, onSlowRun);
+  const subject: Subject<AmbushPlan, SimulatedTestResult> = {
     lanes: threads.lanes,
-    draw: (seed, cues) => drawAmbushes(seed, cues, trial),
+    draw: (seed, cues) => generateAmbushes(seed, cues, trial),
     play: (plan) => threads.play({ plan, run: null, port: null }),
     simpler: shorter,
   };
@@ -39,8 +39,8 @@ export async function recordPlan(
   plan: AmbushPlan,
   signal: AbortSignal,
   port: number | null,
-): Promise<{ readonly run: Run; readonly played: PlayedTrial }> {
-  const threads = new TrialThreads(signal);
+): Promise<{ readonly run: Run; readonly played: SimulatedTestResult }> {
+  const threads = new WorkerPool(signal);
   const run = createRun(programTests(), plan.trial.workload);
   try {
     return { run, played: await threads.play({ plan, run, port }) };
@@ -54,7 +54,7 @@ export async function recordPlan(
 
 const timeMsMin = 100;
 
-function shorter({ plan, run }: Attempt<AmbushPlan, PlayedTrial>): readonly AmbushPlan[] {
+function shorter({ plan, run }: Attempt<AmbushPlan, SimulatedTestResult>): readonly AmbushPlan[] {
   const { trial } = plan;
   return [trial.timeMs / 8, trial.timeMs / 2, run.provedMs + 1, run.provedMs + trial.timeoutMs]
     .map(Math.ceil)

@@ -1,15 +1,15 @@
-// One run of `dsys test --simulate`: the same stage, clients and checker as in a live test, but the nodes are
-// guests of the sandbox, and time is that of an agenda.
+// One run of `dsys test --simulate`: the same system under test, clients and checker as in a live test,
+// but the nodes are guests of the deterministic runtime, and time is that of a scheduler.
 
 import { writeFileSync } from 'node:fs';
 import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import { trueMs } from '../../../simulation/cluster/machines/machine.ts';
+import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
 import { Directory } from '../../../simulation/runtime/directory.ts';
 import type { Globals } from '../../../simulation/runtime/globals.ts';
-import { Agenda } from '../../../simulation/runtime/scheduler.ts';
+import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
-import { Saboteur } from '../../../simulation/search/nemesis.ts';
+import { Nemesis } from '../../../simulation/search/nemesis.ts';
 import type { Played } from '../../../simulation/search/search.ts';
 import { type Step, storyOf } from '../../../simulation/search/trace.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
@@ -17,20 +17,27 @@ import { showOperation } from '../../../verification/checkers/report.ts';
 import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
-import { type Listener, type NodeProcess, Printout } from '../program-process.ts';
+import { LineSplitter, type NodeProcess, type ProcessListener } from '../program-process.ts';
 import type { ProgramHost } from '../program-system.ts';
 import type { Message } from '../protocol.ts';
-import { commandOf, type Judged, logOf, nodeOfClient, recordTrial, Trial } from '../test-run.ts';
-import { Journal } from '../timeline-writer.ts';
+import {
+  type CheckedRun,
+  commandOf,
+  logOf,
+  nodeOfClient,
+  recordTestRun,
+  TestRun,
+} from '../test-run.ts';
+import { TimelineWriter } from '../timeline-writer.ts';
 import { Ambusher, type AmbushPlan } from './generate-faults.ts';
 
-export interface PlayedTrial extends Played {
-  readonly judged: Omit<Judged, 'history'>;
+export interface SimulatedTestResult extends Played {
+  readonly checkedRun: Omit<CheckedRun, 'history'>;
   /** When the last operation that proves the failure began. */
   readonly provedMs: number;
 }
 
-interface Surroundings {
+interface RunContext {
   readonly globals: Globals;
   /** Where it is recorded; null: nowhere. */
   readonly run: Run | null;
@@ -45,13 +52,13 @@ const printedMax = 256 << 20;
 /** Of a longer log, only the end is kept. */
 const logLengthMax = 4 << 20;
 
-export class SimulatedTrial implements ProgramHost {
+export class SimulatedTestRun implements ProgramHost {
   readonly #plan: AmbushPlan;
-  readonly #around: Surroundings;
-  readonly #agenda = new Agenda();
+  readonly #context: RunContext;
+  readonly #scheduler = new Scheduler();
   readonly #refused = new AbortController();
-  readonly #trial: Trial;
-  readonly #saboteur: Saboteur;
+  readonly #trial: TestRun;
+  readonly #nemesis: Nemesis;
   readonly #ambusher: Ambusher;
   readonly #nodes = new Map<
     string,
@@ -63,47 +70,51 @@ export class SimulatedTrial implements ProgramHost {
   readonly #types = new Map<string, number>();
   #printed = 0;
 
-  constructor(plan: AmbushPlan, around: Surroundings) {
-    const { run } = around;
-    const journal =
+  constructor(plan: AmbushPlan, context: RunContext) {
+    const { run } = context;
+    const timeline =
       run &&
-      new Journal(timelineFile(run), { source: 'simulated', cluster: run.name, epochMs: null });
-    const nemesis = () => this.#ambusher.play(plan).then(() => this.#saboteur.counts);
+      new TimelineWriter(timelineFile(run), {
+        source: 'simulated',
+        cluster: run.name,
+        epochMs: null,
+      });
+    const nemesis = () => this.#ambusher.play(plan).then(() => this.#nemesis.counts);
     this.#plan = plan;
-    this.#around = around;
-    this.#trial = new Trial(plan.trial, {
+    this.#context = context;
+    this.#trial = new TestRun(plan.trial, {
       host: this,
-      journal,
+      timeline,
       signal: this.#refused.signal,
       nemesis,
-      onCheck: () => around.onTurn(null),
+      onCheck: () => context.onTurn(null),
     });
-    this.#saboteur = new Saboteur(this.#trial.stage, this.#agenda, (text) =>
+    this.#nemesis = new Nemesis(this.#trial.system, this.#scheduler, (text) =>
       this.#steps.push({ t: this.monotonicMs(), who: '', role: 'fault', text }),
     );
-    this.#ambusher = new Ambusher(this.#agenda, this.#saboteur);
+    this.#ambusher = new Ambusher(this.#scheduler, this.#nemesis);
   }
 
-  async play(): Promise<PlayedTrial> {
-    const { run } = this.#around;
-    const whole = await this.#agenda
+  async play(): Promise<SimulatedTestResult> {
+    const { run } = this.#context;
+    const whole = await this.#scheduler
       .run(this.#trial.play(noProgress))
       .finally(() => this.#refused.signal.throwIfAborted());
     if (run !== null) {
-      recordTrial(this.#plan.trial, run, whole);
+      recordTestRun(this.#plan.trial, run, whole);
       for (const [node, { log }] of this.#nodes) writeFileSync(logOf(run, node), log);
     }
-    const { history, ...judged } = whole;
-    const { verdict, why = '', anomalies = [], evidence } = judged.checked;
+    const { history, ...checkedRun } = whole;
+    const { verdict, why = '', anomalies = [], evidence } = checkedRun.checked;
     const proof = this.#proofOf(whole);
     const provedMs = proof.at(-1)?.t ?? this.#plan.trial.timeMs;
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
     return {
-      ...{ verdict, why, judged, provedMs, evidence },
-      isUnresponsive: judged.isUnresponsive,
-      symptom: judged.misconduct?.hint ?? anomalies[0]?.name ?? verdict,
+      ...{ verdict, why, checkedRun, provedMs, evidence },
+      isUnresponsive: checkedRun.isUnresponsive,
+      symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? verdict,
       story: storyOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
       cues: this.#ambusher.cues,
@@ -115,40 +126,40 @@ export class SimulatedTrial implements ProgramHost {
   }
 
   monotonicMs(): number {
-    return this.#agenda.nowMs;
+    return this.#scheduler.nowMs;
   }
 
   after(ms: number, callback: () => void): () => void {
-    return this.#agenda.after(Math.ceil(ms), callback);
+    return this.#scheduler.after(Math.ceil(ms), callback);
   }
 
   onMessage(node: string, message: Message): void {
     this.#trace.push(`${this.monotonicMs()} ms ${message.line}`);
     const type = String(message.body.type);
     this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
-    this.#around.onMessage();
+    this.#context.onMessage();
     this.#ambusher.onMessage(node, message);
   }
 
-  start(node: string, { onLine, onEnd }: Listener): NodeProcess {
+  start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
     const state = this.#nodes.get(node) ?? {
       directory: new Directory(`/dsys/${node}`),
       starts: 0,
       log: '',
     };
     const { command, env } = commandOf(node, this.#plan.trial, state.directory.path);
-    const printout = new Printout(onLine);
+    const stdoutLines = new LineSplitter(onLine);
     this.#nodes.set(node, state);
     const script = new ScriptProcess({
-      agenda: this.#agenda,
+      scheduler: this.#scheduler,
       random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
-      wallMs: () => trueMs(this.monotonicMs(), 1),
+      wallMs: () => globalTimeMs(this.monotonicMs(), 1),
       argv: command,
       env,
       directory: state.directory,
-      globals: this.#around.globals,
-      onTurn: () => this.#around.onTurn(node),
-      onStdout: (text) => this.#mayPrint(text) && printout.add(text),
+      globals: this.#context.globals,
+      onTurn: () => this.#context.onTurn(node),
+      onStdout: (text) => this.#mayPrint(text) && stdoutLines.add(text),
       onStderr: (text) => {
         state.log =
           (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
@@ -158,7 +169,7 @@ export class SimulatedTrial implements ProgramHost {
         this.#refused.abort(error.with({ message: `${node}: ${error.message}` })),
     });
     return {
-      printout,
+      stdoutLines,
       backlog: 0,
       send: (line) => script.write(`${line}\n`),
       signal: (name) => (name === 'SIGSTOP' ? script.guest.pause() : script.guest.resume()),
@@ -182,10 +193,17 @@ export class SimulatedTrial implements ProgramHost {
     return false;
   }
 
-  /** The operations that contradict each other, or the misconduct. */
-  #proofOf({ checked, misconduct, history }: Judged): readonly Step[] {
-    if (misconduct !== null)
-      return [{ t: misconduct.atMs, who: misconduct.node, role: 'failure', text: misconduct.what }];
+  /** The operations that contradict each other, or the protocol violation. */
+  #proofOf({ checked, protocolViolation, history }: CheckedRun): readonly Step[] {
+    if (protocolViolation !== null)
+      return [
+        {
+          t: protocolViolation.atMs,
+          who: protocolViolation.node,
+          role: 'failure',
+          text: protocolViolation.what,
+        },
+      ];
     const lines = checked.witness === undefined ? [] : history.split('\n');
     const steps = (checked.witness ?? []).map((operation): Step => {
       const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
@@ -197,7 +215,7 @@ export class SimulatedTrial implements ProgramHost {
         who,
         role: 'failure',
         text: `${key}${showOperation(operation)}${doubt}`,
-        // The explanation below the story refers to the lines of the history.
+        // The explanation below the trace refers to the lines of the history.
         place: `line ${operation.line}`,
       };
     });

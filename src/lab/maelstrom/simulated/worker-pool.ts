@@ -1,5 +1,5 @@
-// Plays simulated tests of a program on all cores. Threads can have the flags of Node.js that the sandbox
-// needs, end with this process, and can be stopped in an endless loop.
+// Plays simulated tests of a program on all cores. Threads can have the flags of Node.js that the
+// deterministic runtime needs, end with this process, and can be stopped in an endless loop.
 
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -10,7 +10,7 @@ import { packageRoot } from '../../../foundation/package.ts';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import type { Run } from '../../runs/runs.ts';
 import type { AmbushPlan } from './generate-faults.ts';
-import type { PlayedTrial } from './test-run.ts';
+import type { SimulatedTestResult } from './test-run.ts';
 
 export interface Job {
   readonly plan: AmbushPlan;
@@ -20,10 +20,12 @@ export interface Job {
   readonly port: number | null;
 }
 
-export type Answer = { readonly played: PlayedTrial } | { readonly error: DsysErrorOptions };
+export type WorkerReply =
+  | { readonly played: SimulatedTestResult }
+  | { readonly error: DsysErrorOptions };
 
 /** Shared with a thread, which cannot send anything while it is in a loop. */
-export interface Pulse {
+export interface Heartbeat {
   readonly turns: Int32Array;
   /** The number of the node that ran last, or `noNode` while dsys itself is at work. */
   readonly node: Int32Array;
@@ -40,10 +42,10 @@ const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve'
 const lanesMax = 8;
 /** Node.js frees some modules only with their thread. */
 const jobsPerThread = 120;
-const pulseMs = 250;
+const heartbeatMs = 250;
 const slowRunMs = 5000;
 
-export class TrialThreads {
+export class WorkerPool {
   readonly lanes = Math.min(lanesMax, availableParallelism());
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
@@ -57,7 +59,7 @@ export class TrialThreads {
     this.#signal = AbortSignal.any([signal, this.#closed.signal]);
   }
 
-  async play(job: Job): Promise<PlayedTrial> {
+  async play(job: Job): Promise<SimulatedTestResult> {
     const lane =
       this.#idle.pop() ?? (await new Promise<Lane>((resolve) => this.#waiting.push(resolve)));
     try {
@@ -78,7 +80,7 @@ export class TrialThreads {
 const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
 
 class Lane {
-  readonly #pulse: Pulse = {
+  readonly #heartbeat: Heartbeat = {
     turns: sharedNumber(),
     node: sharedNumber(),
     messages: sharedNumber(),
@@ -91,18 +93,18 @@ class Lane {
     this.#onSlowRun = onSlowRun;
   }
 
-  async play(job: Job, signal: AbortSignal): Promise<PlayedTrial> {
+  async play(job: Job, signal: AbortSignal): Promise<SimulatedTestResult> {
     if (++this.#jobs % jobsPerThread === 0) await this.close();
     assertNotInterrupted({ signal });
     const path = join(packageRoot(), 'dist/src/lab/maelstrom/simulated/worker.js');
-    this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#pulse });
+    this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#heartbeat });
     const stuck = new AbortController();
     const watch = job.port === null ? this.#watch(job.plan, stuck) : undefined;
     try {
       this.#thread.postMessage(job);
       const [answer] = (await once(this.#thread, 'message', {
         signal: AbortSignal.any([signal, stuck.signal]),
-      })) as [Answer];
+      })) as [WorkerReply];
       if ('played' in answer) return answer.played;
       throw new DsysError(answer.error);
     } catch (error) {
@@ -123,13 +125,16 @@ class Lane {
   /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
   #watch({ seed, trial }: AmbushPlan, stuck: AbortController): NodeJS.Timeout {
     let [seen, stillMs, runMs] = [0, 0, 0];
-    Atomics.store(this.#pulse.node, 0, noNode);
-    Atomics.store(this.#pulse.messages, 0, 0);
+    Atomics.store(this.#heartbeat.node, 0, noNode);
+    Atomics.store(this.#heartbeat.messages, 0, 0);
     return setInterval(() => {
-      runMs += pulseMs;
-      if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#pulse.messages, 0));
-      const [turns, node] = [Atomics.load(this.#pulse.turns, 0), Atomics.load(this.#pulse.node, 0)];
-      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + pulseMs : 0];
+      runMs += heartbeatMs;
+      if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#heartbeat.messages, 0));
+      const [turns, node] = [
+        Atomics.load(this.#heartbeat.turns, 0),
+        Atomics.load(this.#heartbeat.node, 0),
+      ];
+      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + heartbeatMs : 0];
       if (stillMs < trial.startMs) return;
       const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';
@@ -141,6 +146,6 @@ class Lane {
           details: { seed, node: `n${node}` },
         }),
       );
-    }, pulseMs);
+    }, heartbeatMs);
   }
 }

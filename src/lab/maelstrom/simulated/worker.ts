@@ -3,12 +3,12 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { DsysError } from '../../../foundation/errors.ts';
 import { Globals } from '../../../simulation/runtime/globals.ts';
-import { inSandbox } from '../../../simulation/runtime/runtime.ts';
+import { inRuntime } from '../../../simulation/runtime/runtime.ts';
 import { awaitDebugger } from '../../../simulation/search/replay-file.ts';
-import { SimulatedTrial } from './test-run.ts';
-import { type Answer, type Job, noNode, type Pulse } from './worker-pool.ts';
+import { SimulatedTestRun } from './test-run.ts';
+import { type Heartbeat, type Job, noNode, type WorkerReply } from './worker-pool.ts';
 
-const { turns, node: lastNode, messages }: Pulse = workerData;
+const { turns, node: lastNode, messages }: Heartbeat = workerData;
 const globals = new Globals();
 
 function onTurn(node: string | null): void {
@@ -20,12 +20,12 @@ function onMessage(): void {
   Atomics.add(messages, 0, 1);
 }
 
-async function answerTo({ plan, run, port }: Job): Promise<Answer> {
+async function answerTo({ plan, run, port }: Job): Promise<WorkerReply> {
   if (port !== null) awaitDebugger(port);
   try {
     return {
-      played: await inSandbox(() =>
-        new SimulatedTrial(plan, { globals, run, onTurn, onMessage }).play(),
+      played: await inRuntime(() =>
+        new SimulatedTestRun(plan, { globals, run, onTurn, onMessage }).play(),
       ),
     };
   } catch (error) {

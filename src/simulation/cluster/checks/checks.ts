@@ -55,8 +55,8 @@ import { checkCarts, checkCounters, checkKeys, checkWeakReads } from './historie
 /** How long a value may exist after its time, when all clocks are right. */
 const expiryMsMax = 3000;
 
-/** The cluster in the calm. */
-export interface Scene {
+/** The cluster in the recovery phase. */
+export interface CheckContext {
   /** Sorted by name. */
   readonly machines: readonly MachineView[];
   readonly workload: Pick<Workload, 'recorded' | 'history' | 'recorder'>;
@@ -65,9 +65,9 @@ export interface Scene {
 export interface Checks {
   readonly observers: readonly Observer[];
   /** What the cluster still has to do, apart from operations of clients; null: nothing. */
-  openWork(scene: Scene): string | null;
+  openWork(context: CheckContext): string | null;
   /** The checks at the end. Throws a Violation. */
-  checkEnd(scene: Scene): void;
+  checkEnd(context: CheckContext): void;
   coverage(): Coverage;
 }
 
@@ -91,12 +91,12 @@ export function createChecks(plan: Plan): Checks {
         (clock === undefined ? null : references.overdueAt(clock.wallMs - expiryMsMax))
       );
     },
-    checkEnd(scene) {
-      checkAtEnd(scene, { partitions, invariants });
-      const { decided, undecided } = checkKeys(scene.workload.history());
+    checkEnd(context) {
+      checkAtEnd(context, { partitions, invariants });
+      const { decided, undecided } = checkKeys(context.workload.history());
       coverage.counts.count('check keys linearizable', decided);
       coverage.counts.count('check keys undecided', undecided.length);
-      const { recorder } = scene.workload;
+      const { recorder } = context.workload;
       const transactions = checkTransactions(recorder);
       coverage.counts.count('check transactions serializable', transactions.decided);
       coverage.counts.count('check transactions undecided', transactions.undecided);
@@ -112,7 +112,7 @@ export function createChecks(plan: Plan): Checks {
 }
 
 function checkAtEnd(
-  { machines, workload }: Scene,
+  { machines, workload }: CheckContext,
   { partitions, invariants }: { partitions: number; invariants: Invariants },
 ): void {
   const recorded = workload.recorded();
@@ -400,14 +400,14 @@ export function reachableMachines({
 }
 
 /** What is not in place yet; null: nothing. */
-function misplacementIn(scene: Cluster): string | null {
-  const row = newestRow(scene);
+function misplacementIn(context: Cluster): string | null {
+  const row = newestRow(context);
   if (row === null) return null;
   return (
     departuresIn(row) ??
-    replicasOutside(scene, row) ??
-    machinesOutside(scene, row) ??
-    unknownTo(scene, row)
+    replicasOutside(context, row) ??
+    machinesOutside(context, row) ??
+    unknownTo(context, row)
   );
 }
 
@@ -434,7 +434,7 @@ function replicasOutside({ machines, partitions }: Cluster, row: ControlRow): st
   for (const machine of machines) {
     for (const { group, raft } of replicasOf(machine, partitions)) {
       const { configuration } = raft.view();
-      const wanted = wantedOf(row, group);
+      const wanted = desiredConfiguration(row, group);
       const where = `group ${group}: ${machine.name}`;
       if (words(configuration) !== words(wanted)) {
         return `${where} has the members ${words(configuration)} instead of ${words(wanted)}`;
@@ -446,7 +446,10 @@ function replicasOutside({ machines, partitions }: Cluster, row: ControlRow): st
 }
 
 /** Row 0 has the voters of the control group. All other members are its learners. */
-export function wantedOf({ placement, members }: ControlRow, group: number): Configuration {
+export function desiredConfiguration(
+  { placement, members }: ControlRow,
+  group: number,
+): Configuration {
   const voters = placement[group] ?? [];
   const others = members.map(({ node }) => node).filter((node) => !voters.includes(node));
   return { voters, votersOutgoing: [], learners: group === 0 ? others : [] };
@@ -527,7 +530,7 @@ export function createPbftChecks(): Checks {
       new StoredBeforeSent(),
     ],
     openWork: ({ machines }) => openPbftWork(machines),
-    checkEnd({ machines, workload }: Scene): void {
+    checkEnd({ machines, workload }: CheckContext): void {
       const recorded = workload.recorded();
       checkLastReads(machines, recorded);
       checkCounters(recorded);

@@ -175,7 +175,7 @@ const counter: ObjectKind = {
 };
 
 /** `leaves`: the count after the operation, if the client knows it. */
-interface Step {
+interface CounterStep {
   readonly delta: number;
   readonly leaves: number | null;
 }
@@ -183,7 +183,7 @@ interface Step {
 class CounterModel implements Model {
   readonly initial: number;
   readonly roles = null;
-  readonly #steps: Step[] = [];
+  readonly #steps: CounterStep[] = [];
   readonly #kindOfName = new Map<string, number>();
   readonly #kindOf: readonly number[];
   /** The counts by state. States are numbers from 0, but a count may be negative. */
@@ -222,7 +222,7 @@ class CounterModel implements Model {
     return String(this.#states[state] ?? 0);
   }
 
-  #learn(step: Step): number {
+  #learn(step: CounterStep): number {
     const name = `${step.delta} ${step.leaves}`;
     const known = this.#kindOfName.get(name);
     if (known !== undefined) return known;
@@ -239,7 +239,7 @@ class CounterModel implements Model {
 }
 
 /** An increment that is committed, but not on all replicas, returns no number. */
-function stepOf({ f, input, output, outcome }: Operation): Step {
+function stepOf({ f, input, output, outcome }: Operation): CounterStep {
   if (f === 'read') return { delta: 0, leaves: numberOf(output) };
   const isKnown = outcome === 'ok' && output !== null;
   return { delta: Number(input), leaves: isKnown ? numberOf(output) : null };

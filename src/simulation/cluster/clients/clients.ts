@@ -49,7 +49,7 @@ interface ClientsOptions {
   readonly limits: Limits;
   readonly partitions: number;
   readonly pbft: boolean;
-  /** The time of day of the simulated world. */
+  /** The time of day of the simulated environment. */
   readonly wallMs: () => number;
 }
 
@@ -110,13 +110,13 @@ export class SimulatedClients {
     return this.usage.watch(db);
   }
 
-  /** The time of day of the simulated world. */
+  /** The time of day of the simulated environment. */
   get wallMs(): () => number {
     return this.#options.wallMs;
   }
 
   /** The faults are over: requests are no longer repeated. */
-  onCalm(): void {
+  onRecovery(): void {
     this.#duplicates.stop();
   }
 
@@ -298,7 +298,7 @@ class Duplicates {
     for (const request of decoded.requests) {
       // The client of a PBFT cluster repeats its requests itself, and a copy would need its signature.
       if (request.seal !== undefined) continue;
-      const delays = this.#drawDelays(request);
+      const delays = this.#generateDelays(request);
       if (delays.length > 0) this.#repeated.get(socket).add(request.id);
       for (const ticks of delays) this.#sendCopy(request, ticks);
     }
@@ -318,7 +318,7 @@ class Duplicates {
     return isChanged ? encodeReplies({ clusterId, replies }) : frame;
   }
 
-  #drawDelays({ operation, consistency }: Request): readonly number[] {
+  #generateDelays({ operation, consistency }: Request): readonly number[] {
     const { random } = this.#options;
     if (isOf(operation, 'administration'))
       return random.chance(sharesAtOnce.administration) ? [0] : [];

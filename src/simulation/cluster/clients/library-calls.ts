@@ -1,5 +1,5 @@
 // Uses of the library that the planned operations do not need, with all options at once. Their keys begin
-// with `x` and are in no history, so only the invariants judge what happens to them.
+// with `x` and are in no history, so only the invariants check what happens to them.
 
 import { logIndex, type Origin } from '../../../core/model/ids.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
@@ -17,7 +17,7 @@ interface LibraryContext {
 const keys = ['x1', 'x2', 'x3'];
 
 /** Errors of the library are normal while faults last. */
-export async function useLibrary(context: LibraryContext): Promise<void> {
+export async function makeLibraryCalls(context: LibraryContext): Promise<void> {
   const signal = new AbortController().signal;
   const { random } = context;
   const use = pick(random, [queryNodes, useKeys, follow, holdOffice, handIn]);

@@ -36,8 +36,8 @@ const ttlShare = 0.08;
 const ttlMsMax = 4000;
 const scanEntriesMax = 20;
 const tickMs = 10;
-/** In the calm, the library must retry until the operation succeeds. */
-const calmTimeoutMs = 3_600_000;
+/** In the recovery phase, the library must retry until the operation succeeds. */
+const recoveryTimeoutMs = 3_600_000;
 const retryMs = 100;
 
 export class OperationRun {
@@ -52,11 +52,11 @@ export class OperationRun {
   }
 
   async run(): Promise<void> {
-    const { isCalm, sleep } = this.#context;
+    const { isRecovering, sleep } = this.#context;
     for (;;) {
       this.#isRetryable = false;
       await this.#runOnce();
-      if (!this.#isRetryable || !isCalm() || this.#consistency !== 'quorum') return;
+      if (!this.#isRetryable || !isRecovering() || this.#consistency !== 'quorum') return;
       await sleep(retryMs);
     }
   }
@@ -76,7 +76,7 @@ export class OperationRun {
         return;
       case 'write':
         await this.#write('write', value, (db, options) =>
-          db.put(key, bytesOf(value ?? ''), { ...options, ...this.#drawTtl() }),
+          db.put(key, bytesOf(value ?? ''), { ...options, ...this.#generateTtl() }),
         );
         return;
       case 'delete':
@@ -133,7 +133,7 @@ export class OperationRun {
     send: (db: Db, options: DeleteOptions) => Promise<WriteResult & { readonly value?: number }>,
   ): Promise<void> {
     const { db, recorder } = this.#context;
-    const { replaces, ...context } = f === 'write' || f === 'delete' ? this.#drawContext() : {};
+    const { replaces, ...context } = f === 'write' || f === 'delete' ? this.#generateContext() : {};
     const recorded = recorder.begin({ f, input, ...this.#facts(), ...(replaces && { replaces }) });
     const result = await this.#request(recorded, () =>
       send(db, { ...this.#options(), ...context }),
@@ -192,10 +192,11 @@ export class OperationRun {
   #options(): { consistency: Consistency; timeoutMs: number; via?: string } {
     const { via, timeoutTicks } = this.#planned;
     const consistency = this.#consistency;
-    const isCalm = this.#context.isCalm();
-    const timeoutMs = isCalm && consistency === 'quorum' ? calmTimeoutMs : timeoutTicks * tickMs;
+    const isRecovering = this.#context.isRecovering();
+    const timeoutMs =
+      isRecovering && consistency === 'quorum' ? recoveryTimeoutMs : timeoutTicks * tickMs;
     // The node may be gone for good.
-    return via === 'leader' || isCalm
+    return via === 'leader' || isRecovering
       ? { consistency, timeoutMs }
       : { consistency, timeoutMs, via };
   }
@@ -208,7 +209,7 @@ export class OperationRun {
     return needsLog && consistency === 'one' ? 'quorum' : consistency;
   }
 
-  #drawContext(): { context?: VersionVector; replaces?: readonly string[] } {
+  #generateContext(): { context?: VersionVector; replaces?: readonly string[] } {
     const { random, memory, hasWriteOptions } = this.#context;
     if (!hasWriteOptions) return {};
     if (isCart(this.#planned.key)) {
@@ -220,7 +221,7 @@ export class OperationRun {
   }
 
   /** The value may be deleted at any time after the write. */
-  #drawTtl(): { ttlMs?: number } {
+  #generateTtl(): { ttlMs?: number } {
     const { random, recorder, hasWriteOptions } = this.#context;
     if (this.#consistency === 'one' || !hasWriteOptions || !random.chance(ttlShare)) return {};
     recorder.begin({ ...this.#facts(), f: 'delete', input: null });
@@ -264,12 +265,12 @@ async function runGuarded(
   context: OperationContext,
   timeoutMs: number,
 ): Promise<void> {
-  const { random, isCalm, openDb } = context;
-  const vanishes = !isCalm() && random.chance(vanishedShare);
+  const { random, isRecovering, openDb } = context;
+  const vanishes = !isRecovering() && random.chance(vanishedShare);
   const db = vanishes ? openDb() : context.db;
   try {
     const ttlMs = random.between(1000, 3000);
-    const waitMs = isCalm() ? Number.POSITIVE_INFINITY : timeoutMs;
+    const waitMs = isRecovering() ? Number.POSITIVE_INFINITY : timeoutMs;
     const lock = await db.lock(planned.key, { ttlMs, waitMs });
     const hold = context.recorder.beginHold(lock.lease, lock.lost, context.now);
     try {
@@ -308,7 +309,7 @@ async function increment(
     await db.close();
     await sleep(random.between(absenceMsMin, absenceMsMax));
     writer = context.db === db ? context.openDb() : context.db;
-  } else if (!context.isCalm())
+  } else if (!context.isRecovering())
     await sleep(random.between(0, random.chance(slowShare) ? holdMsMax : holdMsUsual));
   const written = recorder.begin({ ...facts, f: 'increment', input: 1 });
   const value = bytesOf(String(Number(before ?? 0) + 1));
@@ -387,10 +388,10 @@ export interface OperationContext {
   readonly random: Random;
   readonly now: () => number;
   /** The faults are over, so every operation that needs a quorum must succeed in the end. */
-  readonly isCalm: () => boolean;
+  readonly isRecovering: () => boolean;
   readonly sleep: (ms: number) => Promise<void>;
   readonly loop: Pick<EventLoop, 'start'>;
-  /** False: writes have no time limits and no contexts. */
+  /** False: writes have no TTLs and no contexts. */
   readonly hasWriteOptions: boolean;
   /** Opens another client, with a session of its own. */
   readonly openDb: () => Db;

@@ -1,5 +1,5 @@
 // The operator of the simulated cluster: makes the planned changes of the cluster through a client,
-// like the commands of dsys, and keeps the cluster file. In the calm it finishes every change,
+// like the commands of dsys, and keeps the cluster file. In the recovery phase it finishes every change,
 // replaces every member whose disk is gone, and adds a member if all the others are leaving.
 
 import type { Bootstrap, Ready } from '../../../core/contract.ts';
@@ -23,11 +23,11 @@ import {
   type MembershipFault,
 } from '../../../database/faults/fault.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import { newestRow, wantedOf } from '../checks/checks.ts';
+import { desiredConfiguration, newestRow } from '../checks/checks.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';
 import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
-import type { PlannedFault } from '../plans/plan.ts';
+import type { ScheduledFault } from '../plans/plan.ts';
 import type { EventLoop } from './clients.ts';
 
 /** Name of the member that is added when all the others are leaving. */
@@ -55,7 +55,7 @@ export class Operator {
   /** Disks that are being replaced. */
   readonly #replacing = new Set<StorageId>();
   readonly #leaving = new Map<MembershipChange, NodeId>();
-  #isCalm = false;
+  #isRecovering = false;
 
   constructor(options: OperatorOptions) {
     const { machines, file, db } = options;
@@ -127,13 +127,13 @@ export class Operator {
   }
 
   /** The faults are over. */
-  onCalm(): void {
-    this.#isCalm = this.#options.isElastic;
-    if (this.#isCalm) this.#options.loop.start(() => this.#startLateMembers());
+  onRecovery(): void {
+    this.#isRecovering = this.#options.isElastic;
+    if (this.#isRecovering) this.#options.loop.start(() => this.#startLateMembers());
   }
 
   onTick(): void {
-    if (!this.#isCalm) return;
+    if (!this.#isRecovering) return;
     const { machines, file } = this.#options;
     for (const { name, storageId, diskSurvived, isMember } of machines.current) {
       const isLost = !diskSurvived && isMember && file.member(name)?.storageId === storageId;
@@ -202,7 +202,7 @@ export class Operator {
 }
 
 /** Does the plan change the members or the settings of the cluster? */
-export function isElastic(faults: readonly PlannedFault[]): boolean {
+export function isElastic(faults: readonly ScheduledFault[]): boolean {
   return faults.some(({ fault }) => isMembershipFault(fault));
 }
 
@@ -385,7 +385,7 @@ export class QuorumGuard implements Observer {
   /** The last committed configuration, all later ones, and the next one, which may begin at any time. */
   #inUse(group: GroupId, machines: Machines): readonly Configuration[] {
     const row = newestRow({ machines: machines.current, partitions: this.#partitions });
-    const next = row === null ? [] : [wantedOf(row, group)];
+    const next = row === null ? [] : [desiredConfiguration(row, group)];
     const commits = machines.current.map(
       ({ node }) => node?.replica(group)?.raft.view().commitIndex ?? 0,
     );

@@ -5,8 +5,8 @@ import type { Consistency } from '../../../core/model/operation.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import type { Json } from '../../../verification/checkers/history/json.ts';
 import {
-  type Asked,
   type Recorded as Call,
+  type Invocation,
   Recorder,
 } from '../../../verification/workloads/recorder.ts';
 
@@ -119,7 +119,7 @@ export class ClientRecorder extends Recorder<Facts> {
   }
 
   override begin(
-    asked: Asked & Omit<Facts, keyof typeof neverSent>,
+    asked: Invocation & Omit<Facts, keyof typeof neverSent>,
     call = this.nextRank(),
   ): Recorded {
     return super.begin(Object.assign({}, neverSent, asked), call);

@@ -4,19 +4,19 @@
 //   plan ─► PlannedClient (a session, a few operations at once) ─► OperationRun ─► Db (src/database/client)
 //                                                                      └─► ClientRecorder ─► history
 //
-// In the calm every operation must complete. When the members no longer change, every key is read
+// In the recovery phase every operation must complete. When the members no longer change, every key is read
 // once more at quorum, and at all when the replicas are equal: these last reads must contain what
 // was acknowledged. Their ids are negative, unlike those of the plan.
 
 import { compareIds, tick } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
-import { type Ability, can } from '../../../database/client/capabilities.ts';
+import { type Capability, can } from '../../../database/client/capabilities.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import { isObject } from '../plans/generate-operations.ts';
 import type { Plan, PlannedOperation } from '../plans/plan.ts';
 import type { EventLoop, SimulatedClients } from './clients.ts';
-import { useLibrary } from './library-calls.ts';
+import { makeLibraryCalls } from './library-calls.ts';
 import { type OperationContext, OperationRun } from './operation-run.ts';
 import { ClientRecorder, type Recorded } from './recorder.ts';
 
@@ -27,11 +27,11 @@ interface WorkloadOptions {
   readonly plan: Plan;
   readonly clients: SimulatedClients;
   readonly random: Random;
-  /** In the calm: must a last read at this level succeed now? */
+  /** In the recovery phase: must a last read at this level succeed now? */
   readonly mayReadLast: (level: LastLevel) => boolean;
 }
 
-/** Operations of one client that are in flight at the same time; each client draws its maximum. */
+/** Operations of one client that are in flight at the same time; each client generates its maximum. */
 const inFlightMax = 6;
 /** Share of the clients that are closed and opened again during the run. */
 const reopenedShare = 0.25;
@@ -48,7 +48,7 @@ export class Workload {
   /** Operations that were not issued yet, the next one last. */
   readonly #planned: PlannedOperation[];
   readonly #keys: readonly string[];
-  #isCalm = false;
+  #isRecovering = false;
   #now = 0;
   /** Levels of the last reads that are still to come. */
   #levels: readonly LastLevel[];
@@ -80,15 +80,15 @@ export class Workload {
       this.#clients[next.client - 1]?.add(next);
     }
     for (const client of this.#clients) client.onTick(now);
-    if (!this.#isCalm || !this.#isPlanDone) return;
+    if (!this.#isRecovering || !this.#isPlanDone) return;
     const due = this.#levels.filter((level) => this.#options.mayReadLast(level));
     if (due.length > 0) this.#issueLastReads(due);
     this.#reader?.onTick(now);
   }
 
-  onCalm(): void {
-    this.#isCalm = true;
-    for (const client of this.#clients) client.onCalm();
+  onRecovery(): void {
+    this.#isRecovering = true;
+    for (const client of this.#clients) client.onRecovery();
   }
 
   /** For the message of a run that never comes to rest. */
@@ -136,7 +136,7 @@ export class Workload {
         keys: this.#keys,
         memory: new Map(),
         now: () => this.#now,
-        isCalm: () => this.#isCalm,
+        isRecovering: () => this.#isRecovering,
         sleep: (ms) => clients.loop.sleep(ms),
         loop: clients.loop,
         hasWriteOptions: this.#can('expiry') && this.#can('contexts'),
@@ -144,8 +144,8 @@ export class Workload {
     });
   }
 
-  #can(ability: Ability): boolean {
-    return can(this.#options.plan.pbft === undefined ? 'raft' : 'pbft', ability);
+  #can(capability: Capability): boolean {
+    return can(this.#options.plan.pbft === undefined ? 'raft' : 'pbft', capability);
   }
 
   #issueLastReads(levels: readonly LastLevel[]): void {
@@ -214,7 +214,7 @@ class PlannedClient {
   }
 
   /** A replica may be gone for good: operations that need all of them would hold up the others. */
-  onCalm(): void {
+  onRecovery(): void {
     const kept = this.#waiting.filter(({ consistency }) => consistency !== 'all');
     this.#waiting.splice(0, this.#waiting.length, ...kept);
   }
@@ -227,7 +227,7 @@ class PlannedClient {
       if (planned === undefined) break;
       this.#start(planned);
     }
-    if (now < this.#useAt || context.isCalm()) return;
+    if (now < this.#useAt || context.isRecovering()) return;
     const stream = random.stream(`query/${now}`);
     this.#useAt = now + stream.between(1, useTicksMax);
     this.#use(stream);
@@ -264,7 +264,7 @@ class PlannedClient {
   #use(random: Random): void {
     const db = this.#db;
     const { loop, partitions, wallMs } = this.#options;
-    loop.start(() => useLibrary({ db, random, partitions, wallMs }));
+    loop.start(() => makeLibraryCalls({ db, random, partitions, wallMs }));
   }
 }
 

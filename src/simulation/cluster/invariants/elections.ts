@@ -183,11 +183,11 @@ interface Listener {
 }
 
 /**
- * A live leader is not disturbed (Ongaro's thesis, sections 4.2.3 and 9.6): a node grants no
+ * A live leader is not disrupted (Ongaro's thesis, sections 4.2.3 and 9.6): a node grants no
  * pre-vote while it leads, or has heard from its leader within the minimum election timeout.
  * Otherwise a node with a bad connection could depose a leader that all the others can reach.
  */
-export class UndisturbedLeader implements Invariant {
+export class UndisruptedLeader implements Invariant {
   readonly #listeners = new Map<NodeId, Listener>();
 
   onStart({ name }: MachineView): void {

@@ -19,7 +19,7 @@ import {
   ElectedByVoters,
   ElectionSafety,
   OneVotePerTerm,
-  UndisturbedLeader,
+  UndisruptedLeader,
 } from './elections.ts';
 import { StateEquality, TombstonePurges, Watermarks } from './equal-states.ts';
 import {
@@ -122,7 +122,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     new MonotonicIndexes(),
     new ProposedOnce(),
     new CheckQuorum(),
-    new UndisturbedLeader(),
+    new UndisruptedLeader(),
     states,
     exactlyOnce,
     mergedOnce,

@@ -23,7 +23,7 @@ import { conflictRules } from '../plans/generate-operations.ts';
 import { type Commits, dotName, valueText } from './commits.ts';
 import type { Disks } from './disks.ts';
 import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './observations.ts';
-import { type Applied, type Applies, appliesNothing, Repeats } from './reference.ts';
+import { type Applied, type ApplyObserver, appliesNothing, RepeatedWrites } from './reference.ts';
 
 export interface Acknowledged {
   readonly owner: NodeId;
@@ -46,7 +46,7 @@ interface Merge {
  * dot, also after a restart or a snapshot.
  */
 export class MergedOnce implements Invariant {
-  readonly #repeats: Repeats;
+  readonly #repeats: RepeatedWrites;
   /** The committed merges of each group. */
   readonly #merges = new DefaultMap<GroupId, Merge[]>(() => []);
   /** By `group dot`: the write that the dot names. */
@@ -59,7 +59,7 @@ export class MergedOnce implements Invariant {
   /** Of the acknowledged writes. */
   readonly #moments = new Set<string>();
 
-  constructor(disks: Disks, commits: Commits, references: Applies = appliesNothing) {
+  constructor(disks: Disks, commits: Commits, references: ApplyObserver = appliesNothing) {
     disks.onDurable((node, record) => {
       if (record.kind !== 'tentative') return;
       const { key, hlc, dot } = record.write;
@@ -67,7 +67,7 @@ export class MergedOnce implements Invariant {
     });
     const nameOf = (command: Command) =>
       command.kind === 'merge' ? dotName(command.write.dot) : null;
-    this.#repeats = new Repeats(commits, references, nameOf, 'merged-once');
+    this.#repeats = new RepeatedWrites(commits, references, nameOf, 'merged-once');
     commits.onCommitted(({ group, entry, by }) => {
       const { payload } = entry;
       if (payload.kind !== 'command' || payload.command.kind !== 'merge') return;
@@ -130,7 +130,7 @@ export class MergedOnce implements Invariant {
 
   /**
    * A write at `one` is acknowledged when it is durable in the journal of the node that accepted it.
-   * Another node may pass on the answer.
+   * Another node may pass on the response.
    */
   onAnswer(
     { name, storageId }: MachineView,
@@ -183,7 +183,7 @@ function momentName(write: {
  * in the conflict log, which is bounded, but always has the latest conflict.
  */
 export function checkMerges(
-  references: Pick<Applies, 'onApplied'>,
+  references: Pick<ApplyObserver, 'onApplied'>,
   mergedOnce: Pick<MergedOnce, 'isFirst'>,
   rules = conflictRules,
 ): void {

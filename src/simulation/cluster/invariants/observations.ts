@@ -14,7 +14,7 @@ import type { Raft } from '../../../core/raft/raft.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import {
   combine,
-  type End,
+  type EndReason,
   type MachineView,
   type Observer,
   observerHooks,
@@ -104,7 +104,7 @@ export class Observations implements Observer {
   readonly onStepped: Required<Observer>['onStepped'];
   readonly onFault: Required<Observer>['onFault'];
   readonly onDrop: Required<Observer>['onDrop'];
-  readonly onCalm: Required<Observer>['onCalm'];
+  readonly onRecovery: Required<Observer>['onRecovery'];
   readonly onTick: Required<Observer>['onTick'];
 
   constructor(options: WatchOptions) {
@@ -114,7 +114,7 @@ export class Observations implements Observer {
     this.onStepped = this.#all.onStepped;
     this.onFault = this.#all.onFault;
     this.onDrop = this.#all.onDrop;
-    this.onCalm = this.#all.onCalm;
+    this.onRecovery = this.#all.onRecovery;
     this.onTick = this.#all.onTick;
   }
 
@@ -127,7 +127,7 @@ export class Observations implements Observer {
     this.#all.onStart(machine, recovered);
   }
 
-  onEnd(machine: MachineView, how: End): void {
+  onEnd(machine: MachineView, how: EndReason): void {
     this.#nodes.delete(machine.name);
     this.#all.onEnd(machine, how);
   }
@@ -195,7 +195,7 @@ export class Observations implements Observer {
 
   #addRequest(machine: MachineView, name: string, request: Request): void {
     const watched = this.#nodes.get(machine.name);
-    // The network may deliver a request twice. The answer to the first copy is checked.
+    // The network may deliver a request twice. The response to the first copy is checked.
     if (watched === undefined || watched.asked.has(name)) return;
     const { partitions, committed } = this.#options;
     const group = groupOf(request, partitions);

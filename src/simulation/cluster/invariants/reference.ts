@@ -41,9 +41,9 @@ export interface Applied {
   readonly lockedBy: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-export type Applies = Pick<References, 'wasLocked' | 'onApplied'>;
+export type ApplyObserver = Pick<References, 'wasLocked' | 'onApplied'>;
 /** For tests and clusters without a reference. */
-export const appliesNothing: Applies = { wasLocked: () => false, onApplied: () => undefined };
+export const appliesNothing: ApplyObserver = { wasLocked: () => false, onApplied: () => undefined };
 
 interface Reference {
   readonly partition: Partition;
@@ -221,7 +221,7 @@ function keyOf(command: DataCommand): string | null {
  * Entries with the name of an earlier one (the session of a write, the dot of a merge). They must change
  * nothing.
  */
-export class Repeats {
+export class RepeatedWrites {
   readonly #firsts = new DefaultMap<GroupId, Map<string, number>>(() => new Map());
   /** By `group name`. */
   readonly #counts = new Map<string, number>();
@@ -229,7 +229,7 @@ export class Repeats {
   /** `nameOf`: null for other commands. */
   constructor(
     commits: Commits,
-    references: Applies,
+    references: ApplyObserver,
     nameOf: (command: Command) => string | null,
     invariant: InvariantName,
   ) {

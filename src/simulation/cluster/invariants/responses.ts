@@ -18,9 +18,9 @@ import { type Commits, dotName, sessionName } from './commits.ts';
 import { votingSets } from './configurations.ts';
 import type { Disks } from './disks.ts';
 import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './observations.ts';
-import { type Applies, appliesNothing, Repeats } from './reference.ts';
+import { type ApplyObserver, appliesNothing, RepeatedWrites } from './reference.ts';
 
-interface Answer {
+interface WriteResponse {
   readonly index: number;
   readonly number: number | null;
   readonly via: NodeId;
@@ -32,21 +32,21 @@ interface Answer {
  * A write at `one` has no such protection, so a client must not send it again.
  */
 export class ExactlyOnce implements Invariant {
-  readonly #repeats: Repeats;
-  readonly #answers = new Map<string, Answer>();
+  readonly #repeats: RepeatedWrites;
+  readonly #answers = new Map<string, WriteResponse>();
   /** Writes that are in the log, but were refused by their condition or value. */
   readonly #refused = new Set<string>();
-  /** By write: the number of answers that its session had expired. */
+  /** By write: the number of responses that its session had expired. */
   readonly #expired = new Map<string, number>();
   /** Writes at `one` that reached a node, unless it refused them. They must not be sent again. */
   readonly #sentAtOne = new Set<string>();
   readonly #commits: Commits;
 
-  constructor(commits: Commits, references: Applies = appliesNothing) {
+  constructor(commits: Commits, references: ApplyObserver = appliesNothing) {
     this.#commits = commits;
     const nameOf = (command: Command) =>
       command.kind === 'write' ? sessionName(command.session) : null;
-    this.#repeats = new Repeats(commits, references, nameOf, 'exactly-once');
+    this.#repeats = new RepeatedWrites(commits, references, nameOf, 'exactly-once');
   }
 
   /** Index of the write in the log; undefined if it was never committed. */
@@ -91,7 +91,7 @@ export class ExactlyOnce implements Invariant {
     if (consistency === 'one') return;
     const name = sessionName(session);
     const { index } = result.version;
-    const answer: Answer = { index, number: result.number, via: machine.name };
+    const answer: WriteResponse = { index, number: result.number, via: machine.name };
     const known = this.#answers.get(name);
     if (known === undefined) {
       this.#checkCommitted(group, name, answer);
@@ -105,8 +105,8 @@ export class ExactlyOnce implements Invariant {
     }
   }
 
-  /** The log must have this write at the index of the answer. */
-  #checkCommitted(group: GroupId, name: string, { index, via }: Answer): void {
+  /** The log must have this write at the index of the response. */
+  #checkCommitted(group: GroupId, name: string, { index, via }: WriteResponse): void {
     const committed = this.#commits.of(group).at(index);
     const payload = committed?.entry.payload;
     const isIt =
@@ -170,7 +170,7 @@ type HasMerged = (machine: MachineView, asked: ObservedRequest, dot: Dot) => boo
 
 /**
  * A read at `one` includes the writes that the same node has accepted (read your writes; Bayou,
- * Terry et al. 1994 and 1995): a write that waits in the journal is in the version of the answer,
+ * Terry et al. 1994 and 1995): a write that waits in the journal is in the version of the response,
  * as its value or as the loser of a conflict.
  */
 export class ReadYourWrites implements Invariant {
@@ -206,7 +206,7 @@ function hasReplicaMerged({ node }: MachineView, { group }: ObservedRequest, dot
 }
 
 /**
- * When the leader answers a request at `all`, every voter has applied what the answer is based on.
+ * When the leader answers a request at `all`, every voter has applied what the response is based on.
  * Learners do not count as copies yet.
  */
 export class AppliedEverywhere implements Invariant {
@@ -215,7 +215,7 @@ export class AppliedEverywhere implements Invariant {
    */
   readonly #applied = new DefaultMap<GroupId, Map<NodeId, number>>(() => new Map());
   /**
-   * By `node group`: the configurations before and after the last step, in which the answer was
+   * By `node group`: the configurations before and after the last step, in which the response was
    * made.
    */
   readonly #configurations = new Map<string, readonly Configuration[]>();
@@ -308,7 +308,7 @@ const commandOf: Readonly<Record<AdminOperation['kind'], Command['kind']>> = {
 
 /**
  * An acknowledged change of the cluster is committed in the log of the control group, at the index
- * that the answer names. The operator starts machines because of such answers.
+ * that the response names. The operator starts machines because of such responses.
  */
 export class AcknowledgedChanges implements Invariant {
   readonly #commits: Commits;

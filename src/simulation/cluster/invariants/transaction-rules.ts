@@ -137,7 +137,7 @@ export function checkMarks(references: References): void {
   });
 }
 
-/** A value expires only if it is still the one that had a time limit. */
+/** A value expires only if it is still the one that had a TTL. */
 export function checkExpirations(references: References): void {
   references.onApplied(({ group, index, command, before, changes }) => {
     if (command.kind !== 'expire' || changes.length === 0) return;

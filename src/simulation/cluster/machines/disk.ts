@@ -9,7 +9,7 @@
 import {
   type AppliedPoint,
   type ItemRow,
-  itemsInHand,
+  inMemoryItems,
   type StateRow,
 } from '../../../core/model/applied-state.ts';
 import {
@@ -52,7 +52,7 @@ export interface CrashOptions {
 }
 
 interface SimulatedDiskOptions {
-  /** Draws the ticks that a write takes. Default: 0. */
+  /** Generates the ticks that a write takes. Default: 0. */
   readonly delay?: (lane: DiskLane) => number;
 }
 
@@ -502,7 +502,7 @@ function joinGroup(group: GroupId, replay: LogReplay, state: GroupState): Recove
   if (joined.kind === 'hole') throw corrupt(`the log of group ${group}: ${joined.why}`);
   const { kind: _, ...log } = joined;
   const isItem = (row: StateRow): row is ItemRow => row.kind === 'item';
-  const items = itemsInHand(rows.filter(isItem));
+  const items = inMemoryItems(rows.filter(isItem));
   return { group, point, rows: rows.filter((row) => !isItem(row)), items, ...log };
 }
 

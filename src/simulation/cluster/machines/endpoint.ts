@@ -26,7 +26,7 @@ const deadFrameTicks = [20, 80, 320];
 export class Endpoint implements Transport, FabricEndpoint {
   readonly self: NodeId;
   #members: ReadonlyMap<NodeId, Member>;
-  #place: Place | null = null;
+  #place: ProcessAddress | null = null;
   readonly #fabric: Fabric;
   readonly #peers = new DefaultMap<NodeId, Peer>(() => {
     return { connected: null, dialed: null, inTransit: { raft: 0, bulk: 0 }, repeat: null };
@@ -46,7 +46,7 @@ export class Endpoint implements Transport, FabricEndpoint {
     return this.#events !== null;
   }
 
-  get place(): Place | null {
+  get place(): ProcessAddress | null {
     return this.#place;
   }
 
@@ -197,7 +197,7 @@ function byName(members: readonly Member[]): ReadonlyMap<NodeId, Member> {
 }
 
 /** Do both have the same addresses and key? */
-function isSamePlace(a: Place | null, b: Place | undefined): boolean {
+function isSamePlace(a: ProcessAddress | null, b: ProcessAddress | undefined): boolean {
   if (a === null || b === undefined || a.publicKey !== b.publicKey) return false;
   return a.addresses.peer === b.addresses.peer && a.addresses.bulk === b.addresses.bulk;
 }
@@ -210,7 +210,7 @@ export interface Packet {
 }
 
 /** What happens to a packet between nodes. */
-export interface Fate {
+export interface Delivery {
   /** 0: the packet is lost; 2: it is duplicated. */
   readonly copies: number;
   /** Later packets of the lane wait for this one, so the order is kept. */
@@ -246,7 +246,7 @@ export interface FabricEndpoint {
   /** Clients can connect. */
   readonly isOpen: boolean;
   /** Its addresses and key; null: it was never started, or is no member. */
-  readonly place: Place | null;
+  readonly place: ProcessAddress | null;
   /** Is `other` a member, with the right key? */
   admits(other: FabricEndpoint): boolean;
   /** Connects to a running peer if it has the expected address and admits this node. */
@@ -262,7 +262,7 @@ export interface FabricEndpoint {
 }
 
 /** Addresses and key of a process. */
-type Place = Pick<Member, 'addresses' | 'publicKey'>;
+type ProcessAddress = Pick<Member, 'addresses' | 'publicKey'>;
 
 /** The client's end of one connection. */
 export interface FabricClient {

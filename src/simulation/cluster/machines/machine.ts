@@ -13,7 +13,7 @@ import type { Random } from '../../../core/model/random.ts';
 import { Node } from '../../../core/node.ts';
 import { PbftNode } from '../../../core/pbft-node.ts';
 import type { NetworkEffect } from '../../../database/faults/fault.ts';
-import type { End, MachineState, MachineView } from '../observers/observers.ts';
+import type { EndReason, MachineState, MachineView } from '../observers/observers.ts';
 import type { Pace } from '../plans/plan.ts';
 import type { CrashOptions } from './disk.ts';
 import type { SimulatedNetwork } from './network.ts';
@@ -349,7 +349,7 @@ export class Machine implements MachineView {
     this.#options.onRemoved();
   }
 
-  #end(how: End): void {
+  #end(how: EndReason): void {
     this.#process?.host.stop();
     this.#process = null;
     this.#state = 'down';
@@ -396,7 +396,7 @@ class MachineClock {
   get wallMs(): number {
     const { tickMs, offMsMax } = this.#options;
     const offMs = Math.max(-offMsMax, Math.min(offMsMax, this.skewMs + this.#jumpedMs));
-    return trueMs(this.#now, tickMs) + offMs;
+    return globalTimeMs(this.#now, tickMs) + offMs;
   }
 
   /** The error remains until `reset`. */
@@ -438,7 +438,7 @@ class MachineClock {
   }
 }
 
-export function trueMs(now: number, tickMs: number): number {
+export function globalTimeMs(now: number, tickMs: number): number {
   return epochMs + now * tickMs;
 }
 

@@ -1,7 +1,7 @@
 // A simulated network behind src/foundation/ports.ts. Frames and connection events wait in a queue
 // until the owner calls `deliverDue`. The same calls always deliver in the same order.
 //
-//   sendToPeer ─► fate (loss, copies, delay) ─► queue by (due tick, number) ─► onPeerFrame
+//   sendToPeer ─► delivery (loss, copies, delay) ─► queue by (due tick, number) ─► onPeerFrame
 
 import type { Member } from '../../../core/model/control-row.ts';
 import {
@@ -23,17 +23,17 @@ import type { Timer } from '../../../database/faults/faulty-transport.ts';
 import { DefaultMap } from '../observers/observers.ts';
 import type { NetworkConditions } from '../plans/plan.ts';
 import {
+  type Delivery,
   Endpoint,
   type Fabric,
   type FabricClient,
   type FabricEndpoint,
-  type Fate,
   type Packet,
 } from './endpoint.ts';
 
 export interface SimulatedNetworkOptions {
   /** Called once for each packet, in the order of sending. */
-  readonly fate?: (packet: Packet) => Fate;
+  readonly delivery?: (packet: Packet) => Delivery;
   /**
    * Determines the order of links among frames that arrive in one tick. Default: order of sending.
    */
@@ -42,7 +42,7 @@ export interface SimulatedNetworkOptions {
   readonly keepsDeadFrames?: boolean;
 }
 
-const undisturbed: Fate = { copies: 1, delayTicks: 0, lateTicks: 0 };
+const healthyLink: Delivery = { copies: 1, delayTicks: 0, lateTicks: 0 };
 
 /** One direction of one link. */
 interface Link {
@@ -51,7 +51,7 @@ interface Link {
 }
 
 export class SimulatedNetwork implements Fabric {
-  readonly #fate: (packet: Packet) => Fate;
+  readonly #delivery: (packet: Packet) => Delivery;
   readonly #queue = new FlightQueue();
   /** The running process of each name. */
   readonly #endpoints = new Map<NodeId, FabricEndpoint>();
@@ -66,7 +66,7 @@ export class SimulatedNetwork implements Fabric {
   #sent = 0;
 
   constructor(options: SimulatedNetworkOptions = {}) {
-    this.#fate = options.fate ?? (() => undisturbed);
+    this.#delivery = options.delivery ?? (() => healthyLink);
     this.#phaseSeed = options.phaseSeed ?? 0;
     this.keepsDeadFrames = options.keepsDeadFrames ?? false;
   }
@@ -127,7 +127,7 @@ export class SimulatedNetwork implements Fabric {
   }
 
   carry(packet: Packet, arrive: () => void, settle: () => void): void {
-    const { copies, delayTicks, lateTicks } = this.#fate(packet);
+    const { copies, delayTicks, lateTicks } = this.#delivery(packet);
     const link = this.#links.get(packet.from).get(packet.to);
     const due = Math.max(this.#now + delayTicks, link.lastDue[packet.lane]);
     link.lastDue[packet.lane] = due;
@@ -245,9 +245,9 @@ function before(a: InFlight, b: InFlight): boolean {
   return a.phase < b.phase || (a.phase === b.phase && a.number < b.number);
 }
 
-// Draws the fate of each packet: loss, duplication, reordering and delay, as the plan has them. Faults
-// add to this (src/database/faults/faulty-transport.ts). Each link has its own random stream, so traffic
-// on one does not change another.
+// Generates what happens to each packet: loss, duplication, reordering and delay, as the plan has them.
+// Faults add to this (src/database/faults/faulty-transport.ts). Each link has its own random stream, so
+// traffic on one does not change another.
 
 /** Maximum additional delay of a reordered frame, in ticks. */
 const lateTicksMax = 3;
@@ -264,11 +264,11 @@ export class LinkConditions {
   }
 
   /** From now on all frames arrive once and in order, with the usual delay. */
-  calm(): void {
+  recovery(): void {
     this.#conditions = { ...this.#conditions, loss: 0, dup: 0, reorder: 0 };
   }
 
-  fate({ from, to }: Packet): Fate {
+  delivery({ from, to }: Packet): Delivery {
     const { delayMin, delayMax, loss, dup, reorder } = this.#conditions;
     const { random } = this.#streams.get(from).get(to);
     const delayTicks = delayMax > delayMin ? random.between(delayMin, delayMax) : delayMin;
@@ -289,7 +289,7 @@ export interface ClientSocketOptions {
   /** Key that the node must have. */
   readonly publicKey: string;
   readonly events: SocketEvents;
-  /** Draws the ticks that a frame takes. */
+  /** Generates the ticks that a frame takes. */
   readonly delay: () => number;
 }
 

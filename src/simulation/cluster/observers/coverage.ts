@@ -9,7 +9,7 @@ import type { GroupId } from '../../../core/model/ids.ts';
 import type { Result } from '../../../core/model/operation.ts';
 import type { LogRecord, Recovered } from '../../../core/model/records.ts';
 import type { RaftMessage } from '../../../core/raft/contract.ts';
-import { drawnFaultKinds } from '../../../database/faults/fault.ts';
+import { generatedFaultKinds } from '../../../database/faults/fault.ts';
 import { expectedUsage } from '../clients/clients.ts';
 import { type ConfigurationRules, membersOf } from '../invariants/configurations.ts';
 import type {
@@ -20,13 +20,13 @@ import type {
 } from '../invariants/observations.ts';
 import { storageOf } from '../machines/initial-cluster.ts';
 import type { Coverage } from '../outcome.ts';
-import type { PlannedFault } from '../plans/plan.ts';
-import { DefaultMap, type End, type MachineView, type Observer } from './observers.ts';
+import type { ScheduledFault } from '../plans/plan.ts';
+import { DefaultMap, type EndReason, type MachineView, type Observer } from './observers.ts';
 
 /** Events that must happen at least once in a few hundred runs. */
 export const expectedCoverage: readonly string[] = [
   ...expectedUsage,
-  ...drawnFaultKinds.map((kind) => `fault ${kind}`),
+  ...generatedFaultKinds.map((kind) => `fault ${kind}`),
   ...[
     'alive',
     'forward',
@@ -151,7 +151,7 @@ export class Counts {
 export class FaultCounter implements Observer {
   readonly counts = new Counts();
 
-  onFault({ fault }: PlannedFault, phase: 'start' | 'end'): void {
+  onFault({ fault }: ScheduledFault, phase: 'start' | 'end'): void {
     if (phase === 'end') return;
     this.counts.count(`fault ${fault.kind}`);
     if (fault.kind === 'corrupt') this.counts.count(`lie ${fault.how}`);
@@ -280,7 +280,7 @@ export class MemberCoverage implements Invariant {
     if (!isMember) this.#counts.count('rare removed node restarted');
   }
 
-  onEnd(_machine: MachineView, how: End): void {
+  onEnd(_machine: MachineView, how: EndReason): void {
     if (how === 'removed') this.#counts.count('rare node notified of its removal');
   }
 

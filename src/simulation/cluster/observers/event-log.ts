@@ -16,8 +16,8 @@ import {
 } from '../invariants/observations.ts';
 import type { Failure } from '../outcome.ts';
 import { textOf } from '../plans/generate-operations.ts';
-import type { Plan, PlannedFault } from '../plans/plan.ts';
-import type { End, MachineView, Observer } from './observers.ts';
+import type { Plan, ScheduledFault } from '../plans/plan.ts';
+import type { EndReason, MachineView, Observer } from './observers.ts';
 
 interface Event {
   readonly tick: number;
@@ -31,7 +31,7 @@ const linesMax = 40;
 /** Number of events that are kept. */
 const eventsMax = 20_000;
 
-export class Storyteller implements Invariant {
+export class EventLog implements Invariant {
   readonly #plan: Plan;
   readonly #watch: Observations;
   #events: Event[] = [];
@@ -65,7 +65,7 @@ export class Storyteller implements Invariant {
     this.#now = tick + 1;
   }
 
-  onFault({ fault }: PlannedFault, phase: 'start' | 'end'): void {
+  onFault({ fault }: ScheduledFault, phase: 'start' | 'end'): void {
     this.#add(
       null,
       phase === 'start' ? `fault: ${describeFault(fault)}` : `over: ${describeFault(fault)}`,
@@ -78,7 +78,7 @@ export class Storyteller implements Invariant {
     this.#add(null, `${name} starts ${found}`);
   }
 
-  onEnd({ name }: MachineView, how: End): void {
+  onEnd({ name }: MachineView, how: EndReason): void {
     this.#add(null, `${name} ${endings[how]}`);
   }
 
@@ -86,7 +86,7 @@ export class Storyteller implements Invariant {
     this.#add(null, `${name} refuses to start: ${refusal}`);
   }
 
-  onCalm(): void {
+  onRecovery(): void {
     this.#add(null, 'the faults end: links work again, and all nodes that can start are started');
   }
 
@@ -138,7 +138,7 @@ function isTemporary(result: Result): boolean {
   return ['not-leader', 'unavailable', 'overloaded', 'stopping'].includes(result.refusal.reason);
 }
 
-const endings: Readonly<Record<End, string>> = {
+const endings: Readonly<Record<EndReason, string>> = {
   kill: 'dies',
   stop: 'stops',
   fatal: 'stops because its disk failed',

@@ -7,7 +7,7 @@ import type { Incarnation, NodeId, StorageId, Tick } from '../../../core/model/i
 import type { Recovered } from '../../../core/model/records.ts';
 import type { Node } from '../../../core/node.ts';
 import type { PbftNode } from '../../../core/pbft-node.ts';
-import type { PlannedFault } from '../plans/plan.ts';
+import type { ScheduledFault } from '../plans/plan.ts';
 
 /**
  * `refused`: the node did not start, because its disk was wiped or damaged, and never will.
@@ -39,13 +39,13 @@ export interface MachineView {
   readonly membersAtStart: readonly Member[];
 }
 
-export type End = 'kill' | 'stop' | 'fatal' | 'removed';
+export type EndReason = 'kill' | 'stop' | 'fatal' | 'removed';
 
 export interface Observer {
   /** A node starts; `recovered` is what it found on its disk. */
   onStart?(machine: MachineView, recovered: Recovered): void;
   /** A node has ended; `machine` has none from now on. */
-  onEnd?(machine: MachineView, how: End): void;
+  onEnd?(machine: MachineView, how: EndReason): void;
   /** A node did not start; `machine.refusal` has the reason. */
   onStartRefused?(machine: MachineView): void;
   /** Before node.step. */
@@ -54,11 +54,11 @@ export interface Observer {
   onStepped?(machine: MachineView): void;
   /** After takeReady, before any of it is carried out. */
   onReady?(machine: MachineView, ready: Ready): void;
-  onFault?(fault: PlannedFault, phase: 'start' | 'end'): void;
+  onFault?(fault: ScheduledFault, phase: 'start' | 'end'): void;
   /** The machine dropped a frame that it received or should have sent. */
   onDrop?(machine: MachineView, reason: string): void;
   /** All faults have ended, and every node that can start has been started. */
-  onCalm?(tick: Tick): void;
+  onRecovery?(tick: Tick): void;
   /** At the end of each tick. */
   onTick?(tick: Tick): void;
 }
@@ -72,7 +72,7 @@ export const observerHooks: Readonly<Record<keyof Observer, true>> = {
   onReady: true,
   onFault: true,
   onDrop: true,
-  onCalm: true,
+  onRecovery: true,
   onTick: true,
 };
 

@@ -10,8 +10,8 @@ import {
 } from '../../../database/timeline/event.ts';
 import type { Passage } from '../../../database/timeline/passage.ts';
 import { Recorder } from '../../../database/timeline/recorder.ts';
-import type { Plan, PlannedFault } from '../plans/plan.ts';
-import type { End, MachineView, Observer } from './observers.ts';
+import type { Plan, ScheduledFault } from '../plans/plan.ts';
+import type { EndReason, MachineView, Observer } from './observers.ts';
 
 export class TimelineObserver implements Observer {
   readonly events: TimelineEvent[] = [];
@@ -44,7 +44,7 @@ export class TimelineObserver implements Observer {
     this.#onCondition(name, 'up');
   }
 
-  onEnd({ name }: MachineView, how: End): void {
+  onEnd({ name }: MachineView, how: EndReason): void {
     this.#onCondition(name, conditions[how]);
   }
 
@@ -67,14 +67,14 @@ export class TimelineObserver implements Observer {
     if (recorded !== null) this.#recorders.get(name)?.onReady(recorded, ready);
   }
 
-  onFault({ id, fault }: PlannedFault, phase: 'start' | 'end'): void {
+  onFault({ id, fault }: ScheduledFault, phase: 'start' | 'end'): void {
     const t = this.#now();
     const nodes = [...this.#names];
     this.events.push(faultEvent({ t, id: String(id), phase, effect: fault, nodes }));
     if (fault.kind === 'pause') this.#onCondition(fault.node, phase === 'start' ? 'paused' : 'up');
   }
 
-  readonly tell = (passage: Passage): void => {
+  readonly emit = (passage: Passage): void => {
     this.events.push({ t: this.#now(), kind: 'passage', passage });
   };
 
@@ -93,7 +93,7 @@ export class TimelineObserver implements Observer {
   }
 }
 
-const conditions: Readonly<Record<End, NodeCondition>> = {
+const conditions: Readonly<Record<EndReason, NodeCondition>> = {
   kill: 'killed',
   stop: 'stopped',
   fatal: 'crashed',

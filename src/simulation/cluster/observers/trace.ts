@@ -13,8 +13,8 @@ import type { Recovered } from '../../../core/model/records.ts';
 import type { PbftMessage } from '../../../core/pbft/contract.ts';
 import type { RaftMessage } from '../../../core/raft/contract.ts';
 import { sessionName } from '../invariants/commits.ts';
-import type { PlannedFault } from '../plans/plan.ts';
-import type { End, MachineView, Observer } from './observers.ts';
+import type { ScheduledFault } from '../plans/plan.ts';
+import type { EndReason, MachineView, Observer } from './observers.ts';
 
 export class Trace implements Observer {
   readonly #fingerprint = new Fingerprint();
@@ -35,7 +35,7 @@ export class Trace implements Observer {
     this.line(`${name} starts ${incarnation}: ${groups.length} groups, ${entries} entries`);
   }
 
-  onEnd({ name }: MachineView, how: End): void {
+  onEnd({ name }: MachineView, how: EndReason): void {
     this.line(`${name} ends: ${how}`);
   }
 
@@ -53,7 +53,7 @@ export class Trace implements Observer {
     if (words.length > 0) this.line(`${name} > ${words.join(', ')}`);
   }
 
-  onFault({ id, fault }: PlannedFault, phase: 'start' | 'end'): void {
+  onFault({ id, fault }: ScheduledFault, phase: 'start' | 'end'): void {
     this.line(`fault ${id} ${phase} ${JSON.stringify(fault)}`);
   }
 
@@ -61,7 +61,7 @@ export class Trace implements Observer {
     this.line(`${name} drops: ${reason}`);
   }
 
-  onCalm(): void {
+  onRecovery(): void {
     this.line('calm');
   }
 

@@ -1,4 +1,4 @@
-// Draws the faults of a run from its seed. This is swarm testing (Groce et al. 2012): each seed
+// Generates the faults of a run from its seed. This is swarm testing (Groce et al. 2012): each seed
 // omits some kinds of faults and makes others frequent, because a run with all kinds has too few of
 // each. Each kind has its own random stream.
 
@@ -13,16 +13,16 @@ import {
   membershipFaultKinds,
 } from '../../../database/faults/fault.ts';
 import {
-  drawFault,
-  type WorldFault,
-  type WorldKind,
-  worldKinds,
+  type BasicFault,
+  type BasicFaultKind,
+  basicFaultKinds,
+  generateFault,
 } from '../../../verification/faults/generate-faults.ts';
-import type { PlannedFault } from './plan.ts';
+import type { ScheduledFault } from './plan.ts';
 
 type FaultMix = Readonly<Partial<Record<FaultKind, number>>>;
 
-interface FaultDraw {
+interface FaultOptions {
   readonly random: Random;
   readonly members: readonly NodeId[];
   /** Duration of the faults. */
@@ -32,7 +32,7 @@ interface FaultDraw {
 }
 
 /** Minimum and maximum number in 10,000 ticks, in a run that has this kind. */
-const frequency: Readonly<Record<WorldKind, readonly [min: number, max: number]>> = {
+const frequency: Readonly<Record<BasicFaultKind, readonly [min: number, max: number]>> = {
   kill: [3, 30],
   'power-cut': [3, 30],
   restart: [2, 12],
@@ -65,20 +65,20 @@ const shareOfRuns = 0.5;
 const turnsMax = 4;
 
 /** The kinds of faults of a run, and the number of each in 10,000 ticks. */
-export function drawMix(random: Random): FaultMix {
+export function generateMix(random: Random): FaultMix {
   const mix: Partial<Record<FaultKind, number>> = {};
-  for (const kind of worldKinds) {
+  for (const kind of basicFaultKinds) {
     const stream = random.stream(kind);
     const [min, max] = frequency[kind];
     if (stream.chance(shareOfRuns)) mix[kind] = stream.between(min, max);
   }
-  return { ...mix, ...drawMembershipMix(random.stream('membership')) };
+  return { ...mix, ...generateMembershipMix(random.stream('membership')) };
 }
 
-export function drawFaults(draw: FaultDraw, mix: FaultMix): PlannedFault[] {
-  const faults = worldKinds.flatMap((kind, number) =>
-    drawKind(draw, kind, mix[kind] ?? 0).map(
-      ({ fault, turn }, at): PlannedFault => ({ id: 1000 * (number + 1) + at, turn, fault }),
+export function generateFaults(draw: FaultOptions, mix: FaultMix): ScheduledFault[] {
+  const faults = basicFaultKinds.flatMap((kind, number) =>
+    generateKind(draw, kind, mix[kind] ?? 0).map(
+      ({ fault, turn }, at): ScheduledFault => ({ id: 1000 * (number + 1) + at, turn, fault }),
     ),
   );
   let disksLost = 0;
@@ -90,18 +90,22 @@ export function drawFaults(draw: FaultDraw, mix: FaultMix): PlannedFault[] {
 }
 
 /** By time. */
-export function inOrder(faults: readonly PlannedFault[]): PlannedFault[] {
+export function inOrder(faults: readonly ScheduledFault[]): ScheduledFault[] {
   return [...faults].sort((a, b) => a.fault.at - b.fault.at || a.id - b.id);
 }
 
-function drawKind(draw: FaultDraw, kind: WorldKind, rate: number): Omit<PlannedFault, 'id'>[] {
+function generateKind(
+  draw: FaultOptions,
+  kind: BasicFaultKind,
+  rate: number,
+): Omit<ScheduledFault, 'id'>[] {
   const random = draw.random.stream(kind);
-  const found: Omit<PlannedFault, 'id'>[] = [];
+  const found: Omit<ScheduledFault, 'id'>[] = [];
   if (rate === 0) return found;
   const gap = Math.max(1, Math.floor(perTicks / rate));
   for (let at = random.between(1, 2 * gap); at < draw.ticks; at += random.between(1, 2 * gap)) {
     const turn = random.chance(0.5) ? 0 : random.between(1, turnsMax);
-    const fault = drawFault(random, { kind, at: tick(at), members: draw.members });
+    const fault = generateFault(random, { kind, at: tick(at), members: draw.members });
     for (const each of [fault, ...companions(random, fault, draw.members)]) {
       found.push({ turn, fault: each });
     }
@@ -112,9 +116,9 @@ function drawKind(draw: FaultDraw, kind: WorldKind, rate: number): Omit<PlannedF
 /** Faults that start together, on several nodes. */
 function companions(
   random: Random,
-  fault: WorldFault,
+  fault: BasicFault,
   members: readonly NodeId[],
-): readonly WorldFault[] {
+): readonly BasicFault[] {
   switch (fault.kind) {
     case 'kill':
     case 'power-cut':
@@ -129,13 +133,13 @@ function companions(
   }
 }
 
-// Draws the changes of the cluster in a run; two in five runs have none. New members get the next
+// Generates the changes of the cluster in a run; two in five runs have none. New members get the next
 // number as name, and sometimes a name that exists. Any node may leave or be replaced.
 
 type MembershipKind = MembershipFault['kind'];
 type Mix = Readonly<Partial<Record<FaultKind, number>>>;
 
-interface MembershipDraw {
+interface MembershipOptions {
   readonly random: Random;
   /** Initial members. */
   readonly members: readonly NodeId[];
@@ -159,7 +163,7 @@ const replicationFactorMax = 5;
 const firstId = 100_000;
 const firstReturnId = 110_000;
 
-function drawMembershipMix(random: Random): Mix {
+function generateMembershipMix(random: Random): Mix {
   const mix: Partial<Record<MembershipKind, number>> = {};
   if (!random.chance(shareWithChanges)) return mix;
   for (const kind of membershipFaultKinds) {
@@ -170,28 +174,28 @@ function drawMembershipMix(random: Random): Mix {
   return mix;
 }
 
-export function drawMembership(draw: MembershipDraw, mix: Mix): PlannedFault[] {
+export function generateMembership(draw: MembershipOptions, mix: Mix): ScheduledFault[] {
   const newcomers = new Newcomers(draw.members);
-  const planned: PlannedFault[] = [];
+  const planned: ScheduledFault[] = [];
   for (const [number, kind] of membershipFaultKinds.entries()) {
     const random = draw.random.stream(kind);
     let id = firstId + 1000 * number;
     for (const at of times(random, { rate: mix[kind] ?? 0, ticks: draw.ticks })) {
       const turn = random.chance(0.5) ? 0 : random.between(1, turnsMax);
-      for (const fault of drawMembershipFaults(random, { kind, at, draw, newcomers })) {
+      for (const fault of generateMembershipFaults(random, { kind, at, draw, newcomers })) {
         planned.push({ id: id++, turn, fault });
       }
     }
   }
   if (planned.length > 0) {
-    const returns = drawReturns({ ...draw, random: draw.random.stream('return') });
-    const churn = drawChurn({ ...draw, random: draw.random.stream('churn') });
+    const returns = generateReturns({ ...draw, random: draw.random.stream('return') });
+    const churn = generateChurn({ ...draw, random: draw.random.stream('churn') });
     for (const [at, fault] of [...returns, ...churn].entries()) {
       planned.push({ id: firstReturnId + at, turn: 0, fault });
     }
   } else {
     // Other changes would delay the replacement until the stale member has caught up.
-    const election = drawStaleElection({ ...draw, random: draw.random.stream('votes') });
+    const election = generateStaleElection({ ...draw, random: draw.random.stream('votes') });
     planned.push(...election.map((fault, at) => ({ id: firstReturnId + at, turn: 0, fault })));
   }
   return planned.filter(({ fault }) => fault.at < draw.ticks);
@@ -207,17 +211,17 @@ function times(random: Random, { rate, ticks }: { rate: number; ticks: number })
   return found;
 }
 
-interface Place {
+interface FaultSite {
   readonly kind: MembershipKind;
   readonly at: number;
-  readonly draw: MembershipDraw;
+  readonly draw: MembershipOptions;
   readonly newcomers: Newcomers;
 }
 
 /** Sometimes two nodes join and another one leaves at the same time. */
-function drawMembershipFaults(
+function generateMembershipFaults(
   random: Random,
-  place: Place,
+  place: FaultSite,
 ): readonly (MembershipFault | Isolate)[] {
   const { kind, newcomers } = place;
   const at = tick(place.at);
@@ -243,7 +247,7 @@ function drawMembershipFaults(
     case 'revive':
       return [{ kind, at, node: anyNode() }];
     case 'configure':
-      return drawSettingsChanges(random, place);
+      return generateSettingsChanges(random, place);
   }
 }
 
@@ -259,14 +263,14 @@ function withIsolation(
 }
 
 /** The settings may change again before the first change has been carried out. */
-function drawSettingsChanges(random: Random, { at }: Place): readonly MembershipFault[] {
-  const first: MembershipFault = { kind: 'configure', at: tick(at), ...drawSettings(random) };
+function generateSettingsChanges(random: Random, { at }: FaultSite): readonly MembershipFault[] {
+  const first: MembershipFault = { kind: 'configure', at: tick(at), ...generateSettings(random) };
   if (!random.chance(0.4)) return [first];
   const later = tick(at + random.between(5, 80));
-  return [first, { kind: 'configure', at: later, ...drawSettings(random) }];
+  return [first, { kind: 'configure', at: later, ...generateSettings(random) }];
 }
 
-function drawSettings(random: Random) {
+function generateSettings(random: Random) {
   const isOfCopies = random.chance(0.8);
   return {
     replicationFactor: isOfCopies ? random.between(1, replicationFactorMax) : null,
@@ -309,9 +313,9 @@ const joinsAfter = [150, 225, 300, 375, 450];
  * A member leaves and joins again under the same name with a new disk, while another node is paused
  * and isolated. When that node resumes, it reaches only one of the others at first. It may still
  * lead groups in whose configuration the name stands for the old disk, and must not count the new
- * one (docs/internals/decisions/008). Faults that are drawn independently almost never lead there.
+ * one (docs/internals/decisions/008). Faults that are generated independently almost never lead there.
  */
-function drawReturns(draw: {
+function generateReturns(draw: {
   readonly random: Random;
   /** Initial members. */
   readonly members: readonly NodeId[];
@@ -322,10 +326,10 @@ function drawReturns(draw: {
   const times = Array.from({ length: random.between(1, returnsMax) }, () => {
     return tick(random.between(1, Math.max(1, ticks - asleepTicksMax)));
   });
-  return times.flatMap((at) => drawReturn(random, members, at));
+  return times.flatMap((at) => generateReturn(random, members, at));
 }
 
-function drawReturn(random: Random, members: readonly NodeId[], at: Tick): readonly Fault[] {
+function generateReturn(random: Random, members: readonly NodeId[], at: Tick): readonly Fault[] {
   const [node, sleeper, witness, ...others] = shuffled(random, members);
   if (node === undefined || sleeper === undefined || witness === undefined) return [];
   const asleep = { at, for: random.between(400, asleepTicksMax) };
@@ -346,7 +350,7 @@ const shareOfChurns = 0.4;
  * The number of copies falls and rises again and again, so that replicas leave their groups and come back as
  * voters. Meanwhile snapshots get lost, frames arrive late, and writes at `one` are offered in another order.
  */
-function drawChurn(draw: {
+function generateChurn(draw: {
   readonly random: Random;
   readonly members: readonly NodeId[];
   readonly ticks: number;
@@ -387,7 +391,7 @@ const silenceTicks = 150;
  * meantime. Another node leaves, joins again with a new disk, and gets no snapshot. From time to time it
  * hears no leader either, so that no lease keeps it from voting.
  */
-function drawStaleElection({ random, members, ticks }: MembershipDraw): readonly Fault[] {
+function generateStaleElection({ random, members, ticks }: MembershipOptions): readonly Fault[] {
   if (members.length < membersMin || !random.chance(shareOfStaleElections)) return [];
   const [node, stale] = shuffled(random, members);
   if (node === undefined || stale === undefined) return [];

@@ -1,4 +1,4 @@
-// Draws the operations of the clients from the seed. Each seed has its own mix of kinds,
+// Generates the operations of the clients from the seed. Each seed has its own mix of kinds,
 // consistency levels, keys and speed (swarm testing, Groce et al. 2012), because a run with
 // everything has too little of each.
 
@@ -8,7 +8,7 @@ import type { Consistency } from '../../../core/model/operation.ts';
 import { pick, type Random, shuffled } from '../../../core/model/random.ts';
 import type { OperationKind, PlannedOperation } from './plan.ts';
 
-interface WorkloadDraw {
+interface WorkloadOptions {
   readonly random: Random;
   readonly members: readonly NodeId[];
   /** Operations start within this time. */
@@ -35,20 +35,26 @@ interface Mix {
   readonly timeoutTicksMax: number;
 }
 
-export function drawOperations({ random, members, ticks }: WorkloadDraw): PlannedOperation[] {
-  const mix = drawMix(random.stream('mix'));
+export function generateOperations({
+  random,
+  members,
+  ticks,
+}: WorkloadOptions): PlannedOperation[] {
+  const mix = generateMix(random.stream('mix'));
   const times = random.stream('times');
   const operations: PlannedOperation[] = [];
   let at = times.between(5, 40);
   for (let id = 1; at < ticks && id <= operationsMax; id++) {
-    operations.push(drawOperation({ id, at, mix, members, random: random.stream(`draw/${id}`) }));
+    operations.push(
+      generateOperation({ id, at, mix, members, random: random.stream(`draw/${id}`) }),
+    );
     // Half of the operations come in bursts.
     at += times.chance(0.5) ? times.below(2) : times.between(1, 4 * mix.gap);
   }
   return operations;
 }
 
-function drawMix(random: Random): Mix {
+function generateMix(random: Random): Mix {
   const some = (share: number, most: number) =>
     random.chance(share) ? random.between(1, most) : 0;
   // Without them, the other operations meet more often.
@@ -92,7 +98,7 @@ function drawMix(random: Random): Mix {
   };
 }
 
-interface Draw {
+interface OperationContext {
   readonly id: number;
   readonly at: number;
   readonly mix: Mix;
@@ -100,9 +106,9 @@ interface Draw {
   readonly random: Random;
 }
 
-function drawOperation({ id, at, mix, members, random }: Draw): PlannedOperation {
-  const keyClass = drawWeighted(random, mix.classes);
-  const kind = drawWeighted(random, kindsOf[keyClass]);
+function generateOperation({ id, at, mix, members, random }: OperationContext): PlannedOperation {
+  const keyClass = generateWeighted(random, mix.classes);
+  const kind = generateWeighted(random, kindsOf[keyClass]);
   const number = random.chance(mix.hot) ? 1 : random.between(1, mix.keys[keyClass]);
   return {
     id,
@@ -111,15 +117,19 @@ function drawOperation({ id, at, mix, members, random }: Draw): PlannedOperation
     via: random.chance(mix.named) ? pick(random, members) : 'leader',
     kind,
     ...(kind === 'transaction'
-      ? drawTransaction(random.stream('transaction'), { id, keyClass, keys: mix.keys[keyClass] })
+      ? generateTransaction(random.stream('transaction'), {
+          id,
+          keyClass,
+          keys: mix.keys[keyClass],
+        })
       : {
           key:
             kind === 'scan' || kind === 'watch'
               ? pick(random, ['', '', keyOf(keyClass, 1).charAt(0)])
               : keyOf(keyClass, number),
-          value: drawValue(random, { id, kind, mix }),
+          value: generateValue(random, { id, kind, mix }),
         }),
-    consistency: drawLevel(random, { keyClass, kind, mix }),
+    consistency: generateLevel(random, { keyClass, kind, mix }),
     timeoutTicks: random.between(5, mix.timeoutTicksMax),
   };
 }
@@ -144,7 +154,7 @@ export const operationKinds = [
 ] as OperationKind[];
 
 /** Keys and steps in the notation of operation-run.ts. */
-function drawTransaction(
+function generateTransaction(
   random: Random,
   { id, keyClass, keys }: { id: number; keyClass: KeyClass; keys: number },
 ): Pick<PlannedOperation, 'key' | 'value'> {
@@ -171,7 +181,7 @@ function drawTransaction(
   }
 }
 
-function drawLevel(
+function generateLevel(
   random: Random,
   { keyClass, kind, mix }: { keyClass: KeyClass; kind: OperationKind; mix: Mix },
 ): Consistency {
@@ -183,7 +193,7 @@ function drawLevel(
   return random.chance(mix.all) ? 'all' : 'quorum';
 }
 
-function drawValue(
+function generateValue(
   random: Random,
   { id, kind, mix }: { id: number; kind: OperationKind; mix: Mix },
 ): string | null {
@@ -194,7 +204,7 @@ function drawValue(
   return `v${id}~${random.chance(0.8) ? random.between(100, 1500) : random.between(2000, 20_000)}`;
 }
 
-function drawWeighted<Name extends string>(
+function generateWeighted<Name extends string>(
   random: Random,
   weights: Partial<Readonly<Record<Name, number>>>,
 ): Name {

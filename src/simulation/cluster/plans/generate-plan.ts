@@ -1,4 +1,4 @@
-// Draws a plan from a seed: the size of the cluster, its limits, network and disks, the faults, and
+// Generates a plan from a seed: the size of the cluster, its limits, network and disks, the faults, and
 // the operations of the clients. Each part has its own random stream, so a change in one does not
 // affect the others.
 
@@ -10,30 +10,36 @@ import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../database/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
-import { diskLosses, drawFaults, drawMembership, drawMix, inOrder } from './generate-faults.ts';
-import { classOf, drawOperations } from './generate-operations.ts';
+import {
+  diskLosses,
+  generateFaults,
+  generateMembership,
+  generateMix,
+  inOrder,
+} from './generate-faults.ts';
+import { classOf, generateOperations } from './generate-operations.ts';
 import type {
   Clocks,
   DiskDelay,
   NetworkConditions,
   Pace,
   Plan,
-  PlannedFault,
   PlannedOperation,
+  ScheduledFault,
 } from './plan.ts';
 
-export interface DrawOptions {
+export interface GeneratorOptions {
   /** Default: Raft. */
   readonly consensus?: 'pbft';
-  /** Default: 3 or 5, drawn. */
+  /** Default: 3 or 5, at random. */
   readonly nodes?: number;
   readonly ticks?: number;
   /** `fixed`: no node joins, leaves or is replaced. Everything else remains the same. */
-  readonly members?: MembersDrawn;
+  readonly members?: MemberMode;
 }
 
-export type MembersDrawn = 'drawn' | 'fixed';
-export const membersDrawn: readonly MembersDrawn[] = ['drawn', 'fixed'];
+export type MemberMode = 'drawn' | 'fixed';
+export const memberModes: readonly MemberMode[] = ['drawn', 'fixed'];
 
 /** Clock errors of most runs. */
 export const smallClockErrors: Clocks = { offMsMax: 25_000, clientsOffMs: [] };
@@ -43,24 +49,24 @@ export const deadNodeTimeoutMs = 600_000;
 /** Half a minute of virtual time, which is enough for dozens of faults. */
 const ticksUsual = 3000;
 
-export function drawPlan(seed: string, options: DrawOptions = {}): Plan {
+export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/plan`);
   const shape = random.stream('shape');
-  // Drawn even when the number is given, so that the rest of the plan does not depend on that.
+  // Generated even when the number is given, so that the rest of the plan does not depend on that.
   const drawn = shape.chance(0.5) ? 3 : 5;
   const nodes = options.nodes ?? drawn;
   const ticks = options.ticks ?? ticksUsual;
   const replicationFactor = nodes >= 5 && shape.chance(0.4) ? 5 : Math.min(3, nodes);
   const members = memberNames(nodes);
-  const mix = drawMix(random.stream('mix'));
-  const changes = drawMembership(
+  const mix = generateMix(random.stream('mix'));
+  const changes = generateMembership(
     { random: random.stream('membership'), members, ticks, replicationFactor },
     mix,
   );
   const membership = options.members === 'fixed' ? [] : changes;
   const isElastic = membership.length > 0;
-  const clocks = drawClocks(random.stream('clocks'));
-  const faults = drawFaults(
+  const clocks = generateClocks(random.stream('clocks'));
+  const faults = generateFaults(
     {
       random: random.stream('faults'),
       members: namesOf({ nodes, faults: membership }),
@@ -78,23 +84,23 @@ export function drawPlan(seed: string, options: DrawOptions = {}): Plan {
     replicationFactor,
     resolver: 'lww',
     leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
-    ...drawSettings(random.stream('temper'), isElastic),
-    limits: drawBounds(random.stream('bounds')),
-    network: drawNetwork(random.stream('network')),
-    disk: drawDisk(random.stream('disk')),
-    pace: drawPace(random.stream('pace')),
+    ...generateSettings(random.stream('temper'), isElastic),
+    limits: generateBounds(random.stream('bounds')),
+    network: generateNetwork(random.stream('network')),
+    disk: generateDisk(random.stream('disk')),
+    pace: generatePace(random.stream('pace')),
     clocks,
     mix,
     faults: inOrder([
       ...(clocks === smallClockErrors ? faults : faults.map(withLargeClockError)),
       ...membership,
     ]),
-    operations: drawOperations({ random: random.stream('operations'), members, ticks }),
+    operations: generateOperations({ random: random.stream('operations'), members, ticks }),
   };
 }
 
 /** When dead nodes are declared lost, and the initial feature level. */
-function drawSettings(
+function generateSettings(
   random: Random,
   isElastic: boolean,
 ): Pick<Plan, 'deadNodeTimeoutMs' | 'featureLevel'> {
@@ -107,7 +113,7 @@ function drawSettings(
   };
 }
 
-function drawNetwork(random: Random): NetworkConditions {
+function generateNetwork(random: Random): NetworkConditions {
   const delayMin = random.chance(0.6) ? 0 : random.between(0, 2);
   const some = (share: number, percent: number) =>
     random.chance(share) ? random.between(1, percent) / 100 : 0;
@@ -120,7 +126,7 @@ function drawNetwork(random: Random): NetworkConditions {
   };
 }
 
-function drawDisk(random: Random): DiskDelay {
+function generateDisk(random: Random): DiskDelay {
   const usual = random.chance(0.6) ? 0 : random.between(0, 1);
   const spread = random.between(0, 3);
   // With slow disks, more is in progress when a fault happens. But two writes must take less than
@@ -129,7 +135,7 @@ function drawDisk(random: Random): DiskDelay {
   return { delayMin: usual + extra, delayMax: usual + spread + 2 * extra };
 }
 
-function drawPace(random: Random): Pace {
+function generatePace(random: Random): Pace {
   return { lazy: random.chance(0.5) ? 0 : random.between(5, 60) / 100 };
 }
 
@@ -141,23 +147,23 @@ const refusedMs = 60 * 24 * hourMs;
 const clientsMax = 8;
 
 /** In some runs the clocks of nodes and clients are wrong by hours. */
-function drawClocks(random: Random): Clocks {
+function generateClocks(random: Random): Clocks {
   if (!random.chance(0.3)) return smallClockErrors;
-  const drawOffset = () => (random.chance(0.4) ? random.between(-farMs, farMs) : 0);
-  const clientsOffMs = Array.from({ length: clientsMax }, drawOffset);
+  const generateOffset = () => (random.chance(0.4) ? random.between(-farMs, farMs) : 0);
+  const clientsOffMs = Array.from({ length: clientsMax }, generateOffset);
   if (random.chance(0.2)) clientsOffMs[0] = refusedMs;
   return { offMsMax: farMs, clientsOffMs };
 }
 
 /** Makes the clock errors 1000 times larger. */
-function withLargeClockError(planned: PlannedFault): PlannedFault {
+function withLargeClockError(planned: ScheduledFault): ScheduledFault {
   const { fault } = planned;
   if (fault.kind !== 'skew' && fault.kind !== 'clock-jump') return planned;
   return { ...planned, fault: { ...fault, ms: 1000 * fault.ms } };
 }
 
 /** Each limit is small in some runs and has its usual value in the others. */
-function drawBounds(random: Random): Partial<Bounds> {
+function generateBounds(random: Random): Partial<Bounds> {
   const drawn: Partial<Record<keyof Bounds, number>> = {};
   for (const [name, [min, max]] of Object.entries(smallLimits) as [keyof Bounds, Range][]) {
     const stream = random.stream(name);
@@ -218,17 +224,20 @@ export const smallLimits: Readonly<Record<keyof Bounds, Range>> = {
   stableTicks: [5, 200],
 };
 
-// Draws the plan of a PBFT cluster: up to f of its 3f + 1 nodes lie, while all kinds of other faults happen.
+// Generates the plan of a PBFT cluster: up to f of its 3f + 1 nodes lie, while all kinds of other faults
+// happen.
 
-/** Draws the plan of a Raft or a PBFT cluster. */
-export function drawAnyPlan(seed: string, options: DrawOptions = {}): Plan {
-  return options.consensus === 'pbft' ? drawPbftPlan(seed, options) : drawPlan(seed, options);
+/** Generates the plan of a Raft or a PBFT cluster. */
+export function generateAnyPlan(seed: string, options: GeneratorOptions = {}): Plan {
+  return options.consensus === 'pbft'
+    ? generatePbftPlan(seed, options)
+    : generatePlan(seed, options);
 }
 
-function drawPbftPlan(seed: string, options: DrawOptions = {}): Plan {
+function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/pbft`);
   const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);
-  const plan = drawPlan(seed, { ...options, nodes, members: 'fixed' });
+  const plan = generatePlan(seed, { ...options, nodes, members: 'fixed' });
   const faultyMax = liarsMax(nodes);
   // A lost disk is like a liar that stays silent for good.
   const liars = random.chance(0.7) ? faultyMax : random.between(0, faultyMax);
@@ -242,30 +251,30 @@ function drawPbftPlan(seed: string, options: DrawOptions = {}): Plan {
     ...plan,
     partitions: 1,
     replicationFactor: memberNames(nodes).length,
-    pbft: drawPbftBounds(random.stream('bounds')),
-    faults: inOrder([...faults, ...drawLies(random.stream('lies'), plan, liars)]),
+    pbft: generatePbftBounds(random.stream('bounds')),
+    faults: inOrder([...faults, ...generateLies(random.stream('lies'), plan, liars)]),
     operations: plan.operations.filter(isSupported).map(atQuorum),
   };
 }
 
 /** The liars stay the same, because a node that has lied may have broken a promise. */
-function drawLies(random: Random, { nodes, ticks }: Plan, liars: number): PlannedFault[] {
+function generateLies(random: Random, { nodes, ticks }: Plan, liars: number): ScheduledFault[] {
   const names = [...memberNames(nodes)];
-  const faults: PlannedFault[] = [];
+  const faults: ScheduledFault[] = [];
   for (let i = 0; i < liars; i++) {
     // The first one begins as the primary, whose lies are the most dangerous.
     const [node] = names.splice(random.chance(0.4) ? 0 : random.below(names.length), 1);
     for (let at = random.between(1, 500); node && at < ticks; at += random.between(50, 1500)) {
       const how = random.chance(0.4) ? 'equivocate' : pick(random, corruptions);
       const fault = { kind: 'corrupt', node, how, at: tick(at), for: random.between(20, 1500) };
-      faults.push({ id: 1_000_000 + faults.length, turn: 0, fault } as PlannedFault);
+      faults.push({ id: 1_000_000 + faults.length, turn: 0, fault } as ScheduledFault);
     }
   }
   return faults;
 }
 
 /** Small limits make checkpoints and copies of the state frequent. */
-function drawPbftBounds(random: Random): PbftBounds {
+function generatePbftBounds(random: Random): PbftBounds {
   return {
     batchRequestsMax: random.between(1, 8),
     batchBytesMax: random.between(200, 20_000),

@@ -24,8 +24,8 @@ import type {
   NetworkConditions,
   OperationKind,
   Plan,
-  PlannedFault,
   PlannedOperation,
+  ScheduledFault,
 } from './plan.ts';
 
 export interface ReplayFile {
@@ -71,7 +71,7 @@ function readFailure(field: JsonField): ExpectedFailure | null {
 }
 
 // Reads a plan from a file. Every field is checked here, so a run never gets a plan that could not
-// have been drawn. Unknown fields are errors.
+// have been generated. Unknown fields are errors.
 
 /** One node has no majority to agree with, and more than nine are too slow. */
 export const nodesRange = { min: 2, max: 9 } as const;
@@ -231,8 +231,8 @@ function readMix(field: JsonField): Plan['mix'] {
 function readFaults(
   field: JsonField,
   { members, ticks }: { readonly members: readonly NodeId[]; readonly ticks: number },
-): readonly PlannedFault[] {
-  const faults = field.list().map((item): PlannedFault => {
+): readonly ScheduledFault[] {
+  const faults = field.list().map((item): ScheduledFault => {
     item.only(['id', 'turn', 'fault']);
     const id = item.at('id').whole(0, Number.MAX_SAFE_INTEGER);
     const turn = item.at('turn').whole(0, turnsMax);

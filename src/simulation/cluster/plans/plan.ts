@@ -27,7 +27,7 @@ export interface Plan {
   readonly featureLevel: number;
   /** Differences from core/model/limits.ts. Small limits make rare situations frequent. */
   readonly limits: Partial<Bounds>;
-  /** Default: the rules for the keys of drawn operations. */
+  /** Default: the rules for the keys of generated operations. */
   readonly conflicts?: ConflictRules;
   /** Present: the nodes agree by PBFT, with these limits. */
   readonly pbft?: PbftBounds;
@@ -35,9 +35,9 @@ export interface Plan {
   readonly disk: DiskDelay;
   readonly pace: Pace;
   readonly clocks: Clocks;
-  /** Frequency of each kind of fault when the faults were drawn. Only for information. */
+  /** Frequency of each kind of fault when the faults were generated. Only for information. */
   readonly mix: Readonly<Partial<Record<FaultKind, number>>>;
-  readonly faults: readonly PlannedFault[];
+  readonly faults: readonly ScheduledFault[];
   readonly operations: readonly PlannedOperation[];
 }
 
@@ -71,7 +71,7 @@ export interface Clocks {
   readonly clientsOffMs: readonly number[];
 }
 
-export interface PlannedFault {
+export interface ScheduledFault {
   /** Unique in its plan. Names the random stream of the fault. */
   readonly id: number;
   /** Turn of the first tick at which the fault starts; 0: before any message arrives. */

@@ -2,7 +2,7 @@
 // relevant. Repeats all reductions until none of them succeeds, or until the maximum number of runs
 // is reached.
 //
-//   less time ─► fewer nodes ─► fewer faults ─► fewer operations ─► simpler world ─┐
+//   less time ─► fewer nodes ─► fewer faults ─► fewer operations ─► less noise ─┐
 //      ▲──────────────────── while anything became smaller ────────────────────────┘
 
 import type { NodeId } from '../../../core/model/ids.ts';
@@ -10,7 +10,7 @@ import type { Bounds } from '../../../core/model/limits.ts';
 import type { Fault } from '../../../database/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import type { Failure } from '../outcome.ts';
-import type { Plan, PlannedFault, PlannedOperation } from './plan.ts';
+import type { Plan, PlannedOperation, ScheduledFault } from './plan.ts';
 
 export interface PlanSize {
   readonly nodes: number;
@@ -83,7 +83,7 @@ class Shrinking {
       await this.#fewerNodes();
       await this.#fewerFaults();
       await this.#fewerOperations();
-      await this.#simplerWorld();
+      await this.#simplerEnvironment();
     }
   }
 
@@ -125,9 +125,9 @@ class Shrinking {
     await smallest(this.plan.operations, (operations) => this.#try({ ...this.plan, operations }));
   }
 
-  async #simplerWorld(): Promise<void> {
+  async #simplerEnvironment(): Promise<void> {
     if (this.plan.partitions > 1) await this.#try(withPartitions(this.plan, 1));
-    const quiet = withoutDisturbances(this.plan);
+    const quiet = withoutNoise(this.plan);
     if (JSON.stringify(quiet) !== JSON.stringify(this.plan)) await this.#try(quiet);
     const names = Object.keys(this.plan.limits);
     await smallest(names, (kept) => this.#try(withBounds(this.plan, kept)));
@@ -171,7 +171,7 @@ async function withoutPieces<Item>(
   return left;
 }
 
-// Ways to make a plan smaller: less time, fewer nodes and partitions, no disturbances, usual
+// Ways to make a plan smaller: less time, fewer nodes and partitions, no noise, usual
 // limits. The caller checks whether the result still fails.
 
 /** Ends the run earlier, without the later faults and operations. */
@@ -201,8 +201,8 @@ function withPartitions(plan: Plan, partitions: number): Plan {
   return { ...plan, partitions };
 }
 
-/** Only faults disturb the network, the disks and the processes. */
-function withoutDisturbances(plan: Plan): Plan {
+/** Only faults affect the network, the disks and the processes. */
+function withoutNoise(plan: Plan): Plan {
   return {
     ...plan,
     network: { delayMin: 0, delayMax: 0, loss: 0, dup: 0, reorder: 0 },
@@ -224,7 +224,10 @@ function withMixOfFaults(plan: Plan): Plan {
   return { ...plan, mix: Object.fromEntries(kept) };
 }
 
-function faultAmong(planned: PlannedFault, members: readonly NodeId[]): readonly PlannedFault[] {
+function faultAmong(
+  planned: ScheduledFault,
+  members: readonly NodeId[],
+): readonly ScheduledFault[] {
   const { fault } = planned;
   if (fault.kind === 'partition') {
     const groups = fault.groups

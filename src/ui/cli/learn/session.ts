@@ -1,16 +1,16 @@
 // `dsys learn LESSON`: the learner sits at a terminal or in front of the page, or is a script.
 
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
-import type { QuestionPassage, Tell } from '../../../database/timeline/passage.ts';
+import type { PassageListener, QuestionPassage } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { runnable, runnableByProgram } from '../../../foundation/invocation.ts';
 import type { Cluster } from '../../../lab/cluster/cluster.ts';
 import { runDsys } from '../../../lab/cluster/processes/workers.ts';
 import {
-  Film,
   followTimeline,
   monotonicMs,
   recordPassage,
+  TimelineCollector,
 } from '../../../lab/cluster/status/timelines.ts';
 import { assertNotInterrupted, waitUntil } from '../../../lab/cluster/wait-until.ts';
 import { type Lesson, readLesson } from '../../../lab/lessons/lesson.ts';
@@ -46,16 +46,16 @@ export async function inTerminal(
   const { seed = seedDefault, html } = flags;
   const script = flags.answers === undefined ? null : answersIn(flags.answers, lesson);
   const print = printerOf(output, script === null && canAsk());
-  await using film = new Film();
-  const tell: Tell = (passage) => {
+  await using collector = new TimelineCollector();
+  const emit: PassageListener = (passage) => {
     print(passage);
-    return film.catchUp();
+    return collector.catchUp();
   };
   await interruptible((signal) => {
     const learnerAt = async (cluster: Cluster): Promise<Learner> => {
-      if (html !== undefined) await film.begin(cluster);
-      if (script !== null) return scriptedLearner(tell, script);
-      return canAsk() ? person(tell, signal) : piped(tell, lesson, signal);
+      if (html !== undefined) await collector.begin(cluster);
+      if (script !== null) return scriptedLearner(emit, script);
+      return canAsk() ? person(emit, signal) : piped(emit, lesson, signal);
     };
     const again = flags.again || html !== undefined || script !== null;
     const note = (text: string): void => output.note(text);
@@ -66,7 +66,7 @@ export async function inTerminal(
   const { paths } = task.cluster;
   recordPassage(paths, taskPassage(task));
   print(taskPassage(task));
-  if (html !== undefined) await writePage(html, lesson.name, film.events);
+  if (html !== undefined) await writePage(html, lesson.name, collector.events);
   const { answers } = attemptAt(lesson.id);
   const todo = { text: task.text, tools: task.tools.map(runnableByProgram) };
   return {
@@ -114,10 +114,10 @@ function choiceOf(word: string, at: number, { questions }: Lesson): number {
 }
 
 /** Takes an answer from stdin when a question is shown. After the end of stdin, it only watches. */
-function piped(tell: Tell, lesson: Lesson, signal: AbortSignal): Learner {
+function piped(emit: PassageListener, lesson: Lesson, signal: AbortSignal): Learner {
   const words = wordsOfStdin();
   return {
-    ...scriptedLearner(tell),
+    ...scriptedLearner(emit),
     async choose(_, at) {
       const next = await Promise.race([words.next(), untilAborted(signal)]);
       return next?.value === undefined ? null : choiceOf(next.value, at, lesson);
@@ -138,9 +138,9 @@ function problemOf(word: string, { choices }: Pick<QuestionPassage, 'choices'>):
   return `${JSON.stringify(word.slice(0, 20))} is not a choice; use 1 to ${choices.length}`;
 }
 
-function person(tell: Tell, signal: AbortSignal): Learner {
+function person(emit: PassageListener, signal: AbortSignal): Learner {
   return {
-    tell,
+    emit,
     async choose(question) {
       for (;;) {
         const word = await askText(`Your answer (1 to ${question.choices.length}):`, signal);
@@ -209,7 +209,7 @@ class LessonPage implements Learner, ViewerSource {
   };
 
   /** A click counts only for the latest passage. */
-  readonly tell = (): void => {
+  readonly emit = (): void => {
     this.#clicked = null;
   };
 

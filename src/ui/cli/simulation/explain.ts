@@ -3,9 +3,12 @@
 
 import { dsys } from '../../../foundation/errors.ts';
 import { planPath, writePlanFile } from '../../../lab/cluster/lifecycle/up-plan.ts';
-import { Storyteller } from '../../../simulation/cluster/observers/event-log.ts';
+import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../simulation/cluster/outcome.ts';
-import { type DrawOptions, drawAnyPlan } from '../../../simulation/cluster/plans/generate-plan.ts';
+import {
+  type GeneratorOptions,
+  generateAnyPlan,
+} from '../../../simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import { formatReplayFile } from '../../../simulation/cluster/plans/plan-file.ts';
 import {
@@ -19,7 +22,7 @@ import { type RunReport, reportOf, totalsOf } from '../../../simulation/cluster/
 import type { FailureFacts } from '../../terminal/simulation-view.ts';
 import { count } from '../../terminal/text.ts';
 import type { Output } from '../output.ts';
-import { drawFlags, type SimRequest } from './request.ts';
+import { generatorFlags, type SimRequest } from './request.ts';
 import { runPlan } from './run.ts';
 
 export interface Explained extends FailureFacts {
@@ -66,33 +69,33 @@ export async function explainFailures(
     explained.push(
       isExplained
         ? await explain(report, failure, { request, output })
-        : named(report, failure, request.draw),
+        : named(report, failure, request.generator),
     );
   }
   return explained;
 }
 
 /** Runs the plan and collects the events that led to the failure. */
-export async function runWithStory(
+export async function runWithEventLog(
   plan: Plan,
   options: { readonly trace?: string | null } = {},
 ): Promise<ExplainedRun> {
-  const storyteller = new Storyteller(plan);
-  const outcome = await runPlan(plan, { ...options, observers: [storyteller.observer] });
+  const eventLog = new EventLog(plan);
+  const outcome = await runPlan(plan, { ...options, observers: [eventLog.observer] });
   const { failure, traceHash } = outcome;
-  const story = failure === null ? [] : [...storyteller.tell(failure), lastLine(failure)];
+  const story = failure === null ? [] : [...eventLog.tell(failure), lastLine(failure)];
   const { ticks, simulatedMs } = totalsOf([reportOf(plan, outcome)]);
   return { failure, story, ticks, simulatedMs, traceHash };
 }
 
 async function explain(report: RunReport, failure: Failure, context: Context): Promise<Explained> {
   const { request } = context;
-  const plan = drawAnyPlan(report.seed, request.draw);
+  const plan = generateAnyPlan(report.seed, request.generator);
   const shrunk = request.shrinkRuns === 0 ? null : await shrunkOf(plan, failure, context);
   const smallest = shrunk?.plan ?? plan;
-  const run = await runWithStory(smallest);
+  const run = await runWithEventLog(smallest);
   const file = keep(smallest, run.failure ?? failure, context);
-  const facts = named(report, failure, request.draw);
+  const facts = named(report, failure, request.generator);
   return {
     ...facts,
     story: run.failure === null ? [notReproduced] : run.story,
@@ -144,10 +147,14 @@ function keep(plan: Plan, failure: Failure, { request, output }: Context): strin
 }
 
 /** What is known without another run. */
-function named({ seed, nodes }: RunReport, failure: Failure, draw: DrawOptions): Explained {
+function named(
+  { seed, nodes }: RunReport,
+  failure: Failure,
+  generator: GeneratorOptions,
+): Explained {
   const { kind, invariant, message, tick } = failure;
-  const { ticks } = drawAnyPlan(seed, draw);
-  const flags = drawFlags({ ...draw, nodes, ticks });
+  const { ticks } = generateAnyPlan(seed, generator);
+  const flags = generatorFlags({ ...generator, nodes, ticks });
   const command = { dsys: [...dsys`sim --seed ${seed}`.dsys, ...flags] };
   const story = [lastLine(failure)];
   const facts = { seed, nodes, kind, invariant, message, tick, story };

@@ -7,10 +7,10 @@ import type { AmbushPlan } from '../../../lab/maelstrom/simulated/generate-fault
 import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
 import {
   recordPlan,
-  searchTrials,
-  type TrialFinding,
+  searchTestRuns,
+  type TestSearchResult,
 } from '../../../lab/maelstrom/simulated/search.ts';
-import { type TrialPlan, trialResult } from '../../../lab/maelstrom/test-run.ts';
+import { type TestPlan, testResult } from '../../../lab/maelstrom/test-run.ts';
 import { historyOf } from '../../../lab/runs/history-file.ts';
 import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
 import type { Run } from '../../../lab/runs/runs.ts';
@@ -28,7 +28,7 @@ import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 
 export async function shownSearch(
-  wanted: TrialPlan,
+  wanted: TestPlan,
   total: number,
   flags: PageFlags,
   output: Output,
@@ -37,7 +37,7 @@ export async function shownSearch(
   const phases = await output.phases();
   const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
   const { found, run } = await interruptible(async (signal) => {
-    const found = await searchTrials(wanted, seeds, signal, {
+    const found = await searchTestRuns(wanted, seeds, signal, {
       onSeed({ verdict }) {
         if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
         else progress.advance(null);
@@ -50,10 +50,14 @@ export async function shownSearch(
   return withPage(shownFinding(wanted, found, run), () => eventsOf(run), flags, output);
 }
 
-function shownFinding(wanted: TrialPlan, found: TrialFinding, run: Run): Shown {
+function shownFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Shown {
   const { plan, seeds, undecided, traceHash } = found;
-  const { verdict, why, story, judged } = found.run;
-  const { json, failure, ...live } = shownResult(plan.trial, trialResult(judged, run), undefined);
+  const { verdict, why, story, checkedRun } = found.run;
+  const { json, failure, ...live } = shownResult(
+    plan.trial,
+    testResult(checkedRun, run),
+    undefined,
+  );
   const evidence = { ...found.evidence, run: run.name };
   const failures =
     verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];

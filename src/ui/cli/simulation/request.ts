@@ -3,8 +3,11 @@
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { freshSeed } from '../../../lab/cluster/faults/target.ts';
-import { machineWorkers } from '../../../lab/cluster/processes/workers.ts';
-import type { DrawOptions, MembersDrawn } from '../../../simulation/cluster/plans/generate-plan.ts';
+import { defaultWorkerCount } from '../../../lab/cluster/processes/workers.ts';
+import type {
+  GeneratorOptions,
+  MemberMode,
+} from '../../../simulation/cluster/plans/generate-plan.ts';
 import { isSeed } from '../../../simulation/cluster/plans/plan-file.ts';
 
 export interface SimFlags {
@@ -12,7 +15,7 @@ export interface SimFlags {
   readonly seeds?: number | undefined;
   readonly nodes?: number | undefined;
   readonly ticks?: number | undefined;
-  readonly members?: MembersDrawn | undefined;
+  readonly members?: MemberMode | undefined;
   readonly consensus?: 'raft' | 'pbft' | undefined;
   readonly trace?: string | undefined;
   readonly workers?: number | undefined;
@@ -25,7 +28,7 @@ export interface SimRequest {
   readonly seeds: readonly string[];
   /** True if the first seed was chosen at random. */
   readonly isFresh: boolean;
-  readonly draw: DrawOptions;
+  readonly generator: GeneratorOptions;
   readonly workers: number;
   /** File for the transcript of a single run. */
   readonly trace: string | null;
@@ -36,12 +39,12 @@ export interface SimRequest {
 
 /** Throws if flags cannot be combined. */
 export function requestOf(flags: SimFlags): SimRequest {
-  const { seed, seeds = 1, trace, workers = machineWorkers(), shrink, out } = flags;
+  const { seed, seeds = 1, trace, workers = defaultWorkerCount(), shrink, out } = flags;
   if (trace !== undefined && seeds > 1) throw oneTraceOnly(seeds);
   return {
     seeds: seedsFrom(seed ?? String(freshSeed()), seeds),
     isFresh: seed === undefined,
-    draw: drawOf(flags),
+    generator: generatorOf(flags),
     workers: Math.min(workers, seeds),
     trace: trace ?? null,
     shrinkRuns: shrink,
@@ -49,12 +52,12 @@ export function requestOf(flags: SimFlags): SimRequest {
   };
 }
 
-export function drawOf({
+export function generatorOf({
   nodes,
   ticks,
   members,
   consensus,
-}: Pick<SimFlags, 'nodes' | 'ticks' | 'members' | 'consensus'>): DrawOptions {
+}: Pick<SimFlags, 'nodes' | 'ticks' | 'members' | 'consensus'>): GeneratorOptions {
   if (consensus === 'pbft' && nodes !== undefined && !isPbftSize(nodes)) throw wrongSize(nodes);
   return {
     ...(consensus === 'pbft' ? { consensus } : {}),
@@ -65,7 +68,12 @@ export function drawOf({
 }
 
 /** Flags that make a worker process generate the same plans. */
-export function drawFlags({ nodes, ticks, members, consensus }: DrawOptions): readonly string[] {
+export function generatorFlags({
+  nodes,
+  ticks,
+  members,
+  consensus,
+}: GeneratorOptions): readonly string[] {
   return [
     ...(consensus === undefined ? [] : ['--consensus', consensus]),
     ...(nodes === undefined ? [] : ['--nodes', String(nodes)]),

@@ -2,15 +2,14 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import { LineFile } from '../../../lab/cluster/processes/logs.ts';
-import {
-  compileSparingly,
-  runWorkers,
-  workerInput,
-} from '../../../lab/cluster/processes/workers.ts';
-import { breathe } from '../../../lab/cluster/wait-until.ts';
+import { limitInlining, runWorkers, workerInput } from '../../../lab/cluster/processes/workers.ts';
+import { yieldToEventLoop } from '../../../lab/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
-import { type DrawOptions, drawAnyPlan } from '../../../simulation/cluster/plans/generate-plan.ts';
+import {
+  type GeneratorOptions,
+  generateAnyPlan,
+} from '../../../simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import { type RunReport, reportOf, summaryOf } from '../../../simulation/cluster/run-totals.ts';
 import { simulate } from '../../../simulation/cluster/simulator.ts';
@@ -18,7 +17,7 @@ import { RunProgress } from '../../terminal/phases.ts';
 import { planLines } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { Output } from '../output.ts';
-import { drawFlags, type SimRequest } from './request.ts';
+import { generatorFlags, type SimRequest } from './request.ts';
 
 /** Runs one plan; `trace` is the file for its transcript. */
 export async function runPlan(
@@ -26,10 +25,10 @@ export async function runPlan(
   options: { readonly trace?: string | null; readonly observers?: readonly Observer[] } = {},
 ): Promise<Outcome> {
   const { trace = null, observers = [] } = options;
-  if (trace === null) return simulate(plan, { breathe, observers });
+  if (trace === null) return simulate(plan, { yieldToEventLoop, observers });
   const file = openTrace(trace);
   try {
-    return await simulate(plan, { breathe, observers, trace: (line) => file.write(line) });
+    return await simulate(plan, { yieldToEventLoop, observers, trace: (line) => file.write(line) });
   } finally {
     file.close();
   }
@@ -42,7 +41,7 @@ class Cancelled extends Error {
 
 /** Reports are in the order of the seeds. */
 export async function runSeeds(request: SimRequest, output: Output): Promise<readonly RunReport[]> {
-  compileSparingly();
+  limitInlining();
   const { seeds, isFresh } = request;
   if (seeds.length === 1) return [await runAlone(request, output)];
   if (isFresh) output.note(`first seed ${seeds[0]}`);
@@ -56,34 +55,37 @@ export async function runSeeds(request: SimRequest, output: Output): Promise<rea
 }
 
 /** Runs in a worker process: reads one seed per line and writes one report per line. */
-export async function serveWorker(draw: DrawOptions, output: Output): Promise<void> {
-  compileSparingly();
+export async function serveWorker(generator: GeneratorOptions, output: Output): Promise<void> {
+  limitInlining();
   const input = workerInput();
   const whileWanted = async (): Promise<void> => {
-    await breathe();
+    await yieldToEventLoop();
     if (input.isClosed) throw new Cancelled();
   };
   for await (const seed of input.jobs) {
-    const plan = drawAnyPlan(seed, draw);
-    const outcome = await simulate(plan, { breathe: whileWanted });
+    const plan = generateAnyPlan(seed, generator);
+    const outcome = await simulate(plan, { yieldToEventLoop: whileWanted });
     if (input.isClosed) return;
     output.line(JSON.stringify(reportOf(plan, outcome)));
   }
 }
 
 /** Prints the plan before running it. */
-async function runAlone({ seeds, draw, trace }: SimRequest, output: Output): Promise<RunReport> {
+async function runAlone(
+  { seeds, generator, trace }: SimRequest,
+  output: Output,
+): Promise<RunReport> {
   const [seed = ''] = seeds;
   if (!output.json && !output.quiet) {
-    const facts = summaryOf(drawAnyPlan(seed, draw));
+    const facts = summaryOf(generateAnyPlan(seed, generator));
     for (const line of planLines(facts, paletteFor(process.stdout))) output.line(line);
     output.line('');
   }
-  return runSeed(seed, { draw, trace });
+  return runSeed(seed, { generator, trace });
 }
 
 async function runMany(
-  { seeds, draw, workers }: SimRequest,
+  { seeds, generator, workers }: SimRequest,
   onReport: (report: RunReport) => void,
 ): Promise<readonly RunReport[]> {
   const reports = new Map<string, RunReport>();
@@ -92,9 +94,9 @@ async function runMany(
     onReport(report);
   };
   if (workers === 1) {
-    for (const seed of seeds) take(await runSeed(seed, { draw, trace: null }));
+    for (const seed of seeds) take(await runSeed(seed, { generator, trace: null }));
   } else {
-    const args = ['sim', '--as-worker', ...drawFlags(draw)];
+    const args = ['sim', '--as-worker', ...generatorFlags(generator)];
     const onAnswer = (answer: unknown): void => take(answer as RunReport);
     await runWorkers({ args, workers, jobs: seeds, onAnswer });
   }
@@ -103,9 +105,9 @@ async function runMany(
 
 async function runSeed(
   seed: string,
-  { draw, trace }: Pick<SimRequest, 'draw' | 'trace'>,
+  { generator, trace }: Pick<SimRequest, 'generator' | 'trace'>,
 ): Promise<RunReport> {
-  const plan = drawAnyPlan(seed, draw);
+  const plan = generateAnyPlan(seed, generator);
   return reportOf(plan, await runPlan(plan, { trace }));
 }
 

@@ -1,6 +1,6 @@
 // `dsys sim --scenario` and `--lesson`: the steps of a file instead of random faults.
 
-import type { Tell } from '../../../database/timeline/passage.ts';
+import type { PassageListener } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { simulatorWith } from '../../../lab/cluster/processes/known-bugs.ts';
 import { readLesson } from '../../../lab/lessons/lesson.ts';
@@ -23,7 +23,7 @@ export interface GivenScript extends Script {
   /** A deliberate one, and the simulator that has it. */
   readonly bug?: {
     readonly name: string;
-    readonly simulate: (seed: string, tell: Tell) => Promise<Outcome>;
+    readonly simulate: (seed: string, emit: PassageListener) => Promise<Outcome>;
   };
 }
 
@@ -41,7 +41,7 @@ export async function readScript(flags: {
   }
   if (word === undefined) return null;
   const lesson = await readLesson(word);
-  const play: Script['play'] = (stage, tell) => teach(lesson, stage, scriptedLearner(tell));
+  const play: Script['play'] = (system, emit) => teach(lesson, system, scriptedLearner(emit));
   return { ...lesson, play, kind: 'lesson', word };
 }
 
@@ -54,10 +54,10 @@ export async function shownScript(
   const { kind, name, word, bug } = script;
   const words = bug === undefined ? word : [word, '--bug', bug.name];
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);
-  const tell = passagePrinter(note, paletteFor(process.stderr));
+  const emit = passagePrinter(note, paletteFor(process.stderr));
   for (const seed of seeds) {
-    const { failure, traceHash } = await (bug?.simulate(seed, tell) ??
-      simulateScript(script, seed, tell));
+    const { failure, traceHash } = await (bug?.simulate(seed, emit) ??
+      simulateScript(script, seed, emit));
     if (failure !== null)
       throw new DsysError({
         code: 'not-as-expected',

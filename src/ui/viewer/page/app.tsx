@@ -1,11 +1,11 @@
 // The whole page. `frame` changes while something moves; everything that is expensive depends on less.
 
-import type { Picture } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import type { PageFacts } from '../packed-events.ts';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type Run } from './commands.tsx';
 import { summaryOf, timeText } from './descriptions.ts';
-import { type Reply, StoryPanel } from './lesson.tsx';
+import { LessonPanel, type Reply } from './lesson.tsx';
 import { EventsPanel, FaultsPanel, KeysPanel, NodesPanel } from './panels.tsx';
 import { useMemo } from './preact.ts';
 import type { Range, State, Tab } from './shown-state.ts';
@@ -26,7 +26,7 @@ interface AppProps {
 export function App(props: AppProps) {
   const { state, cluster, run } = props;
   const { selected, violations } = state;
-  const { opening, words, isPbft, isForeign } = state.chronicle.latest;
+  const { opening, words, isPbft, isForeign } = state.eventStore.latest;
   const onSelect = (name: string): void => {
     state.selected = selected === name ? null : name;
     if (state.selected === null) return;
@@ -34,11 +34,11 @@ export function App(props: AppProps) {
     showPanel();
   };
   // Histories of other databases have operations only.
-  const hasNodes = state.connection !== 'complete' || state.chronicle.latest.nodes.size > 0;
+  const hasNodes = state.connection !== 'complete' || state.eventStore.latest.nodes.size > 0;
   const layouts = [violations.length > 0 && 'with-violation', state.story !== null && 'with-story'];
   return (
     <>
-      <Header state={state} picture={cluster.picture} />
+      <Header state={state} clusterState={cluster.clusterState} />
       <main class={layouts.filter(Boolean).join(' ')}>
         {violations.length > 0 && <Violations {...props} />}
         <section class="cluster" hidden={!hasNodes} aria-label="Cluster">
@@ -74,7 +74,7 @@ export function showPanel(): void {
 const violationsMax = 5;
 
 function Violations({ state, slow }: AppProps) {
-  const { opening } = state.chronicle.latest;
+  const { opening } = state.eventStore.latest;
   const onSeek = (t: number): void => state.seek(t);
   return useMemo(
     () => (
@@ -90,12 +90,12 @@ function Violations({ state, slow }: AppProps) {
 }
 
 /** Those that have something to show. */
-function tabsOf({ story, hasMessages, chronicle }: State): readonly (readonly [Tab, string])[] {
+function tabsOf({ story, hasMessages, eventStore }: State): readonly (readonly [Tab, string])[] {
   const tabs: readonly (readonly [Tab, string] | false)[] = [
     story !== null && ['story', story === 'lesson' ? 'Lesson' : 'Scenario'],
     ['events', 'Events'],
     hasMessages ? ['messages', 'Messages'] : ['nodes', 'Nodes'],
-    !chronicle.latest.isForeign && ['keys', 'Keys'],
+    !eventStore.latest.isForeign && ['keys', 'Keys'],
     ['faults', 'Faults'],
   ];
   return tabs.filter((tab) => tab !== false);
@@ -150,13 +150,13 @@ function Panel(props: AppProps) {
 }
 
 function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
-  const { tab, chronicle, playhead, selected, lines } = state;
-  const { picture } = cluster;
+  const { tab, eventStore, playhead, selected, lines } = state;
+  const { clusterState } = cluster;
   const onSeek = (t: number): void => state.seek(t);
   // The line before this moment is the current one; it changes rarely.
   const current = lines.findLast((line) => line.t <= playhead.t)?.t ?? 0;
   const events = useMemo(
-    () => <EventsPanel lines={lines} opening={picture.opening} t={current} onSeek={onSeek} />,
+    () => <EventsPanel lines={lines} opening={clusterState.opening} t={current} onSeek={onSeek} />,
     [slow.version, current, lines.length],
   );
   if (tab === 'events') return events;
@@ -164,7 +164,7 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
     return (
       <EventsPanel
         lines={state.messages}
-        opening={picture.opening}
+        opening={clusterState.opening}
         t={playhead.t}
         onSeek={onSeek}
       />
@@ -172,11 +172,12 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
   if (tab === 'story') {
     const { told } = state;
     const hasMore = told.length < state.passages.length;
-    return <StoryPanel passages={told} reply={hasMore ? null : reply} hasMore={hasMore} />;
+    return <LessonPanel passages={told} reply={hasMore ? null : reply} hasMore={hasMore} />;
   }
-  if (tab === 'nodes') return <NodesPanel picture={picture} selected={selected} run={run} />;
-  if (tab === 'faults') return <FaultsPanel picture={picture} run={run} />;
-  const shown = { chronicle, picture, keyText: state.key, run, onSeek };
+  if (tab === 'nodes')
+    return <NodesPanel clusterState={clusterState} selected={selected} run={run} />;
+  if (tab === 'faults') return <FaultsPanel clusterState={clusterState} run={run} />;
+  const shown = { eventStore, clusterState, keyText: state.key, run, onSeek };
   const onKey = (key: string): void => {
     state.key = key;
   };
@@ -184,8 +185,8 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
 }
 
 function Timeline({ state, slow }: AppProps) {
-  const { chronicle, rates, bands, playhead } = state;
-  const { opening } = chronicle.latest;
+  const { eventStore, rates, bands, playhead } = state;
+  const { opening } = eventStore.latest;
   const { window } = slow;
   const series = useMemo(() => rates.series(), [slow.version]);
   const tracks = useMemo(
@@ -214,9 +215,9 @@ function Timeline({ state, slow }: AppProps) {
         <span>{timeText(window.start, opening, 0)}</span>
         <span>{timeText(window.end, opening, 0)}</span>
       </div>
-      {chronicle.thinUntil !== null && (
+      {eventStore.thinUntil !== null && (
         <p class="hint">
-          Messages and operations before {timeText(chronicle.thinUntil, opening, 0)} were dropped.
+          Messages and operations before {timeText(eventStore.thinUntil, opening, 0)} were dropped.
         </p>
       )}
     </section>
@@ -224,15 +225,21 @@ function Timeline({ state, slow }: AppProps) {
 }
 
 /** The name of the cluster, its state in one sentence, and whether the page is connected. */
-function Header({ state, picture }: { readonly state: State; readonly picture: Picture }) {
-  const { opening } = state.chronicle.latest;
+function Header({
+  state,
+  clusterState,
+}: {
+  readonly state: State;
+  readonly clusterState: ClusterState;
+}) {
+  const { opening } = state.eventStore.latest;
   const source = opening?.source ?? '';
   return (
     <header>
       <h1>{opening?.cluster ?? 'dsys'}</h1>
-      {picture.isPbft && <span class="source">PBFT</span>}
+      {clusterState.isPbft && <span class="source">PBFT</span>}
       {source !== '' && source !== 'live' && <span class="source">{source}</span>}
-      <p class="summary">{summaryOf(picture)}</p>
+      <p class="summary">{summaryOf(clusterState)}</p>
       <p class={`connection ${state.connection}`} role="status">
         {connectionWords[state.connection]}
       </p>

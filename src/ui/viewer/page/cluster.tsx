@@ -1,9 +1,9 @@
 // The cluster as a picture: nodes, links, messages, and the sides of a split.
 
-import type { NodePicture, Picture } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
 import type { MessageEvent } from '../../../database/timeline/event.ts';
 import { describeNode, sideWords, standingOf } from './descriptions.ts';
-import type { Chronicle } from './event-store.ts';
+import type { EventStore } from './event-store.ts';
 import {
   crowd,
   type Layout,
@@ -17,7 +17,7 @@ import {
 } from './layout.ts';
 
 export interface ClusterProps {
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly layout: Layout;
   /** Where the nodes are now, on their way to their places in the layout. */
   readonly places: ReadonlyMap<string, Point>;
@@ -30,8 +30,8 @@ export interface ClusterProps {
 }
 
 export function Cluster(props: ClusterProps) {
-  const { picture, layout, places, size, scale, traffic, selected, onSelect } = props;
-  const stateOf = linkStates(picture);
+  const { clusterState, layout, places, size, scale, traffic, selected, onSelect } = props;
+  const stateOf = linkStates(clusterState);
   return (
     <>
       <svg
@@ -47,16 +47,16 @@ export function Cluster(props: ClusterProps) {
           dots={traffic.dots.filter(({ from, to }) => stateOf(from, to) !== 'cut')}
           places={places}
         />
-        {picture.sortedNodes.map((node) => {
+        {clusterState.sortedNodes.map((node) => {
           const place = places.get(node.name);
-          const shown = { node, picture, selected };
+          const shown = { node, clusterState, selected };
           return place === undefined ? null : <NodeMark key={node.name} place={place} {...shown} />;
         })}
       </svg>
-      <Sides sides={layout.sides} picture={picture} scale={scale} />
+      <Sides sides={layout.sides} clusterState={clusterState} scale={scale} />
       <Choices
         scale={scale}
-        picture={picture}
+        clusterState={clusterState}
         places={places}
         selected={selected}
         onSelect={onSelect}
@@ -74,9 +74,9 @@ function SideArea({ x, y, width, height }: Point & Size) {
 
 /** One sentence for each side of a split. */
 function Sides(
-  props: Pick<ClusterProps, 'picture' | 'scale'> & { readonly sides: readonly Side[] },
+  props: Pick<ClusterProps, 'clusterState' | 'scale'> & { readonly sides: readonly Side[] },
 ) {
-  const { sides, picture, scale } = props;
+  const { sides, clusterState, scale } = props;
   if (sides.length < 2) return null;
   return (
     <ul class="sides">
@@ -89,7 +89,7 @@ function Sides(
             width: `${(box.width - 2 * gap) * scale}px`,
           }}
         >
-          <span>{sideWords(nodes, picture)}</span>
+          <span>{sideWords(nodes, clusterState)}</span>
         </li>
       ))}
     </ul>
@@ -98,18 +98,18 @@ function Sides(
 
 /** Buttons over the nodes, for the mouse, the keyboard and screen readers. */
 function Choices(
-  props: Pick<ClusterProps, 'picture' | 'places' | 'scale' | 'selected' | 'onSelect'>,
+  props: Pick<ClusterProps, 'clusterState' | 'places' | 'scale' | 'selected' | 'onSelect'>,
 ) {
-  const { picture, places, scale, selected, onSelect } = props;
+  const { clusterState, places, scale, selected, onSelect } = props;
   return (
     <ul class="choices" aria-label="Nodes">
-      {picture.sortedNodes.map((node) => {
+      {clusterState.sortedNodes.map((node) => {
         const { x, y } = places.get(node.name) ?? { x: 0, y: 0 };
         return (
           <li key={node.name} style={{ transform: `scale(${scale}) translate(${x}px, ${y}px)` }}>
             <button
               type="button"
-              aria-label={describeNode(node, picture)}
+              aria-label={describeNode(node, clusterState)}
               aria-pressed={selected === node.name}
               onClick={() => onSelect(node.name)}
             />
@@ -206,20 +206,20 @@ const around = 2 * Math.PI * ring;
 
 /** One node in the picture: its term, its role, and how many partitions it leads. */
 function NodeMark(props: {
-  readonly node: NodePicture;
-  readonly picture: Picture;
+  readonly node: ObservedNode;
+  readonly clusterState: ClusterState;
   readonly place: Point;
   readonly selected: string | null;
 }) {
-  const { node, picture, place, selected } = props;
+  const { node, clusterState, place, selected } = props;
   const { name, condition } = node;
-  const { role, term, leads, words, isDown } = standingOf(node, picture);
-  const partitions = picture.opening?.partitions ?? 0;
+  const { role, term, leads, words, isDown } = standingOf(node, clusterState);
+  const partitions = clusterState.opening?.partitions ?? 0;
   const share = partitions === 0 ? 0 : leads / partitions;
   const texts = [
     words,
-    picture.isCorrupt(name) ? 'corrupt' : '',
-    leads === 0 || picture.isPbft ? '' : `leads ${leads}`,
+    clusterState.isCorrupt(name) ? 'corrupt' : '',
+    leads === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
   ].filter(Boolean);
   const isSelected = selected === name;
   return (
@@ -233,14 +233,14 @@ function NodeMark(props: {
         stroke-dasharray={`${(share * around).toFixed(1)} ${around.toFixed(1)}`}
       />
       <circle class="disc" r={25} />
-      <NodeFace condition={condition} isDown={isDown} unit={picture.words.term} term={term} />
+      <NodeFace condition={condition} isDown={isDown} unit={clusterState.words.term} term={term} />
       <text class="name" y={ring + 19}>
         {name}
       </text>
       <text class="role" y={ring + 34}>
         {texts.join(' · ')}
       </text>
-      <Belief observer={selected} peer={name} picture={picture} />
+      <Belief observer={selected} peer={name} clusterState={clusterState} />
     </g>
   );
 }
@@ -278,12 +278,12 @@ const beliefSigns: Readonly<Record<string, string>> = {
 function Belief(props: {
   readonly observer: string | null;
   readonly peer: string;
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
 }) {
-  const { observer, peer, picture } = props;
-  const node = observer === null ? undefined : picture.nodes.get(observer);
-  if (node === undefined || observer === peer || standingOf(node, picture).isDown) return null;
-  if (picture.isForeign) return null;
+  const { observer, peer, clusterState } = props;
+  const node = observer === null ? undefined : clusterState.nodes.get(observer);
+  if (node === undefined || observer === peer || standingOf(node, clusterState).isDown) return null;
+  if (clusterState.isForeign) return null;
   const belief = node.beliefs.get(peer) ?? 'alive';
   return (
     <text class={`belief ${belief}`} y={-ring - 10}>
@@ -318,11 +318,11 @@ function linkKey(a: string, b: string): string {
 }
 
 /** A message is recorded when it arrives, so the dots show messages that arrive soon. */
-export function trafficAt(chronicle: Chronicle, t: number, speed: number): Traffic {
+export function trafficAt(eventStore: EventStore, t: number, speed: number): Traffic {
   const window = flightMs * speed;
   const found: MessageEvent[] = [];
   const counts = new Map<string, number>();
-  for (const event of chronicle.between(t, t + window)) {
+  for (const event of eventStore.between(t, t + window)) {
     if (event.kind !== 'message' || event.program?.isLost) continue;
     // Clients are not in the picture.
     if (event.program?.request !== undefined) continue;

@@ -75,14 +75,14 @@ export async function send(path: string, body: unknown, command: string): Promis
   }
 }
 
-interface Answer {
+interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;
   readonly value?: string | null;
 }
 
 function textOf(json: unknown): string {
-  const { error, found, value } = (json ?? {}) as Answer;
+  const { error, found, value } = (json ?? {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
   if (found === false) return 'the key does not exist';
   return value === undefined || value === null ? 'done' : value;

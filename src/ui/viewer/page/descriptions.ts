@@ -1,7 +1,7 @@
 // The state of the cluster and of its nodes in words.
 
-import type { NodePicture, Picture } from '../../../database/timeline/cluster-state.ts';
-import type { NodeCondition, Opening } from '../../../database/timeline/event.ts';
+import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
+import type { NodeCondition, TimelineHeader } from '../../../database/timeline/event.ts';
 import { gatewayText, listOf } from '../../../database/timeline/format-event.ts';
 import { linkStates } from './layout.ts';
 
@@ -9,35 +9,35 @@ import { linkStates } from './layout.ts';
 const running: readonly NodeCondition[] = ['up', 'suspect'];
 
 /** For example `All 3 nodes are up. node1 leads in term 3. node2 is cut off from it.` */
-export function summaryOf(picture: Picture): string {
-  const nodes = picture.sortedNodes;
+export function summaryOf(clusterState: ClusterState): string {
+  const nodes = clusterState.sortedNodes;
   if (nodes.length === 0) return '';
   const up = nodes.filter(({ condition }) => running.includes(condition)).length;
-  const leader = picture.leaderOf(0);
-  const { words } = picture;
+  const leader = clusterState.leaderOf(0);
+  const { words } = clusterState;
   const leads =
     leader === null
       ? `No ${words.leader}`
       : `${leader.node} ${words.leads} in ${words.term} ${leader.term}`;
   const count =
     up === nodes.length ? `All ${up} nodes are up` : `${up} of ${nodes.length} nodes are up`;
-  const cutOff = leader === null ? [] : cutOffFrom(leader.node, picture);
+  const cutOff = leader === null ? [] : cutOffFrom(leader.node, clusterState);
   const others =
     cutOff.length === 0
       ? ''
       : `${listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
-  const redis = picture.gateway === null ? '' : gatewayText(picture.gateway);
-  return [count, picture.isForeign ? '' : leads, others, redis]
+  const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
+  return [count, clusterState.isForeign ? '' : leads, others, redis]
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');
 }
 
 /** Running nodes that the leader cannot reach, or that it believes to have failed. */
-function cutOffFrom(leader: string, picture: Picture): readonly string[] {
-  const stateOf = linkStates(picture);
-  const beliefs = picture.nodes.get(leader)?.beliefs;
-  return picture.sortedNodes
+function cutOffFrom(leader: string, clusterState: ClusterState): readonly string[] {
+  const stateOf = linkStates(clusterState);
+  const beliefs = clusterState.nodes.get(leader)?.beliefs;
+  return clusterState.sortedNodes
     .filter(({ name, condition }) => name !== leader && running.includes(condition))
     .map(({ name }) => name)
     .filter(
@@ -60,52 +60,56 @@ interface Standing {
 const down = ['stopped', 'killed', 'crashed'];
 
 /** What a node is in the control group, in words. */
-export function standingOf({ name, condition, replicas }: NodePicture, picture: Picture): Standing {
+export function standingOf(
+  { name, condition, replicas }: ObservedNode,
+  clusterState: ClusterState,
+): Standing {
   const control = replicas.get(0);
-  const leader = picture.leaderOf(0);
+  const leader = clusterState.leaderOf(0);
   const isFormer = control?.role === 'leader' && leader?.node !== name;
   const role = isFormer ? 'former' : (control?.role ?? 'none');
   const leads = [...replicas].filter(
     ([group, { role: each }]) => group > 0 && each === 'leader',
   ).length;
   const isDown = down.includes(condition);
-  const named = role === 'former' ? `former ${picture.words.leader}` : picture.words[role];
+  const named =
+    role === 'former' ? `former ${clusterState.words.leader}` : clusterState.words[role];
   const roleWords = role === 'none' ? '' : named;
   const words = condition === 'up' ? roleWords : isDown ? condition : `${condition} ${roleWords}`;
   return { role, term: control?.term ?? null, leads, words, isDown };
 }
 
 /** For example `node1: leader, term 3, leads 4 partitions`. */
-export function describeNode(node: NodePicture, picture: Picture): string {
-  const { words, term, leads } = standingOf(node, picture);
+export function describeNode(node: ObservedNode, clusterState: ClusterState): string {
+  const { words, term, leads } = standingOf(node, clusterState);
   const facts = [
     words,
-    picture.isCorrupt(node.name) ? 'corrupt' : '',
-    term === null ? '' : `${picture.words.term} ${term}`,
-    picture.isPbft || picture.isForeign ? '' : `leads ${leads} partitions`,
+    clusterState.isCorrupt(node.name) ? 'corrupt' : '',
+    term === null ? '' : `${clusterState.words.term} ${term}`,
+    clusterState.isPbft || clusterState.isForeign ? '' : `leads ${leads} partitions`,
   ];
   return `${node.name}: ${facts.filter(Boolean).join(', ') || node.condition}`;
 }
 
 /** For example `3 of 5 nodes: node1 leads in term 3`. */
-export function sideWords(nodes: readonly string[], picture: Picture): string {
+export function sideWords(nodes: readonly string[], clusterState: ClusterState): string {
   const leader = nodes
     .flatMap((name) => {
-      const replica = picture.nodes.get(name)?.replicas.get(0);
+      const replica = clusterState.nodes.get(name)?.replicas.get(0);
       return replica?.role === 'leader' ? [{ name, term: replica.term }] : [];
     })
     .sort((a, b) => b.term - a.term)[0];
-  const size = `${nodes.length} of ${picture.nodes.size} nodes`;
-  const { words } = picture;
-  if (picture.isForeign) return size;
+  const size = `${nodes.length} of ${clusterState.nodes.size} nodes`;
+  const { words } = clusterState;
+  if (clusterState.isForeign) return size;
   if (leader === undefined) return `${size}: no ${words.leader}`;
-  const isNewest = picture.leaderOf(0)?.node === leader.name;
+  const isNewest = clusterState.leaderOf(0)?.node === leader.name;
   const leads = isNewest ? words.leads : `believes it ${words.leads}`;
   return `${size}: ${leader.name} ${leads} in ${words.term} ${leader.term}`;
 }
 
 /** The time of day if the timeline has one, otherwise seconds since its start. */
-export function timeText(t: number, opening: Opening | null, digits = 2): string {
+export function timeText(t: number, opening: TimelineHeader | null, digits = 2): string {
   if (opening === null || opening.epochMs === null) return `${(t / 1000).toFixed(digits)} s`;
   const date = new Date(opening.epochMs + t);
   const time = [date.getHours(), date.getMinutes(), date.getSeconds()];

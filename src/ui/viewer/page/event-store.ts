@@ -1,19 +1,19 @@
-// All events that the page has, in segments. Each segment begins with the picture of the cluster at that
+// All events that the page has, in segments. Each segment begins with the state of the cluster at that
 // moment, so that any moment is reached by applying a few events. When there are too many events, the oldest
 // segments lose their messages and log entries, and later they are dropped.
 //
-//   │ picture, events │ picture, events │ picture, events … │ ◄── add
+//   │ state, events   │ state, events   │ state, events   … │ ◄── add
 
-import { Picture } from '../../../database/timeline/cluster-state.ts';
+import { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
 
 interface Segment {
-  readonly start: Picture;
+  readonly start: ClusterState;
   events: TimelineEvent[];
   isThin: boolean;
 }
 
-export interface ChronicleLimits {
+export interface EventStoreLimits {
   readonly segmentEvents: number;
   /** When there are more, old segments lose their frequent events. */
   readonly eventsMax: number;
@@ -21,7 +21,7 @@ export interface ChronicleLimits {
   readonly segmentsMax: number;
 }
 
-const defaults: ChronicleLimits = { segmentEvents: 2000, eventsMax: 300_000, segmentsMax: 300 };
+const defaults: EventStoreLimits = { segmentEvents: 2000, eventsMax: 300_000, segmentsMax: 300 };
 
 const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'message',
@@ -32,18 +32,18 @@ const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'skipped',
 ]);
 
-export class Chronicle {
-  readonly #limits: ChronicleLimits;
+export class EventStore {
+  readonly #limits: EventStoreLimits;
   readonly #segments: Segment[] = [];
   /** The cluster after the newest event. */
-  readonly latest = new Picture();
+  readonly latest = new ClusterState();
   #events = 0;
   /** The time of the first event, also if it was dropped. */
   #begin: number | null = null;
   /** Before this time, messages, log entries and operations are missing. */
   thinUntil: number | null = null;
 
-  constructor(limits: Partial<ChronicleLimits> = {}) {
+  constructor(limits: Partial<EventStoreLimits> = {}) {
     this.#limits = { ...defaults, ...limits };
   }
 
@@ -69,15 +69,15 @@ export class Chronicle {
   }
 
   /** The cluster after all events up to this time. */
-  pictureAt(t: number): Picture {
+  clusterStateAt(t: number): ClusterState {
     const segment = this.#segments[this.#find(t)];
-    if (segment === undefined) return new Picture();
-    const picture = segment.start.clone();
+    if (segment === undefined) return new ClusterState();
+    const clusterState = segment.start.clone();
     for (const event of segment.events) {
       if (event.t > t) break;
-      picture.apply(event);
+      clusterState.apply(event);
     }
-    return picture;
+    return clusterState;
   }
 
   /** Events after `from`, up to `to`, oldest first. */

@@ -1,6 +1,6 @@
 // Where the nodes stand: on a circle, or, while a split separates them, on one circle for each side.
 
-import type { Picture } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 
 export interface Point {
   readonly x: number;
@@ -171,7 +171,7 @@ export type LinkStates = (a: string, b: string) => LinkState;
 const endedConditions = ['stopped', 'killed', 'crashed', 'removed'];
 
 /** What happens to messages between two nodes at one moment. */
-export function linkStates({ faults, nodes }: Picture): LinkStates {
+export function linkStates({ faults, nodes }: ClusterState): LinkStates {
   const cuts = new Set<string>();
   const disturbed = new Set<string>();
   for (const fault of faults.values()) {

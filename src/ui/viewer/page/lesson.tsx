@@ -7,7 +7,7 @@ import { useEffect, useRef } from './preact.ts';
 /** Sends the number of a choice, or another button. */
 export type Reply = (clicked: number | 'proceed' | 'check') => Promise<void>;
 
-interface StoryProps {
+interface LessonProps {
   readonly passages: readonly Passage[];
   /** null: the lesson is answered elsewhere, or is over. */
   readonly reply: Reply | null;
@@ -15,7 +15,7 @@ interface StoryProps {
   readonly hasMore: boolean;
 }
 
-export function StoryPanel({ passages, reply, hasMore }: StoryProps) {
+export function LessonPanel({ passages, reply, hasMore }: LessonProps) {
   const story = useRef<HTMLDivElement>(null);
   useEffect(() => showLatest(story.current, reply !== null), [passages.length]);
   const last = passages.at(-1);

@@ -65,16 +65,23 @@ function draw(now: number, elapsed: number): void {
     slowAt = now;
     slow = { version: state.version, window: state.window };
   }
-  const { picture, playhead, chronicle } = state;
-  const names = picture.sortedNodes.map(({ name }) => name);
-  const cuts = [...picture.faults.values()].flatMap((fault) => fault.cuts);
+  const { clusterState, playhead, eventStore } = state;
+  const names = clusterState.sortedNodes.map(({ name }) => name);
+  const cuts = [...clusterState.faults.values()].flatMap((fault) => fault.cuts);
   const scale = Math.min(1, (crowd / Math.max(1, names.length)) ** 0.7);
   const room = { width: size.width / scale, height: size.height / scale };
   const layout = layoutOf(names, cuts, room);
   if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
-  const traffic = trafficAt(chronicle, playhead.t, playhead.speed);
+  const traffic = trafficAt(eventStore, playhead.t, playhead.speed);
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
-  const cluster = { picture, layout, places: motion.places, size: room, scale, traffic: shown };
+  const cluster = {
+    clusterState,
+    layout,
+    places: motion.places,
+    size: room,
+    scale,
+    traffic: shown,
+  };
   const canRun = facts.canRun && !state.isAsking ? run : null;
   const canReply = facts.canReply && state.isLive ? reply : null;
   render(<App {...{ state, facts, cluster, slow, result }} run={canRun} reply={canReply} />, root);

@@ -1,25 +1,25 @@
 // The panels beside the picture: what happened, what the nodes believe, the way of a key, and the faults,
 // each with its commands.
 
-import type { NodePicture, Picture } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
 import type {
   EntryEvent,
-  Opening,
   OperationEvent,
   TimelineEvent,
+  TimelineHeader,
 } from '../../../database/timeline/event.ts';
-import { activityOf, type Line } from '../../../database/timeline/format-event.ts';
+import { activityOf, type EventLine } from '../../../database/timeline/format-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
 import { standingOf, timeText } from './descriptions.ts';
-import type { Chronicle } from './event-store.ts';
+import type { EventStore } from './event-store.ts';
 import { partitionOfKey } from './key-partition.ts';
 import { useEffect, useMemo, useRef, useState } from './preact.ts';
 
 const linesShown = 300;
 
 export function EventsPanel(props: {
-  readonly lines: readonly Line[];
-  readonly opening: Opening | null;
+  readonly lines: readonly EventLine[];
+  readonly opening: TimelineHeader | null;
   readonly t: number;
   readonly onSeek: (t: number) => void;
 }) {
@@ -57,7 +57,7 @@ function keepInView(list: HTMLElement | null): void {
   frame.scrollTop = item.offsetTop - frame.clientHeight / 2;
 }
 
-function toneOf(event: TimelineEvent, opening: Opening | null): string {
+function toneOf(event: TimelineEvent, opening: TimelineHeader | null): string {
   if (event.kind === 'fault') return event.phase === 'start' ? 'bad' : 'good';
   if (event.kind === 'condition') return event.condition === 'up' ? 'good' : 'bad';
   if (event.kind === 'message' && event.program?.isLost) return 'bad';
@@ -70,23 +70,23 @@ function toneOf(event: TimelineEvent, opening: Opening | null): string {
 
 /** What the nodes believe about each other, and the commands for the selected node. */
 export function NodesPanel(props: {
-  readonly picture: Picture;
+  readonly clusterState: ClusterState;
   readonly selected: string | null;
   readonly run: Run | null;
 }) {
-  const { picture, selected, run } = props;
-  const node = selected === null ? undefined : picture.nodes.get(selected);
+  const { clusterState, selected, run } = props;
+  const node = selected === null ? undefined : clusterState.nodes.get(selected);
   return (
     <>
       {node === undefined ? (
         <p class="hint">Select a node in the picture to see more.</p>
       ) : (
-        <NodeFacts node={node} picture={picture} run={run} />
+        <NodeFacts node={node} clusterState={clusterState} run={run} />
       )}
-      {!picture.isForeign && (
+      {!clusterState.isForeign && (
         <>
           <h3>Who believes what</h3>
-          <Beliefs picture={picture} selected={selected} />
+          <Beliefs clusterState={clusterState} selected={selected} />
           <p class="legend">✓ alive · ? may have failed · ✕ dead · – has left</p>
         </>
       )}
@@ -95,16 +95,16 @@ export function NodesPanel(props: {
 }
 
 function NodeFacts(props: {
-  readonly node: NodePicture;
-  readonly picture: Picture;
+  readonly node: ObservedNode;
+  readonly clusterState: ClusterState;
   readonly run: Run | null;
 }) {
-  const { node, picture, run } = props;
+  const { node, clusterState, run } = props;
   const { name, condition, replicas } = node;
-  const { words, term, leads, isDown } = standingOf(node, picture);
+  const { words, term, leads, isDown } = standingOf(node, clusterState);
   const control = replicas.get(0);
   const partitions = [...replicas.keys()].filter((group) => group > 0).length;
-  const { isPbft, words: names } = picture;
+  const { isPbft, words: names } = clusterState;
   const standing = `${words}, ${names.term} ${term}`;
   const known = control?.leader ?? 'none';
   const facts = [
@@ -119,7 +119,7 @@ function NodeFacts(props: {
           ['Leader that it knows', known],
           ['Partitions', `leads ${leads} of the ${partitions} that it has`],
         ]),
-  ].slice(0, isDown || picture.isForeign ? 1 : undefined);
+  ].slice(0, isDown || clusterState.isForeign ? 1 : undefined);
   const verbs = isDown ? ['start'] : condition === 'paused' ? ['resume', 'kill'] : upVerbs;
   return (
     <>
@@ -156,9 +156,9 @@ const labels: Readonly<Record<string, string>> = {
 
 const signs = { alive: '✓', suspect: '?', dead: '✕', left: '–', unknown: '·' } as const;
 
-function Beliefs(props: { readonly picture: Picture; readonly selected: string | null }) {
-  const { picture, selected } = props;
-  const nodes = picture.sortedNodes;
+function Beliefs(props: { readonly clusterState: ClusterState; readonly selected: string | null }) {
+  const { clusterState, selected } = props;
+  const nodes = clusterState.sortedNodes;
   return (
     <div class="matrix">
       <table>
@@ -177,7 +177,7 @@ function Beliefs(props: { readonly picture: Picture; readonly selected: string |
             <tr key={node.name} class={node.name === selected ? 'selected' : ''}>
               <th scope="row">{node.name}</th>
               {nodes.map(({ name: peer }) => {
-                const belief = beliefOf(node, peer, picture);
+                const belief = beliefOf(node, peer, clusterState);
                 return (
                   <td key={peer} class={belief ?? ''} title={titleOf(node.name, peer, belief)}>
                     {belief === null ? '' : signs[belief]}
@@ -197,8 +197,12 @@ function shortName(name: string): string {
 }
 
 /** null: about itself, or the node is down and believes nothing. */
-function beliefOf(node: NodePicture, peer: string, picture: Picture): keyof typeof signs | null {
-  if (node.name === peer || standingOf(node, picture).isDown) return null;
+function beliefOf(
+  node: ObservedNode,
+  peer: string,
+  clusterState: ClusterState,
+): keyof typeof signs | null {
+  if (node.name === peer || standingOf(node, clusterState).isDown) return null;
   return node.beliefs.get(peer) ?? 'alive';
 }
 
@@ -212,8 +216,8 @@ const searchedMax = 200_000;
 
 /** The way of a key: its partition, the replicas, and what was done with it. */
 export function KeysPanel(props: {
-  readonly chronicle: Chronicle;
-  readonly picture: Picture;
+  readonly eventStore: EventStore;
+  readonly clusterState: ClusterState;
   /** Rounded, so that the search does not run in every frame. */
   readonly t: number;
   readonly keyText: string;
@@ -221,10 +225,10 @@ export function KeysPanel(props: {
   readonly onSeek: (t: number) => void;
   readonly run: Run | null;
 }) {
-  const { chronicle, picture, t, keyText: key, onKey, onSeek, run } = props;
+  const { eventStore, clusterState, t, keyText: key, onKey, onSeek, run } = props;
   const [value, setValue] = useState('hello');
-  const used = useMemo(() => keysBefore(chronicle, t), [chronicle, t]);
-  const found = useMemo(() => activityBefore(chronicle, t, key), [chronicle, t, key]);
+  const used = useMemo(() => keysBefore(eventStore, t), [eventStore, t]);
+  const found = useMemo(() => activityBefore(eventStore, t, key), [eventStore, t, key]);
   return (
     <>
       <label class="field">
@@ -254,15 +258,15 @@ export function KeysPanel(props: {
       {key === '' ? (
         <p class="hint">Enter a key to see where it is stored and what was done with it.</p>
       ) : (
-        <Place picture={picture} keyText={key} />
+        <Place clusterState={clusterState} keyText={key} />
       )}
       <ol class="events">
         {found.map((event, index) => (
           <li key={`${event.t} ${index}`}>
             <button type="button" onClick={() => onSeek(event.t)}>
-              <time>{timeText(event.t, picture.opening)}</time>
+              <time>{timeText(event.t, clusterState.opening)}</time>
               <i class={event.kind === 'operation' ? event.outcome : 'plain'} aria-hidden="true" />
-              <span>{activityOf(event, picture)}</span>
+              <span>{activityOf(event, clusterState)}</span>
             </button>
           </li>
         ))}
@@ -272,17 +276,23 @@ export function KeysPanel(props: {
 }
 
 /** key → partition → replicas, with the leader first. */
-function Place({ picture, keyText }: { readonly picture: Picture; readonly keyText: string }) {
-  const group = partitionOfKey(keyText, picture.opening?.partitions ?? 1);
-  const leader = picture.leaderOf(group)?.node;
-  const replicas = picture.sortedNodes.filter(({ replicas }) => replicas.has(group));
+function Place({
+  clusterState,
+  keyText,
+}: {
+  readonly clusterState: ClusterState;
+  readonly keyText: string;
+}) {
+  const group = partitionOfKey(keyText, clusterState.opening?.partitions ?? 1);
+  const leader = clusterState.leaderOf(group)?.node;
+  const replicas = clusterState.sortedNodes.filter(({ replicas }) => replicas.has(group));
   return (
     <ol class="path">
       <li>
         <small>key</small>
         {keyText}
       </li>
-      {!picture.isPbft && (
+      {!clusterState.isPbft && (
         <li>
           <small>partition</small>
           {group}
@@ -291,7 +301,7 @@ function Place({ picture, keyText }: { readonly picture: Picture; readonly keyTe
       <li>
         <small>replicas</small>
         <span>
-          {leader !== undefined && <b>{`${leader} (${picture.words.leader}) `}</b>}
+          {leader !== undefined && <b>{`${leader} (${clusterState.words.leader}) `}</b>}
           {replicas
             .map(({ name }) => name)
             .filter((name) => name !== leader)
@@ -304,19 +314,19 @@ function Place({ picture, keyText }: { readonly picture: Picture; readonly keyTe
 
 type Activity = OperationEvent | EntryEvent;
 
-function* recent(chronicle: Chronicle, t: number): Generator<Activity> {
+function* recent(eventStore: EventStore, t: number): Generator<Activity> {
   let searched = 0;
-  for (const event of chronicle.before(t)) {
+  for (const event of eventStore.before(t)) {
     searched += 1;
     if (searched > searchedMax) return;
     if (event.kind === 'operation' || event.kind === 'entry') yield event;
   }
 }
 
-function activityBefore(chronicle: Chronicle, t: number, key: string): readonly Activity[] {
+function activityBefore(eventStore: EventStore, t: number, key: string): readonly Activity[] {
   const found: Activity[] = [];
   if (key === '') return found;
-  for (const event of recent(chronicle, t)) {
+  for (const event of recent(eventStore, t)) {
     if (event.keys.includes(key)) found.push(event);
     if (found.length === shownMax) break;
   }
@@ -324,9 +334,9 @@ function activityBefore(chronicle: Chronicle, t: number, key: string): readonly 
 }
 
 /** Suggestions for the input. */
-function keysBefore(chronicle: Chronicle, t: number): readonly string[] {
+function keysBefore(eventStore: EventStore, t: number): readonly string[] {
   const keys = new Set<string>();
-  for (const event of recent(chronicle, t)) {
+  for (const event of recent(eventStore, t)) {
     for (const key of event.keys) keys.add(key);
     if (keys.size >= shownMax) break;
   }
@@ -334,9 +344,12 @@ function keysBefore(chronicle: Chronicle, t: number): readonly string[] {
 }
 
 /** The faults that are active, and the commands that start and end them. */
-export function FaultsPanel(props: { readonly picture: Picture; readonly run: Run | null }) {
-  const { picture, run } = props;
-  const faults = [...picture.faults.values()];
+export function FaultsPanel(props: {
+  readonly clusterState: ClusterState;
+  readonly run: Run | null;
+}) {
+  const { clusterState, run } = props;
+  const faults = [...clusterState.faults.values()];
   return (
     <>
       <h3>Active faults</h3>
@@ -353,16 +366,22 @@ export function FaultsPanel(props: { readonly picture: Picture; readonly run: Ru
         <>
           <CommandRow label="End all" words={['heal']} run={run} isReady={faults.length > 0} />
           <h3>Split the network</h3>
-          <SplitForm picture={picture} run={run} />
+          <SplitForm clusterState={clusterState} run={run} />
         </>
       )}
     </>
   );
 }
 
-function SplitForm({ picture, run }: { readonly picture: Picture; readonly run: Run }) {
+function SplitForm({
+  clusterState,
+  run,
+}: {
+  readonly clusterState: ClusterState;
+  readonly run: Run;
+}) {
   const [side, setSide] = useState<readonly string[]>([]);
-  const names = picture.sortedNodes.map(({ name }) => name);
+  const names = clusterState.sortedNodes.map(({ name }) => name);
   const others = names.filter((name) => !side.includes(name));
   const toggle = (name: string): void =>
     setSide(side.includes(name) ? side.filter((each) => each !== name) : [...side, name]);

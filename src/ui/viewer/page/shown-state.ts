@@ -1,7 +1,7 @@
 // Everything that the page shows: the events, what follows from them, and what the user has selected. It
 // knows nothing of the browser, so tests can use it.
 
-import type { Picture } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import type {
   NodeCondition,
   OperationEvent,
@@ -11,14 +11,14 @@ import type {
   ViolationEvent,
 } from '../../../database/timeline/event.ts';
 import {
+  EventFormatter,
+  type EventLine,
   faultText,
-  isToldByCondition,
-  type Line,
+  isImpliedByCondition,
   messageText,
-  Narrator,
 } from '../../../database/timeline/format-event.ts';
 import type { Passage, TitlePassage } from '../../../database/timeline/passage.ts';
-import { Chronicle } from './event-store.ts';
+import { EventStore } from './event-store.ts';
 import { Rates } from './rates.ts';
 
 type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
@@ -39,11 +39,11 @@ interface StateOptions {
 }
 
 export class State {
-  chronicle = new Chronicle();
+  eventStore = new EventStore();
   rates = new Rates();
   bands = new Bands();
   playhead = new Playhead();
-  lines: Line[] = [];
+  lines: EventLine[] = [];
   passages: PassageEvent[] = [];
   violations: ViolationEvent[] = [];
   operations: OperationEvent[] = [];
@@ -57,7 +57,7 @@ export class State {
   key = '';
   readonly #options: StateOptions;
   #liveEnd = 0;
-  #narrator = new Narrator();
+  #formatter = new EventFormatter();
   #windowEnd = 0;
 
   constructor(options: StateOptions) {
@@ -66,38 +66,38 @@ export class State {
 
   /** Forgets the events, but not what the user has selected. */
   restart(): void {
-    this.chronicle = new Chronicle();
+    this.eventStore = new EventStore();
     this.rates = new Rates();
     this.bands = new Bands();
     this.lines = [];
     this.passages = [];
     this.violations = [];
     this.operations = [];
-    this.#narrator = new Narrator();
+    this.#formatter = new EventFormatter();
     this.version += 1;
   }
 
   add(events: readonly TimelineEvent[]): void {
-    const isFirst = this.chronicle.latest.opening === null;
+    const isFirst = this.eventStore.latest.opening === null;
     const known = this.violations.length;
     const { story } = this;
     for (const event of events) this.#add(event);
     this.version += 1;
     if (isFirst && events.length > 0) this.#begin();
-    if (this.story !== story) this.#beginStory();
+    if (this.story !== story) this.#beginLesson();
     if (known === 0 && !this.isLive) this.#showViolation();
   }
 
   /** The cluster at the moment of the playhead. */
-  get picture(): Picture {
-    return this.chronicle.pictureAt(this.playhead.t);
+  get clusterState(): ClusterState {
+    return this.eventStore.clusterStateAt(this.playhead.t);
   }
 
   /** The messages around the playhead; only those of the selected node, if there is one. */
-  get messages(): readonly Line[] {
-    const { chronicle, playhead, selected } = this;
-    const nearest = (events: Iterable<TimelineEvent>): Line[] => {
-      const lines: Line[] = [];
+  get messages(): readonly EventLine[] {
+    const { eventStore, playhead, selected } = this;
+    const nearest = (events: Iterable<TimelineEvent>): EventLine[] => {
+      const lines: EventLine[] = [];
       for (const event of events) {
         if (event.kind !== 'message' || ![null, event.from, event.node].includes(selected))
           continue;
@@ -107,8 +107,8 @@ export class State {
       return lines;
     };
     return [
-      ...nearest(chronicle.before(playhead.t)).reverse(),
-      ...nearest(chronicle.between(playhead.t, chronicle.end)),
+      ...nearest(eventStore.before(playhead.t)).reverse(),
+      ...nearest(eventStore.between(playhead.t, eventStore.end)),
     ];
   }
 
@@ -118,7 +118,7 @@ export class State {
     return first?.kind === 'title' ? first.of : null;
   }
 
-  /** The passages until the moment of the playhead, so that no answer is given away. */
+  /** The passages until the moment of the playhead, so that no response is given away. */
   get told(): readonly Passage[] {
     const until = this.playhead.isFollowing ? Number.POSITIVE_INFINITY : this.playhead.t;
     return this.passages
@@ -132,12 +132,12 @@ export class State {
   }
 
   get isLive(): boolean {
-    return this.chronicle.latest.opening?.source === 'live' && this.connection !== 'complete';
+    return this.eventStore.latest.opening?.source === 'live' && this.connection !== 'complete';
   }
 
   /** In a live cluster, time also passes when nothing happens. */
   get range(): Range {
-    const { start, end, latest } = this.chronicle;
+    const { start, end, latest } = this.eventStore;
     const epochMs = latest.opening?.epochMs ?? null;
     if (!this.isLive || epochMs === null) return { start, end };
     if (this.connection === 'open') this.#liveEnd = this.#options.now() - epochMs;
@@ -183,8 +183,8 @@ export class State {
     this.playhead.isPlaying = this.#options.autoplay;
   }
 
-  /** A finished story waits at its title: it would play faster than anybody reads. */
-  #beginStory(): void {
+  /** A finished scenario waits at its title: it would play faster than anybody reads. */
+  #beginLesson(): void {
     this.tab = 'story';
     if (this.isLive) return;
     this.playhead.isPlaying = false;
@@ -202,7 +202,7 @@ export class State {
 
   /** In a PBFT cluster, every running node answers every operation, so each counts for a part of them. */
   #shared(rate: RateEvent): RateEvent {
-    const { isPbft, nodes } = this.chronicle.latest;
+    const { isPbft, nodes } = this.eventStore.latest;
     if (!isPbft || rate.node === null) return rate;
     const running = [...nodes.values()].filter(({ condition }) => condition === 'up').length;
     const share = 1 / Math.max(1, running);
@@ -210,14 +210,14 @@ export class State {
   }
 
   #add(given: TimelineEvent): void {
-    const { latest } = this.chronicle;
+    const { latest } = this.eventStore;
     // A late event is shown when it arrives.
     const event = given.t < latest.t ? { ...given, t: latest.t } : given;
-    const line = this.#narrator.tell(event, latest);
+    const line = this.#formatter.describe(event, latest);
     if (line !== null) this.lines.push(line);
     if (this.lines.length > linesMax * 1.2) this.lines = this.lines.slice(-linesMax);
     this.bands.add(event);
-    this.chronicle.add(event);
+    this.eventStore.add(event);
     if (event.kind === 'message' && event.program !== undefined) this.hasMessages = true;
     if (event.kind === 'passage') this.passages.push(event);
     if (event.kind === 'violation') this.violations.push(event);
@@ -313,7 +313,7 @@ class Bands {
       if (!wellConditions.includes(condition)) this.#start(node, t, `${node} ${condition}`);
     }
     // The bands of the nodes show the others.
-    if (event.kind === 'fault' && !isToldByCondition(event) && event.effect?.kind !== 'wipe') {
+    if (event.kind === 'fault' && !isImpliedByCondition(event) && event.effect?.kind !== 'wipe') {
       const { t, id, phase } = event;
       if (phase === 'end') this.#end(`fault ${id}`, t);
       else this.#start(`fault ${id}`, t, faultText(event));

@@ -176,12 +176,12 @@ export function PlayButtons({ state }: { readonly state: State }) {
 
 export function Slider(props: { readonly state: State; readonly window: Range }) {
   const { state, window } = props;
-  const { playhead, chronicle } = state;
+  const { playhead, eventStore } = state;
   return (
     <input
       type="range"
       aria-label="Moment"
-      aria-valuetext={timeText(playhead.t, chronicle.latest.opening)}
+      aria-valuetext={timeText(playhead.t, eventStore.latest.opening)}
       min={window.start}
       max={Math.max(window.end, window.start + 1)}
       step="any"

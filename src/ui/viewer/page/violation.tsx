@@ -1,6 +1,10 @@
 // Operations that contradict each other, as intervals: one row for each client, time from left to right.
 
-import type { Opening, OperationEvent, ViolationEvent } from '../../../database/timeline/event.ts';
+import type {
+  OperationEvent,
+  TimelineHeader,
+  ViolationEvent,
+} from '../../../database/timeline/event.ts';
 import { timeText } from './descriptions.ts';
 
 const rowsMax = 12;
@@ -15,7 +19,7 @@ interface Interval {
 export function Violation(props: {
   readonly violation: ViolationEvent;
   readonly operations: readonly OperationEvent[];
-  readonly opening: Opening | null;
+  readonly opening: TimelineHeader | null;
   readonly onSeek: (t: number) => void;
 }) {
   const { violation, operations, opening, onSeek } = props;

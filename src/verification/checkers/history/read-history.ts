@@ -248,7 +248,7 @@ function keyed(operations: readonly Operation[]): Keys | Malformed {
   return { kind: 'keys', operations: split };
 }
 
-/** The answer without its key. undefined: it has another key or none. */
+/** The response without its key. undefined: it has another key or none. */
 function answerTo({ f, input, output }: Operation): Json | undefined {
   if (output === null) return null;
   if (!isList(output) || !isList(input)) return undefined;
@@ -259,7 +259,7 @@ function answerTo({ f, input, output }: Operation): Json | undefined {
 }
 
 // Jepsen's test of etcd writes the value of a register as `[version value]`. The version is unknown
-// in a call and known in its answer, so the pairs would never be equal. They are replaced by the
+// in a call and known in its response, so the pairs would never be equal. They are replaced by the
 // values.
 
 /** Returns the same operations if their values have no versions. */

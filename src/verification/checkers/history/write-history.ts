@@ -23,7 +23,7 @@ export type WrittenOperation = Pick<
 > & { readonly client: number };
 
 /** What happened to the cluster. Checkers skip it. */
-export interface WorldEvent {
+export interface HistoryEvent {
   readonly time: number;
   readonly f: string;
   readonly value: Json;
@@ -41,7 +41,7 @@ export const partialMark = { type: 'info', process: 'nemesis', f: 'partial-histo
 export function formatHistory(
   format: HistoryFormat,
   operations: readonly WrittenOperation[],
-  events: readonly WorldEvent[],
+  events: readonly HistoryEvent[],
   { isComplete = true } = {},
 ): string {
   const lines = operations.flatMap(format === 'intervals' ? intervalOf : eventsOf);

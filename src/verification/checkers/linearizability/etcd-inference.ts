@@ -1,4 +1,4 @@
-// What the answers of etcd prove about requests without an answer. A range shows at which revision
+// What the responses of etcd prove about requests without a response. A range shows at which revision
 // each key was changed last, so most of these requests can have taken effect at one revision only.
 // Without this, a search would notice a wrong guess only thousands of operations later.
 
@@ -21,11 +21,11 @@ interface Version {
   seenUntil: number;
 }
 
-export class Evidence {
-  /** No answer depends on what happened after it. */
+export class EtcdInference {
+  /** No response depends on what happened after it. */
   readonly #newest: number;
   readonly #written: ReadonlySet<number>;
-  /** The number of answers with this revision or a newer one. */
+  /** The number of responses with this revision or a newer one. */
   readonly #answersFrom: readonly number[];
   /** By key, the oldest first. */
   readonly #versions = new Map<string, readonly Version[]>();
@@ -53,7 +53,7 @@ export class Evidence {
     return this.#answersFrom[revision] ?? 0;
   }
 
-  /** Returns true if a request without an answer can have made these changes at this revision. */
+  /** Returns true if a request without a response can have made these changes at this revision. */
   allows(revision: number, changes: readonly RevisionChange[]): boolean {
     if (revision > this.#newest || this.#written.has(revision)) return false;
     const puts = new Set(changes.flatMap(([kind, key]) => (kind === 'put' ? [key] : [])));
@@ -147,7 +147,7 @@ function writtenRevisions(operations: readonly Operation[]): ReadonlySet<number>
   return new Set(operations.filter(writes).map(({ output }) => numberOf(mapOf(output).Revision)));
 }
 
-/** Finds an answer that is older than one that was returned before its call, and both of them. */
+/** Finds a response that is older than one that was returned before its call, and both of them. */
 export function findOldRevision(operations: readonly Operation[]): readonly Operation[] | null {
   const revisionOf = ({ output }: Operation): number => numberOf(mapOf(output).Revision);
   const answered = operations.filter(({ outcome }) => outcome === 'ok');
@@ -235,7 +235,7 @@ function executed({ input, output }: Operation): readonly (readonly [JsonMap, Js
   return listOf(steps).map((step, at) => [step, results[at] ?? {}]);
 }
 
-/** Returns true if the answer proves that the operation made a new revision. */
+/** Returns true if the response proves that the operation made a new revision. */
 function writes(operation: Operation): boolean {
   if (operation.outcome !== 'ok' || operation.f !== 'txn') return false;
   return executed(operation).some(([{ Type: type, Put: put }, { Deleted: deleted }]) =>
@@ -243,7 +243,7 @@ function writes(operation: Operation): boolean {
   );
 }
 
-/** Its answer does not tell whether it made a new revision. A put does nothing if its lease has ended. */
+/** Its response does not tell whether it made a new revision. A put does nothing if its lease has ended. */
 function mayWrite(operation: Operation): boolean {
   const { f, input, outcome } = operation;
   if (f === 'leaseRevoke' || (outcome === 'unknown' && !isRead(input))) return true;

@@ -1,11 +1,11 @@
 // The store of etcd as etcd's own robustness tests model it: keys with revisions, transactions with
 // conditions, leases, and reads of old revisions. Every change increases the revision by one.
-// Compaction and defragmentation change no answer that is checked here.
+// Compaction and defragmentation change no response that is checked here.
 
 import { canonical, Interner, isMap, type Json, type JsonMap } from '../history/json.ts';
 import {
   contentOf,
-  Evidence,
+  EtcdInference,
   findOldRevision,
   isRead,
   type LeaseId,
@@ -33,7 +33,7 @@ export const etcdStore: ObjectKind = {
       return intervalOf(entry, kinds.idOf([input, outcome === 'ok' ? output : null]));
     });
     const operations = entries.map(({ operation }) => operation);
-    return { intervals, model: new EtcdModel(kinds, new Evidence(operations)) };
+    return { intervals, model: new EtcdModel(kinds, new EtcdInference(operations)) };
   },
   shortcut: findOldRevision,
   show: showRequest,
@@ -61,7 +61,7 @@ class EtcdModel implements Model {
   readonly initial = 0;
   readonly roles = null;
   readonly #kinds: Interner;
-  readonly #evidence: Evidence;
+  readonly #evidence: EtcdInference;
   readonly #states: State[] = [
     { revision: 1, entries: new SortedMap(), leases: new Set(), before: null },
   ];
@@ -69,7 +69,7 @@ class EtcdModel implements Model {
   readonly #next = new Map<string, number>();
   readonly #known = new Map<string, number>();
 
-  constructor(kinds: Interner, evidence: Evidence) {
+  constructor(kinds: Interner, evidence: EtcdInference) {
     this.#kinds = kinds;
     this.#evidence = evidence;
   }
@@ -92,7 +92,7 @@ class EtcdModel implements Model {
     return isSame || requiredLeft <= this.#evidence.answersFrom(revision);
   }
 
-  /** An answer names its revision, so most operations need not be executed. */
+  /** A response names its revision, so most operations need not be executed. */
   #isNear(state: number, kind: number): boolean {
     const [, answer = null] = this.#kinds.valueOf(kind) as readonly Json[];
     const ahead = numberOf(mapOf(answer).Revision) - (this.#states[state]?.revision ?? 0);
@@ -135,7 +135,7 @@ class EtcdModel implements Model {
 }
 
 /** What etcd must answer. Absent fields are not compared. */
-interface Answer {
+interface ExpectedResponse {
   readonly revision: number;
   readonly isFailure?: boolean;
   readonly ranges: readonly (Range | null)[];
@@ -181,7 +181,7 @@ class Execution {
     Txn: txn,
     LeaseGrant: grant,
     LeaseRevoke: revoke,
-  }: JsonMap): Answer {
+  }: JsonMap): ExpectedResponse {
     if (type === 'range') return { revision: this.revision, ranges: [this.#rangeAt(mapOf(range))] };
     if (type === 'txn') return this.#transaction(mapOf(txn));
     const lease = leaseOf(mapOf(grant ?? revoke).LeaseID);
@@ -202,7 +202,7 @@ class Execution {
     return isFuture || state === null ? null : rangeOf(state.entries, range);
   }
 
-  #transaction(txn: JsonMap): Answer {
+  #transaction(txn: JsonMap): ExpectedResponse {
     const isFailure = !listOf(txn.Conditions).every((condition) => this.#holds(condition));
     const steps = listOf(isFailure ? txn.OperationsOnFailure : txn.OperationsOnSuccess);
     const ranges = steps.map((step) => this.#step(step));
@@ -260,7 +260,7 @@ function rangeOf(entries: SortedMap<Entry>, range: JsonMap): Range {
   return { rows: limit === 0 ? rows : rows.slice(0, limit), count: rows.length, isKeysOnly };
 }
 
-function isAnswer(found: JsonMap, { revision, isFailure, ranges }: Answer): boolean {
+function isAnswer(found: JsonMap, { revision, isFailure, ranges }: ExpectedResponse): boolean {
   if (numberOf(found.Revision) !== revision) return false;
   if (isFailure !== undefined && (mapOf(found.Txn).Failure === true) !== isFailure) return false;
   const results = isMap(found.Range) ? [found.Range] : listOf(mapOf(found.Txn).Results);

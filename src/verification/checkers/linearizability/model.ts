@@ -65,7 +65,7 @@ export interface Interval {
  * Asks for an order of `intervals` that respects real time and in which the model allows every
  * result.
  */
-export interface Problem {
+export interface SearchProblem {
   readonly intervals: readonly Interval[];
   readonly model: Model;
 }
@@ -87,7 +87,7 @@ export interface ObjectKind {
    * Returns true if the operation changes nothing. A linearizable history remains so without it.
    */
   isReadOnly(operation: Operation): boolean;
-  problemOf(entries: readonly ModelEntry[], initial: Json): Problem;
+  problemOf(entries: readonly ModelEntry[], initial: Json): SearchProblem;
   /** Finds a violation without a search, if possible, and returns its operations. */
   shortcut?(operations: readonly Operation[], initial: Json): readonly Operation[] | null;
   /**

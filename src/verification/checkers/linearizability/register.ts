@@ -43,18 +43,18 @@ function says({ f, outcome, output }: Operation, { failedCas, nullReads }: Conve
 }
 
 /** What an operation does, in terms of states. */
-interface Step extends OperationRole {
+interface Transition extends OperationRole {
   readonly appends: string | null;
 }
 
 const unobserved = 0;
-const noStep: Step = { needs: null, rejects: null, makes: null, appends: null };
+const noStep: Transition = { needs: null, rejects: null, makes: null, appends: null };
 
 class RegisterModel implements Model {
   readonly initial: number;
   readonly roles: Roles | null;
   /** By kind. */
-  readonly #steps: Step[] = [];
+  readonly #steps: Transition[] = [];
   readonly #kindOf: readonly number[];
   /** Those that were observed, or lead to one by appends. The state of a value is its id plus 1. */
   readonly #values = new Interner();
@@ -122,7 +122,7 @@ class RegisterModel implements Model {
       : show(this.#values.valueOf(state - 1));
   }
 
-  #stepOf({ f, input, output, outcome }: Operation): Step {
+  #stepOf({ f, input, output, outcome }: Operation): Transition {
     if (f === 'read') return { ...noStep, needs: this.#stateOf(output) };
     if (f === 'append')
       return { ...noStep, appends: typeof input === 'string' ? input : show(input) };
@@ -153,7 +153,7 @@ class RegisterModel implements Model {
 }
 
 /** Steps with the same name are of the same kind, for example all writes of values that were never read. */
-function nameOf({ needs, rejects, makes, appends }: Step): string {
+function nameOf({ needs, rejects, makes, appends }: Transition): string {
   return appends === null ? `${needs ?? ''} ${rejects ?? ''} ${makes ?? ''}` : `+${appends}`;
 }
 

@@ -15,8 +15,8 @@ import {
   type Interval,
   impossible,
   type OperationRole,
-  type Problem,
   type Roles,
+  type SearchProblem,
 } from './model.ts';
 
 type SearchResult =
@@ -28,7 +28,7 @@ type SearchResult =
 
 const stepsPerQuestion = 1024;
 
-export function findLinearization(problem: Problem, budget: Budget): SearchResult {
+export function findLinearization(problem: SearchProblem, budget: Budget): SearchResult {
   return new Search(problem, budget).run();
 }
 
@@ -59,7 +59,7 @@ class Trail {
 }
 
 class Search {
-  readonly #problem: Problem;
+  readonly #problem: SearchProblem;
   readonly #budget: Budget;
   readonly #pending: PendingEvents;
   /** One bit per operation: whether it has been linearized. */
@@ -91,7 +91,7 @@ class Search {
   #steps = 0;
   #deepest = new Int32Array();
 
-  constructor(problem: Problem, budget: Budget) {
+  constructor(problem: SearchProblem, budget: Budget) {
     this.#problem = problem;
     this.#budget = budget;
     this.#pending = new PendingEvents(problem.intervals);
@@ -441,7 +441,7 @@ class Supply {
   /** Required operations that can only take effect in the state. */
   readonly #needed: Int32Array;
   readonly #makers: Int32Array;
-  /** Operations whose answer depends on whether the register is in the state. */
+  /** Operations whose response depends on whether the register is in the state. */
   readonly #mentions: Int32Array;
   #rejecters = 0;
 

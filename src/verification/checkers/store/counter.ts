@@ -39,7 +39,7 @@ export const counterByVersions: ObjectKind = {
   },
 };
 
-interface Step extends Pick<Operation, 'f' | 'input' | 'output' | 'outcome'> {
+interface CounterOperation extends Pick<Operation, 'f' | 'input' | 'output' | 'outcome'> {
   /** True for an increment without a response that was called after all other kinds of writes. */
   readonly isInLastRun: boolean;
 }
@@ -52,7 +52,7 @@ class CounterModel implements Model {
   readonly roles = null;
   readonly #states = new Interner();
   /** By kind. */
-  readonly #steps: Step[] = [];
+  readonly #steps: CounterOperation[] = [];
   readonly #kindOf: readonly number[];
   readonly #lastRun: MonotonicRun;
 
@@ -109,7 +109,7 @@ class CounterModel implements Model {
     return integerOf(this.#states.valueOf(state));
   }
 
-  #increment(state: number, { input, output, outcome, isInLastRun }: Step): number {
+  #increment(state: number, { input, output, outcome, isInLastRun }: CounterOperation): number {
     const before = this.numberIn(state);
     if (before === null) return impossible;
     const after = before + Number(input);

@@ -114,10 +114,10 @@ export function finalWrites({ steps }: Transaction): readonly TransactionStep[] 
   return [...last.values()];
 }
 
-// An answer must fit its call: a transaction returns the steps that it was called with, and only
+// A response must fit its call: a transaction returns the steps that it was called with, and only
 // reads have a new value. A client that answers a read as a write would otherwise hide what it read.
 
-export function findMisfit(operations: readonly Operation[]): Malformed | null {
+export function findMalformed(operations: readonly Operation[]): Malformed | null {
   for (const { input, output, outcome, line } of operations) {
     if (outcome !== 'ok' || !isList(input) || !isList(output) || !input.every(isStep)) continue;
     const at = input.findIndex((step, position) => !fits(step, output[position]));

@@ -34,7 +34,7 @@ test('operations of one turn of the event loop share a frame', async () => {
   expect(frames().slice(before)).toEqual([200]);
 });
 
-test('operations that follow the answers of a frame share a frame', async () => {
+test('operations that follow the responses of a frame share a frame', async () => {
   const before = frames().length;
   const twice = async (key: string): Promise<void> => {
     await cluster.db.get(key);
@@ -76,7 +76,7 @@ async function release({ requests, answers }: Held): Promise<void> {
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test('while many requests are unanswered, new ones wait for the answers and share a frame', async () => {
+test('while many requests are unanswered, new ones wait for the responses and share a frame', async () => {
   const many = await hold(100);
   const before = frames().length;
   const later: Promise<unknown>[] = [];
@@ -110,7 +110,7 @@ test('many unanswered requests delay others for at most 10 ms', async () => {
   await release(many);
 });
 
-test('a full frame does not wait for answers', async () => {
+test('a full frame does not wait for responses', async () => {
   const many = await hold(100);
   await cluster.db.put('big', new Uint8Array(300_000));
   await release(many);

@@ -22,7 +22,7 @@ afterEach(async () => {
 
 const administered: Result = { kind: 'administered', index: logIndex(9) };
 
-/** Sets the answer of all nodes to `control` queries. */
+/** Sets the response of all nodes to `control` queries. */
 function tell(control: () => Result): void {
   for (const node of cluster.nodes) {
     const before = node.script;
@@ -100,7 +100,7 @@ test('a member that was replaced while the client was connected is found by its 
   await reborn.stop();
 });
 
-test('a leader with a new address is found, even if the first answer about members was old', async () => {
+test('a leader with a new address is found, even if the first response about members was old', async () => {
   const [node1, node2, node3] = cluster.nodes;
   await cluster.db.get(keyIn(2, 3));
   const reborn = await new FakeNode('node2', () => written('node2')).start();
@@ -143,7 +143,7 @@ test('a change goes to the leader of the control group, and is repeated after a 
   expect(node2.of('leave')[0]?.session).toBeNull();
 });
 
-test('a change without an answer has an unknown outcome and can be repeated', async () => {
+test('a change without a response has an unknown outcome and can be repeated', async () => {
   for (const node of cluster.nodes) node.script = () => null;
   const ask = cluster.db.configure({ replicationFactor: 5, timeoutMs: 100 });
   await expect(ask).rejects.toMatchObject({

@@ -23,7 +23,7 @@ function script(answer: FakeCluster['nodes'][0]['script']): void {
   for (const node of cluster.nodes) node.script = answer;
 }
 
-test('a write without an answer has an unknown outcome', async () => {
+test('a write without a response has an unknown outcome', async () => {
   script(() => null);
   await expect(cluster.db.put('k', 'v', { timeoutMs: 150 })).rejects.toMatchObject({
     code: 'outcome-unknown',
@@ -33,7 +33,7 @@ test('a write without an answer has an unknown outcome', async () => {
   });
 });
 
-test('a read without an answer has failed', async () => {
+test('a read without a response has failed', async () => {
   script(() => null);
   await expect(cluster.db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
     code: 'timeout',

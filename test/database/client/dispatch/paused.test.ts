@@ -1,4 +1,4 @@
-// A program that was paused, or busy for a while: its time limits are over, but answers may have arrived.
+// A program that was paused, or busy for a while: its timeouts are over, but answers may have arrived.
 
 import { expect, it } from 'vitest';
 import type { Requests } from '../../../../src/database/client/dispatch/requests.ts';
@@ -20,7 +20,7 @@ it('reads what has arrived before it ends calls', async () => {
   expect(happened).toEqual(['answer', 'time limit']);
 });
 
-it('does not send a transaction for whose answer it has no time', async () => {
+it('does not send a transaction for whose response it has no time', async () => {
   let now = 0;
   const sent: unknown[] = [];
   const requests = {

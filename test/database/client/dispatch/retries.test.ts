@@ -1,4 +1,4 @@
-// Retries without an answer: the client repeats only what is safe to repeat.
+// Retries without a response: the client repeats only what is safe to repeat.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { FakeCluster } from '../fake-cluster.ts';
@@ -75,7 +75,7 @@ test('a silent leader is used again when it answers', async () => {
   expect(new Set(node1.of('put').map(({ session }) => session?.seq)).size).toBe(1);
 });
 
-test('the late answer of a silent leader counts', async () => {
+test('the late response of a silent leader counts', async () => {
   const [node1, node2, node3] = cluster.nodes;
   node1.script = () => null;
   const leaderIsSilent = () => {

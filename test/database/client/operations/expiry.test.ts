@@ -1,4 +1,4 @@
-// Values with a time limit, while clocks are wrong. Without faults: transactions.test.ts.
+// Values with a TTL, while clocks are wrong. Without faults: transactions.test.ts.
 
 import { describe, expect, it } from 'vitest';
 import { nodeId, tick } from '../../../../src/core/model/ids.ts';

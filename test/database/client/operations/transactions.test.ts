@@ -218,7 +218,7 @@ describe('a batch', () => {
     }));
 });
 
-describe('a value with a time limit', () => {
+describe('a value with a TTL', () => {
   it('is deleted, unless it was written again', () =>
     inCluster(async (db, { sleep }) => {
       await db.put(a, 'short', { ttlMs: 500 });

@@ -5,7 +5,7 @@ import { curveKeyPair } from 'zeromq';
 import { type NodeId, nodeId } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import { connect } from '../../../../src/database/client/connect.ts';
-import { Ballot } from '../../../../src/database/client/pbft/reply-quorum.ts';
+import { ReplyQuorum } from '../../../../src/database/client/pbft/reply-quorum.ts';
 import { Seals, signingKeyOf } from '../../../../src/foundation/wire/seals.ts';
 import { FakeNode, type Script, testCluster } from '../fake-node.ts';
 import { controlOf, read, refused, written } from '../responses.ts';
@@ -61,7 +61,7 @@ test('a single node is not believed', async () => {
   });
 });
 
-test('a node that repeats its answer counts once', async () => {
+test('a node that repeats its response counts once', async () => {
   play((request, node) => {
     node.answer([request, request], read(node.name, 'v'));
     return read(node.name, 'v');
@@ -94,14 +94,14 @@ test('an error names the node that contradicts the others', async () => {
 });
 
 test('of seven nodes, two may lie', () => {
-  const ballot = new Ballot(7);
-  const answer = (name: string, text: string) => ballot.add(nodeId(name), read(name, text));
+  const quorum = new ReplyQuorum(7);
+  const answer = (name: string, text: string) => quorum.add(nodeId(name), read(name, text));
   expect([answer('node1', 'a'), answer('node2', 'b'), answer('node3', 'a')]).toEqual([
     null,
     null,
     null,
   ]);
-  expect(ballot.disagreement).toBe('node2 gave another answer than the others');
+  expect(quorum.disagreement).toBe('node2 gave another answer than the others');
   expect(answer('node2', 'a')).toBeNull();
   expect(answer('node4', 'a')).toMatchObject({ via: 'node1' });
 });

@@ -1,4 +1,4 @@
-// Tests the status report and readiness, which are computed from the answers of the nodes.
+// Tests the status report and readiness, which are computed from the responses of the nodes.
 
 import { describe, expect, it } from 'vitest';
 import { groupId, logIndex, nodeId, term } from '../../../../src/core/model/ids.ts';

@@ -1,5 +1,5 @@
 // The workload against a cluster that is a single map: the recorded history is what happened, and
-// in the calm everything completes and every key is read once more.
+// in the recovery phase everything completes and every key is read once more.
 
 import { describe, expect, test } from 'vitest';
 import { type ConnectionId, logIndex, nodeId, term } from '../../../../src/core/model/ids.ts';
@@ -20,7 +20,7 @@ import {
 } from '../../../../src/simulation/cluster/machines/initial-cluster.ts';
 import { SimulatedNetwork } from '../../../../src/simulation/cluster/machines/network.ts';
 import { isObject } from '../../../../src/simulation/cluster/plans/generate-operations.ts';
-import { drawPlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../../src/simulation/cluster/plans/plan.ts';
 
 const clusterId = simulatedCluster;
@@ -173,7 +173,7 @@ async function play(plan: Plan, options: { silentFrom?: number; silentTo?: numbe
     await tick();
   }
   map.answers = true;
-  workload.onCalm();
+  workload.onRecovery();
   while (now < plan.ticks + 2000 && !workload.isDone) await tick();
   return { workload, map };
 }
@@ -181,7 +181,7 @@ async function play(plan: Plan, options: { silentFrom?: number; silentTo?: numbe
 describe('the clients of a run', () => {
   test('record a linearizable history, and complete', async () => {
     for (const seed of ['a', 'b', 'c']) {
-      const { workload } = await play(drawPlan(seed, { ticks: 1500 }));
+      const { workload } = await play(generatePlan(seed, { ticks: 1500 }));
       expect(workload.isDone).toBe(true);
       expect(workload.openOperations()).toEqual([]);
       checkCounters(workload.recorded(), true);
@@ -190,7 +190,7 @@ describe('the clients of a run', () => {
   });
 
   test('report no write as failed that was executed, and execute nothing twice', async () => {
-    const plan = drawPlan('silence', { ticks: 1500 });
+    const plan = generatePlan('silence', { ticks: 1500 });
     const { workload, map } = await play(plan, { silentFrom: 300, silentTo: 900 });
     const outcomes = workload.recorded().map(({ outcome }) => outcome);
     expect(outcomes).toContain('unknown');
@@ -205,7 +205,7 @@ describe('the clients of a run', () => {
   });
 
   test('read every key at the end, at quorum and at all', async () => {
-    const plan = drawPlan('last', { ticks: 600 });
+    const plan = generatePlan('last', { ticks: 600 });
     const { workload } = await play(plan);
     const last = workload.recorded().filter(({ planned }) => planned < 0);
     const keys = new Set(
@@ -219,7 +219,7 @@ describe('the clients of a run', () => {
   });
 
   test('record the history in order', async () => {
-    const { workload } = await play(drawPlan('ranks', { ticks: 600 }));
+    const { workload } = await play(generatePlan('ranks', { ticks: 600 }));
     const calls = workload.history().map(({ call }) => call);
     expect([...calls].sort((a, b) => a - b)).toEqual(calls);
   });

@@ -43,12 +43,12 @@ describe('a read is confirmed by a majority of every voting set (thesis, §6.4 a
     invariant.onAnswer(leader, question, answer);
   }
 
-  it('an answer with a majority of only one set is a violation', () => {
+  it('a response with a majority of only one set is a violation', () => {
     expect(() => read(node3)).toThrow('without a majority of every voting set');
     expect(() => read()).toThrow('without a majority of every voting set');
   });
 
-  it('an answer with a majority of both sets is allowed', () => {
+  it('a response with a majority of both sets is allowed', () => {
     read(node2);
   });
 });

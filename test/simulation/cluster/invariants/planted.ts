@@ -6,7 +6,7 @@ import type { PeerEnvelope } from '../../../../src/core/messages.ts';
 import {
   type ConflictRow,
   type ItemRow,
-  itemsInHand,
+  inMemoryItems,
 } from '../../../../src/core/model/applied-state.ts';
 import type { Command } from '../../../../src/core/model/command.ts';
 import type { Configuration, Entry } from '../../../../src/core/model/configuration.ts';
@@ -287,7 +287,7 @@ export function recovered(options: {
     life: options.life ?? 0,
     point: options.point === undefined ? null : point,
     rows: [],
-    items: itemsInHand([]),
+    items: inMemoryItems([]),
     hardState: { term: term(options.term ?? 0), votedFor: options.votedFor ?? null },
     start: { index: logIndex(options.start ?? 0), term: term(0) },
     entries: options.entries ?? [],

@@ -1,4 +1,4 @@
-// The invariants of answers and merges report what violates them, and nothing else.
+// The invariants of responses and merges report what violates them, and nothing else.
 
 import { describe, expect, test } from 'vitest';
 import type { ItemRow } from '../../../../src/core/model/applied-state.ts';
@@ -92,7 +92,7 @@ describe('a write is executed once (thesis, §6.3)', () => {
     expect(repeated()).toBe(1);
   });
 
-  test('two different answers are a violation, two equal ones are allowed', () => {
+  test('two different responses are a violation, two equal ones are allowed', () => {
     const commits = new Commits();
     const invariant = new ExactlyOnce(commits);
     applied(commits, invariant, { log, items: [item('k', 1)] });
@@ -187,8 +187,8 @@ describe('reads are fresh (§8)', () => {
   });
 });
 
-describe('an answer at `all` needs every replica', () => {
-  test('an answer before every replica has applied the write is a violation', () => {
+describe('a response at `all` needs every replica', () => {
+  test('a response before every replica has applied the write is a violation', () => {
     const invariant = new AppliedEverywhere();
     const question = asked({ consistency: 'all', session: session(1), asLeader: true });
     const applies = (name: typeof node1, commit: number) =>
@@ -245,7 +245,7 @@ describe('a read at `one` includes the writes of the same node (Bayou)', () => {
     return disks;
   };
 
-  test('an answer without a write in the journal is a violation', () => {
+  test('a response without a write in the journal is a violation', () => {
     const invariant = new ReadYourWrites(journal(), () => false);
     const [{ origin }] = [tentative(2).dot];
     const answer = (counter: number) => () =>
@@ -285,7 +285,7 @@ describe('frames of other clusters are dropped', () => {
 });
 
 describe('Watch assigns answers to requests', () => {
-  test('an invariant gets each answer once, with what was committed at the time of the request', () => {
+  test('an invariant gets each response once, with what was committed at the time of the request', () => {
     const answers: number[] = [];
     const invariant: Invariant = {
       onAnswer: (_machine, { committed }) => answers.push(committed),

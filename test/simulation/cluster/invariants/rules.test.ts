@@ -26,7 +26,7 @@ import { Commits } from '../../../../src/simulation/cluster/invariants/commits.t
 import { ConfigurationRules } from '../../../../src/simulation/cluster/invariants/configurations.ts';
 import {
   CheckQuorum,
-  UndisturbedLeader,
+  UndisruptedLeader,
 } from '../../../../src/simulation/cluster/invariants/elections.ts';
 import {
   TombstonePurges,
@@ -72,7 +72,7 @@ describe('a leader commits by counting only entries of its own term (§5.4.2)', 
   });
 });
 
-describe('a leader without answers of a majority steps down (thesis, §6.2)', () => {
+describe('a leader without responses of a majority steps down (thesis, §6.2)', () => {
   const raft = { isLeader: true, isQuiet: false };
   const node = { replica: () => ({ raft }) } as unknown as Node;
   const leader = machine(node1, { node });
@@ -96,7 +96,7 @@ describe('a leader without answers of a majority steps down (thesis, §6.2)', ()
     return invariant;
   }
 
-  test('a leader that continues without answers is a violation', () => {
+  test('a leader that continues without responses is a violation', () => {
     expect(() => lead((at) => (at < 10 ? node2 : null))).toThrow(
       'node1 still leads term 3, although only node1 of node1, node2, node3 sent anything',
     );
@@ -130,7 +130,7 @@ describe('a leader without answers of a majority steps down (thesis, §6.2)', ()
   });
 });
 
-describe('a live leader is not disturbed (thesis, §4.2.3)', () => {
+describe('a live leader is not disrupted (thesis, §4.2.3)', () => {
   const raft: { leader: NodeId | null } = { leader: node2 };
   const node = { replica: () => ({ raft }) } as unknown as Node;
   const voter = machine(node1, { node });
@@ -148,7 +148,7 @@ describe('a live leader is not disturbed (thesis, §4.2.3)', () => {
 
   /** node1 hears its leader, then something happens, then node3 polls it and gets its vote. */
   function grants(...between: readonly Input[]): void {
-    const invariant = new UndisturbedLeader();
+    const invariant = new UndisruptedLeader();
     invariant.onStart(voter);
     for (const input of [from(node2, heartbeat(3)), ...between, from(node3, poll)]) {
       invariant.onInput(voter, input);
@@ -169,8 +169,8 @@ describe('a live leader is not disturbed (thesis, §4.2.3)', () => {
     expect(() => grants({ kind: 'peer-down', peer: node3 })).toThrow('node1 would vote');
   });
 
-  test('the answer to a request that came before there was a leader is allowed', () => {
-    const invariant = new UndisturbedLeader();
+  test('the response to a request that came before there was a leader is allowed', () => {
+    const invariant = new UndisruptedLeader();
     invariant.onStart(voter);
     raft.leader = null;
     invariant.onInput(voter, from(node3, poll));

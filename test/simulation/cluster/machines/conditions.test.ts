@@ -1,4 +1,4 @@
-// The fate of packets follows the conditions of the plan, and `calm` ends all disturbances.
+// The delivery of packets follows the conditions of the plan, and `recovery` ends all faults.
 
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../../src/core/model/ids.ts';
@@ -17,7 +17,7 @@ function conditionsWith(changes: Partial<typeof usual> = {}): LinkConditions {
 
 function fates(conditions: LinkConditions, [from, to] = [node1, node2], count = 2000) {
   const packet = { from, to, lane: 'raft', bytes: 10 } as const;
-  return Array.from({ length: count }, () => conditions.fate(packet));
+  return Array.from({ length: count }, () => conditions.delivery(packet));
 }
 
 const share = (hits: readonly unknown[], of: readonly unknown[]) => hits.length / of.length;
@@ -51,10 +51,10 @@ test('traffic on one link does not affect another', () => {
   expect(fates(busy)).toEqual(fates(quiet));
 });
 
-test('in the calm, only the delays remain', () => {
+test('in the recovery phase, only the delays remain', () => {
   const conditions = conditionsWith({ loss: 1 });
   expect(fates(conditions).every(({ copies }) => copies === 0)).toBe(true);
-  conditions.calm();
+  conditions.recovery();
   const found = fates(conditions);
   expect(found.every(({ copies, lateTicks }) => copies === 1 && lateTicks === 0)).toBe(true);
   expect(new Set(found.map(({ delayTicks }) => delayTicks))).toEqual(new Set([1, 2, 3]));

@@ -181,7 +181,7 @@ describe('the simulated disk', () => {
     expect(order).toEqual(['state', 'log']);
   });
 
-  test('a storage gets no answers after a power cut', async () => {
+  test('a storage gets no responses after a power cut', async () => {
     const disk = new SimulatedDisk();
     const dead = await opened(disk);
     let told = false;
@@ -198,7 +198,7 @@ describe('the simulated disk', () => {
     expect(await next.recover()).toEqual({ groups: [] });
   });
 
-  test('writes take the drawn time, and longer while the disk is slow', async () => {
+  test('writes take the generated time, and longer while the disk is slow', async () => {
     const disk = new SimulatedDisk({ delay: (lane) => (lane === 'log' ? 2 : 5) });
     const storage = await opened(disk);
     const done: string[] = [];

@@ -100,7 +100,7 @@ test('frames may be lost, duplicated and delayed, but a lane keeps its order', a
     { copies: 2, delayTicks: 1, lateTicks: 0 },
   ];
   const { network, received, send } = await pair({
-    fate: () => fates.shift() ?? { copies: 1, delayTicks: 0, lateTicks: 0 },
+    delivery: () => fates.shift() ?? { copies: 1, delayTicks: 0, lateTicks: 0 },
   });
   for (const value of [1, 2, 3, 4]) send(value);
   network.advance(4);
@@ -114,7 +114,7 @@ test('frames may be lost, duplicated and delayed, but a lane keeps its order', a
 test('later frames overtake a reordered one', async () => {
   const late = [3, 0, 0];
   const { network, received, send } = await pair({
-    fate: () => ({ copies: 1, delayTicks: 0, lateTicks: late.shift() ?? 0 }),
+    delivery: () => ({ copies: 1, delayTicks: 0, lateTicks: late.shift() ?? 0 }),
   });
   for (const value of [1, 2, 3]) send(value);
   deliverAll(network);
@@ -193,7 +193,7 @@ describe('the socket of a client', () => {
     return { network, node, socket, pass };
   }
 
-  test('delivers frames in order, each with the delay of its draw', async () => {
+  test('delivers frames in order, each with the generated delay', async () => {
     const delays = [0, 3, 0];
     const { socket, pass } = await connected({ delay: () => delays.shift() ?? 0 });
     expect(pass(1)).toEqual(['up']);

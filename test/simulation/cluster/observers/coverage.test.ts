@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { incarnation, tick } from '../../../../src/core/model/ids.ts';
-import { drawnFaultKinds } from '../../../../src/database/faults/fault.ts';
+import { generatedFaultKinds } from '../../../../src/database/faults/fault.ts';
 import {
   CoverageCounter,
   expectedCoverage,
@@ -71,8 +71,8 @@ describe('coverage', () => {
     });
   });
 
-  test('expects every kind of fault that is drawn, and has each name once', () => {
-    for (const kind of drawnFaultKinds) expect(expectedCoverage).toContain(`fault ${kind}`);
+  test('expects every kind of fault that is generated, and has each name once', () => {
+    for (const kind of generatedFaultKinds) expect(expectedCoverage).toContain(`fault ${kind}`);
     expect(new Set(expectedCoverage).size).toBe(expectedCoverage.length);
   });
 });

@@ -1,23 +1,23 @@
-// The story of a run in which two of three disks are wiped, so the cluster can never write again.
+// The event log of a run in which two of three disks are wiped, so the cluster can never write again.
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { Storyteller } from '../../../../src/simulation/cluster/observers/event-log.ts';
+import { EventLog } from '../../../../src/simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../../src/simulation/cluster/outcome.ts';
 import { simulate } from '../../../../src/simulation/cluster/simulator.ts';
 import { hopeless } from '../hopeless.ts';
 
-const storyteller = new Storyteller(hopeless);
+const eventLog = new EventLog(hopeless);
 let failure: Failure | null;
 let story: readonly string[];
 
 beforeAll(async () => {
-  ({ failure } = await simulate(hopeless, { observers: [storyteller.observer] }));
-  story = failure === null ? [] : storyteller.tell(failure);
+  ({ failure } = await simulate(hopeless, { observers: [eventLog.observer] }));
+  story = failure === null ? [] : eventLog.tell(failure);
 });
 
 const has = (words: string): number => story.findIndex((line) => line.includes(words));
 
-describe('the story of a failure', () => {
+describe('the event log of a failure', () => {
   it('belongs to a run without progress', () => {
     expect(failure).toMatchObject({ kind: 'liveness', invariant: 'progress' });
   });
@@ -52,7 +52,7 @@ describe('the story of a failure', () => {
 
   it('has only the groups that the failure names', () => {
     const about = (message: string): string =>
-      storyteller
+      eventLog
         .tell({ kind: 'correctness', invariant: 'log-matching', tick: 9, message })
         .join('\n');
     expect(about('group 1: entries differ')).toContain('leads group 1');

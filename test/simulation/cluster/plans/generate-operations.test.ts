@@ -1,4 +1,4 @@
-// The drawn operations depend only on the seed, and their histories can be checked.
+// The generated operations depend only on the seed, and their histories can be checked.
 
 import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../../../src/core/model/ids.ts';
@@ -6,18 +6,18 @@ import { seededRandom } from '../../../../src/core/model/random.ts';
 import {
   bytesOf,
   classOf,
-  drawOperations,
+  generateOperations,
   textOf,
 } from '../../../../src/simulation/cluster/plans/generate-operations.ts';
 import type { PlannedOperation } from '../../../../src/simulation/cluster/plans/plan.ts';
 
 const members = ['node1', 'node2', 'node3'].map(nodeId);
 const draw = (seed: number): PlannedOperation[] =>
-  drawOperations({ random: seededRandom(seed), members, ticks: 3000 });
+  generateOperations({ random: seededRandom(seed), members, ticks: 3000 });
 const many = Array.from({ length: 40 }, (_, seed) => draw(seed));
 const all = many.flat();
 
-describe('a drawn workload', () => {
+describe('a generated workload', () => {
   test('depends on the seed', () => {
     expect(draw(7)).toEqual(draw(7));
     expect(draw(7)).not.toEqual(draw(8));

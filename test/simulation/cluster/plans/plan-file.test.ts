@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DsysError } from '../../../../src/foundation/errors.ts';
 import {
-  drawPlan,
+  generatePlan,
   smallClockErrors,
 } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import {
@@ -18,7 +18,7 @@ const file: ReplayFile = {
   schema: 1,
   story: 'a vote was forgotten',
   failure: { kind: 'correctness', invariant: 'one-vote-per-term', message: 'node1 voted twice' },
-  plan: drawPlan('file', { nodes: 3, ticks: 400 }),
+  plan: generatePlan('file', { nodes: 3, ticks: 400 }),
 };
 
 describe('a replay file', () => {
@@ -29,7 +29,7 @@ describe('a replay file', () => {
         fc.constantFrom(undefined, 3, 4, 5, 7),
         fc.integer({ min: 1, max: 1500 }),
         (seed, nodes, ticks) => {
-          const plan = drawPlan(seed, { ...(nodes === undefined ? {} : { nodes }), ticks });
+          const plan = generatePlan(seed, { ...(nodes === undefined ? {} : { nodes }), ticks });
           const written = formatReplayFile({ ...file, plan });
           expect(parseReplayFile(written, 'f.json')).toEqual({ ...file, plan });
         },

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Failure } from '../../../../src/simulation/cluster/outcome.ts';
-import { drawPlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generatePlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../../src/simulation/cluster/plans/plan.ts';
 import {
   isAlike,
@@ -12,7 +12,7 @@ import {
   smallest,
 } from '../../../../src/simulation/cluster/plans/shrink-plan.ts';
 
-const plan = drawPlan('shrink', { nodes: 5, ticks: 3000 });
+const plan = generatePlan('shrink', { nodes: 5, ticks: 3000 });
 const [fault] = plan.faults.slice(3);
 const [first, second] = plan.operations.slice(40, 42);
 
@@ -96,7 +96,7 @@ describe('failures are alike', () => {
   });
 });
 
-// The smallest failing part of a list, against predicates whose answer is known.
+// The smallest failing part of a list, against predicates whose response is known.
 
 const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
 

@@ -1,11 +1,11 @@
 // What the page concludes from events, without a browser.
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { Picture } from '../../../../src/database/timeline/cluster-state.ts';
+import { ClusterState } from '../../../../src/database/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../src/database/timeline/event.ts';
 import { groupOfKey } from '../../../../src/foundation/wire/key-hash.ts';
 import { summaryOf } from '../../../../src/ui/viewer/page/descriptions.ts';
-import { Chronicle } from '../../../../src/ui/viewer/page/event-store.ts';
+import { EventStore } from '../../../../src/ui/viewer/page/event-store.ts';
 import { partitionOfKey } from '../../../../src/ui/viewer/page/key-partition.ts';
 import { layoutOf, type Point, signShare } from '../../../../src/ui/viewer/page/layout.ts';
 import { Rates } from '../../../../src/ui/viewer/page/rates.ts';
@@ -24,39 +24,39 @@ const stateOf = (events: readonly TimelineEvent[]): State => {
   return state;
 };
 
-describe('Chronicle', () => {
-  const fill = (limits: ConstructorParameters<typeof Chronicle>[0]): Chronicle => {
-    const chronicle = new Chronicle(limits);
-    for (const event of story) chronicle.add(event);
-    return chronicle;
+describe('EventStore', () => {
+  const fill = (limits: ConstructorParameters<typeof EventStore>[0]): EventStore => {
+    const eventStore = new EventStore(limits);
+    for (const event of story) eventStore.add(event);
+    return eventStore;
   };
 
   it('shows any moment as if all events until then had been applied', () => {
-    const chronicle = fill({ segmentEvents: 100 });
+    const eventStore = fill({ segmentEvents: 100 });
     for (const t of [0, 5500, 13_300, 29_000]) {
-      const expected = new Picture();
+      const expected = new ClusterState();
       for (const event of story) if (event.t <= t) expected.apply(event);
-      expect(chronicle.pictureAt(t)).toEqual(expected);
+      expect(eventStore.clusterStateAt(t)).toEqual(expected);
     }
   });
 
   it('thins out old events, but still knows who was the leader', () => {
-    const chronicle = fill({ segmentEvents: 100, eventsMax: 1500 });
-    expect(chronicle.thinUntil).toBeGreaterThan(10_000);
-    expect([...chronicle.between(0, 40_000)].length).toBeLessThan(1700);
-    expect(chronicle.pictureAt(4000).leaderOf(0)).toEqual({ node: 'node1', term: 1 });
+    const eventStore = fill({ segmentEvents: 100, eventsMax: 1500 });
+    expect(eventStore.thinUntil).toBeGreaterThan(10_000);
+    expect([...eventStore.between(0, 40_000)].length).toBeLessThan(1700);
+    expect(eventStore.clusterStateAt(4000).leaderOf(0)).toEqual({ node: 'node1', term: 1 });
   });
 
   it('drops the oldest segments in the end', () => {
-    const chronicle = fill({ segmentEvents: 100, segmentsMax: 10 });
-    expect(chronicle.start).toBeGreaterThan(10_000);
-    expect([...chronicle.before(40_000)].length).toBeLessThanOrEqual(1000);
+    const eventStore = fill({ segmentEvents: 100, segmentsMax: 10 });
+    expect(eventStore.start).toBeGreaterThan(10_000);
+    expect([...eventStore.before(40_000)].length).toBeLessThanOrEqual(1000);
   });
 
   it('goes through events in both directions', () => {
-    const chronicle = fill({ segmentEvents: 100 });
-    const forward = [...chronicle.between(5000, 6000)];
-    const back = [...chronicle.before(6000)].filter(({ t }) => t > 5000);
+    const eventStore = fill({ segmentEvents: 100 });
+    const forward = [...eventStore.between(5000, 6000)];
+    const back = [...eventStore.before(6000)].filter(({ t }) => t > 5000);
     expect(forward).toEqual(story.filter(({ t }) => t > 5000 && t <= 6000));
     expect(back.reverse()).toEqual(forward);
   });
@@ -64,8 +64,8 @@ describe('Chronicle', () => {
 
 describe('State', () => {
   it('begins a finished run when it has a leader', () => {
-    const { picture, playhead } = stateOf(story);
-    expect(picture.leaderOf(0)?.node).toBe('node1');
+    const { clusterState, playhead } = stateOf(story);
+    expect(clusterState.leaderOf(0)?.node).toBe('node1');
     expect(playhead.isPlaying).toBe(false);
   });
 
@@ -208,7 +208,7 @@ describe('summaryOf', () => {
     { t: 1, kind: 'role', node: 'node2', group: 0, role: 'leader', term: 3, leader: 'node2' },
   ];
   const summary = (...events: readonly TimelineEvent[]): string =>
-    summaryOf(stateOf([...start, ...events]).chronicle.latest);
+    summaryOf(stateOf([...start, ...events]).eventStore.latest);
   const leads = 'node2 leads in term 3.';
 
   it('counts a node that is cut off as running, and names it', () => {

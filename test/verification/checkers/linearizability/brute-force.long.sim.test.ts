@@ -34,7 +34,7 @@ function check(
   });
 }
 
-interface Draw {
+interface OperationContext {
   readonly f: string;
   readonly value: number;
   readonly other: number;
@@ -45,7 +45,7 @@ interface Draw {
 
 const outcomes: Outcome[] = ['ok', 'ok', 'ok', 'ok', 'fail', 'unknown'];
 
-const draws = (functions: readonly string[]): fc.Arbitrary<readonly Draw[]> =>
+const draws = (functions: readonly string[]): fc.Arbitrary<readonly OperationContext[]> =>
   fc.array(
     fc.record({
       f: fc.constantFrom(...functions),
@@ -61,7 +61,10 @@ const draws = (functions: readonly string[]): fc.Arbitrary<readonly Draw[]> =>
 /**
  * Ranks must be distinct, so operations with equal times are ordered by their position in the list.
  */
-function operationsOf(list: readonly Draw[], valueOfDraw: (draw: Draw) => Json): Operation[] {
+function operationsOf(
+  list: readonly OperationContext[],
+  valueOfDraw: (draw: OperationContext) => Json,
+): Operation[] {
   return list
     .map((draw, at) => {
       const call = draw.begin * 100 + at;
@@ -72,8 +75,8 @@ function operationsOf(list: readonly Draw[], valueOfDraw: (draw: Draw) => Json):
 }
 
 function askedBy(
-  draw: Draw,
-  valueOfDraw: (draw: Draw) => Json,
+  draw: OperationContext,
+  valueOfDraw: (draw: OperationContext) => Json,
 ): { f: string; input: Json; output: Json } {
   const value = valueOfDraw(draw);
   if (draw.f === 'read') return { f: 'read', input: null, output: value };
@@ -83,10 +86,10 @@ function askedBy(
 }
 
 const orNull = (value: number): Json => (value === 0 ? null : value);
-const numbers = (draw: Draw): Json => orNull(draw.value);
+const numbers = (draw: OperationContext): Json => orNull(draw.value);
 
 /** Reads or writes one register, then reads the other one or writes both. */
-function transactionOf({ value, other, length }: Draw): { input: Json; output: Json } {
+function transactionOf({ value, other, length }: OperationContext): { input: Json; output: Json } {
   const [first, second] = length % 2 === 0 ? ['x', 'y'] : ['y', 'x'];
   const steps = [
     [length % 3 === 0 ? 'write' : 'read', first, orNull(value)],
@@ -97,7 +100,7 @@ function transactionOf({ value, other, length }: Draw): { input: Json; output: J
 }
 
 const texts = ['', 'a', 'b', 'ab', 'aa', 'ba', 'aab'];
-const words = (draw: Draw): Json =>
+const words = (draw: OperationContext): Json =>
   draw.f === 'read'
     ? (texts[draw.value * 3 + draw.other] ?? null)
     : (['a', 'b', 'ab'][draw.value] ?? 'a');

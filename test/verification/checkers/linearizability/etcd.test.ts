@@ -1,4 +1,4 @@
-// Checks histories of a small imitation of etcd. Some clients get no answer, although their request
+// Checks histories of a small imitation of etcd. Some clients get no response, although their request
 // may have taken effect.
 
 import { describe, expect, it } from 'vitest';
@@ -50,7 +50,7 @@ function check(calls: readonly Call[], questions = 300): CheckerResult {
   return result;
 }
 
-/** Each client has one call open at a time. Every tenth put gets no answer, and half of them act. */
+/** Each client has one call open at a time. Every tenth put gets no response, and half of them act. */
 function recorded(count: number): readonly Call[] {
   const store = new Store();
   const clients = 8;
@@ -65,13 +65,13 @@ function recorded(count: number): readonly Call[] {
 }
 
 describe('etcd', () => {
-  it('finds the effects of thousands of requests, of which hundreds got no answer', () => {
+  it('finds the effects of thousands of requests, of which hundreds got no response', () => {
     const calls = recorded(3000);
     expect(calls.filter(({ Output }) => Output === lost).length).toBe(200);
     expect(check(calls)).toMatchObject({ verdict: 'valid', operations: 3000 });
   });
 
-  it('an answer with an older revision than an earlier one is a violation', () => {
+  it('a response with an older revision than an earlier one is a violation', () => {
     const calls = recorded(300);
     const old = { Input: list, Output: new Store().list(), ClientId: 9, Call: 9000, Return: 9001 };
     const { verdict, why, witness = [] } = check([...calls, old]);

@@ -18,7 +18,7 @@ import { operation } from '../operations.ts';
 
 const runs = 6000;
 
-interface Draw {
+interface OperationContext {
   readonly f: string;
   readonly value: number;
   readonly other: number;
@@ -30,7 +30,7 @@ interface Draw {
 
 const outcomes: Outcome[] = ['ok', 'ok', 'ok', 'fail', 'unknown'];
 
-const draws: fc.Arbitrary<readonly Draw[]> = fc.array(
+const draws: fc.Arbitrary<readonly OperationContext[]> = fc.array(
   fc.record({
     f: fc.constantFrom('read', 'read', 'write', 'write', 'cas'),
     value: fc.nat({ max: 3 }),
@@ -46,7 +46,7 @@ const draws: fc.Arbitrary<readonly Draw[]> = fc.array(
 const orNull = (value: number): Json => (value === 0 ? null : value);
 
 /** Reads are removed instead of relaxed, and so are failed operations that carry no information. */
-function entriesOf(list: readonly Draw[]): readonly ModelEntry[] {
+function entriesOf(list: readonly OperationContext[]): readonly ModelEntry[] {
   return list.flatMap((draw, at) => {
     const isCas = draw.f === 'cas';
     if (draw.outcome !== 'ok' && !isCas && (draw.f === 'read' || draw.outcome === 'fail'))

@@ -79,7 +79,7 @@ describe('linearizability at scale', () => {
     expect(measured('20 clients on one key', history).verdict).toBe('valid');
   });
 
-  it('returns unknown, not invalid, when the time limit is reached', () => {
+  it('returns unknown, not invalid, when the timeout is reached', () => {
     const history = record({ ...large, operations: 4000, keys: 1, lostOneIn: 20 });
     const { verdict, why } = check(history, 0);
     expect(verdict).toBe('unknown');

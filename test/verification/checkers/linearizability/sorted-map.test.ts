@@ -1,4 +1,4 @@
-// Compares the sorted map with a plain one that is sorted for each answer.
+// Compares the sorted map with a plain one that is sorted for each response.
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';

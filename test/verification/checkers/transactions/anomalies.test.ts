@@ -295,7 +295,7 @@ describe('the verdict is unknown', () => {
     );
   });
 
-  it('if the time limit is reached before an anomaly is found', () => {
+  it('if the timeout is reached before an anomaly is found', () => {
     const isolation = isolationNamed('snapshot-isolation');
     if (isolation === null) throw new Error('unknown isolation level');
     const operations = history('append', ['a x 1, a y 1', 'r x 1, r y']);

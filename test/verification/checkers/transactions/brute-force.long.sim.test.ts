@@ -10,7 +10,7 @@ import { isolationNamed } from '../../../../src/verification/checkers/transactio
 import { checkTransactions } from '../../../../src/verification/checkers/transactions/isolation.ts';
 import type { WriteWord } from '../../../../src/verification/checkers/transactions/steps.ts';
 import { isSerializableByBruteForce, isSnapshotIsolatedByBruteForce } from './brute-force.ts';
-import { type Draw, draws, play } from './sloppy-store.ts';
+import { draws, type OperationContext, play } from './sloppy-store.ts';
 
 const runsOfOrders = 2000;
 /** Trying every order of begin and commit is slow. */
@@ -38,7 +38,10 @@ interface Comparison {
 }
 
 /** Counts the verdicts. */
-function compare(comparison: Comparison, source: fc.Arbitrary<Draw>): Record<string, number> {
+function compare(
+  comparison: Comparison,
+  source: fc.Arbitrary<OperationContext>,
+): Record<string, number> {
   const seen: Record<string, number> = { valid: 0, invalid: 0, unknown: 0 };
   fc.assert(
     fc.property(source, (draw) => {

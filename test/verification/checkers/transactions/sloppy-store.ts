@@ -21,7 +21,7 @@ interface Planned {
   readonly client: number;
 }
 
-export interface Draw {
+export interface OperationContext {
   readonly planned: readonly Planned[];
   /** The order in which the transactions run their steps. */
   readonly turns: readonly number[];
@@ -51,7 +51,7 @@ const knownFates = fates.filter((fate) => !fate.startsWith('unknown'));
 export function draws(options: {
   readonly blindWrites: boolean;
   readonly endsWithReads: boolean;
-}): fc.Arbitrary<Draw> {
+}): fc.Arbitrary<OperationContext> {
   return fc.record({
     planned: fc.array(
       fc.record({
@@ -106,7 +106,7 @@ class SloppyStore {
 }
 
 /** Runs the transactions and returns their history. */
-export function play(draw: Draw, word: WriteWord): Operation[] {
+export function play(draw: OperationContext, word: WriteWord): Operation[] {
   const store = new SloppyStore(word);
   const all = draw.planned.map((planned) => begin(planned, draw.blindWrites));
   let rank = 0;
