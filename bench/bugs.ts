@@ -42,7 +42,7 @@ async function detect(
     const elapsed = () => (performance.now() - startedAt) / 1000;
     let found: string | null = null;
     do {
-      const size = ['--clients', '10', '--rate', '500', '--time', `${seconds}s`];
+      const size = ['--clients', '10', '--rate', '500', '--duration', `${seconds}s`];
       const ran = await cluster.attempt('workload', ...workload.split(' '), ...size);
       const checked = await cluster.attempt('check', '--timeout', '20s');
       const problem = [ran, checked].find(({ exitCode }) => exitCode > 1);

@@ -20,7 +20,7 @@ interface Line {
 
 async function record(cluster: BenchCluster, seconds: number): Promise<readonly Line[]> {
   await cluster.up();
-  const load = ['--clients', '16', '--rate', '6000', '--time', `${seconds}s`];
+  const load = ['--clients', '16', '--rate', '6000', '--duration', `${seconds}s`];
   const { run } = (await cluster.dsys('workload', 'register', ...load)) as { run: string };
   await cluster.dsys('down');
   const text = readFileSync(join(cluster.home, 'lab', 'runs', run, 'history.jsonl'), 'utf8');

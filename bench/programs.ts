@@ -61,7 +61,7 @@ else
     async run({ seconds, nodes }, { cleanup }): Promise<Outcome> {
       const home = mkdtempSync(join(tmpdir(), 'dsys-programs-'));
       cleanup(() => rm(home, { recursive: true, force: true }));
-      const size = `--time ${seconds}s --nodes ${nodes}`;
+      const size = `--duration ${seconds}s --nodes ${nodes}`;
       const messagesPerSecond = Math.round(test(home, size).messages / seconds);
       const { directory } = test(home, `${size} --latency ${latencyMs}ms`);
       const errors = parseEvents(readFileSync(join(directory, 'timeline.jsonl'), 'utf8'))

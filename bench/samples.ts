@@ -34,7 +34,7 @@ const wrong = [
   { bug: 'send-once', command: broadcast, words: 'broadcast --faults split' },
   { bug: 'lost-update', command: counter, words: 'g-counter --latency 5ms' },
   { bug: 'stale-cache', command: raft, words: 'lin-kv --faults split' },
-  { bug: 'split-brain', command: raft, words: 'lin-kv --faults split --time 20s' },
+  { bug: 'split-brain', command: raft, words: 'lin-kv --faults split --duration 20s' },
 ];
 
 const secondsMax = 30;
@@ -79,7 +79,7 @@ await runProgram({
       for (let round = 0; round < rounds; round++) {
         const words = `${workloads[round % workloads.length]} --faults all --seed ${seed}/${round}`;
         const { verdict, why } = await test(
-          `${words} --nodes ${nodes} --time ${seconds}s`,
+          `${words} --nodes ${nodes} --duration ${seconds}s`,
           command,
         );
         say(`${name}, ${words}: ${verdict}`);

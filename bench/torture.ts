@@ -61,7 +61,7 @@ await runProgram({
     const rounds: Round[] = [];
     for (const workload of workloadNames) {
       const time = workload === 'lock' ? each + lockSecondsMore : each;
-      const size = ['--clients', `${clients}`, '--rate', `${rate}`, '--time', `${time}s`];
+      const size = ['--clients', `${clients}`, '--rate', `${rate}`, '--duration', `${time}s`];
       const how = ['--faults', 'all', '--seed', `${seed}/${workload}`];
       const report = (await cluster.dsys('workload', workload, ...size, ...how)) as Report;
       const check = await checkRun(cluster);

@@ -4,7 +4,7 @@ import { exactDuration } from '../src/foundation/home/settings.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { advanceTime } from '../src/lab/cluster/faults/advance.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Advance extends DsysCommand<typeof Advance> {
@@ -20,7 +20,7 @@ export default class Advance extends DsysCommand<typeof Advance> {
   };
   static override flags = {
     ...clusterFlag,
-    timeout: durationFlag({ description: 'how long to wait for what expires (default 10s)' }),
+    timeout: timeFlag({ description: 'how long to wait for what expires (default 10s)' }),
   };
   static override examples = ['<%= config.bin %> advance 1h'];
 

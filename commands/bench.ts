@@ -1,11 +1,12 @@
 // `dsys bench`: measures throughput and latency under load from one process.
 
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
-import { exitCodes } from '../src/foundation/errors.ts';
+import { DsysError, exitCodes } from '../src/foundation/errors.ts';
+import { parseDuration } from '../src/foundation/home/settings.ts';
 import { openStore } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, consistencyFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Output, Shown } from '../src/ui/cli/output.ts';
 import { benchLines, levelsChart, levelsLines } from '../src/ui/terminal/bench-view.ts';
@@ -22,7 +23,11 @@ export default class Bench extends DsysCommand<typeof Bench> {
     clients: numberFlag({ description: 'operations in flight', min: 1, max: 100_000 })({
       default: 64,
     }),
-    seconds: numberFlag({ description: 'duration', min: 1, max: 3600 })({ default: 10 }),
+    duration: timeFlag({
+      description: 'how long it runs (default 10s)',
+      aliases: ['seconds'],
+      parse: async (text) => durationOf(text),
+    }),
     consistency: consistencyFlag(),
     'value-bytes': numberFlag({ description: 'bytes per value', min: 0, max: 1 << 20 })({
       default: 100,
@@ -38,13 +43,14 @@ export default class Bench extends DsysCommand<typeof Bench> {
     svg: Flags.string({ description: 'with --levels: also draw a chart', helpValue: 'FILE' }),
   };
   static override examples = [
-    '<%= config.bin %> bench --seconds 5',
+    '<%= config.bin %> bench --duration 5s',
     '<%= config.bin %> bench --levels --svg levels.svg',
   ];
 
   async execute({ flags, output }: Input<typeof Bench>): Promise<Shown> {
-    if (flags.levels) return benchLevels(flags, output);
-    const { op, clients, seconds, consistency, keys, seed } = flags;
+    const seconds = (flags.duration ?? 10_000) / 1000;
+    if (flags.levels) return benchLevels({ ...flags, seconds }, output);
+    const { op, clients, consistency, keys, seed } = flags;
     const plan = {
       op,
       clients,
@@ -65,6 +71,13 @@ export default class Bench extends DsysCommand<typeof Bench> {
     const shown = { json: { ...plan, ...result }, text, names: [], exitCode };
     return failure === null ? shown : { ...shown, failure };
   }
+}
+
+function durationOf(text: string): number {
+  const ms = parseDuration(text);
+  if (ms >= 1000 && ms <= 3_600_000) return ms;
+  const message = `a benchmark cannot last ${text}`;
+  throw new DsysError({ code: 'usage', message, hint: 'use a time from 1s to 1h' });
 }
 
 /** More would only measure this process. */

@@ -7,7 +7,7 @@ import { parseExactJson } from '../src/foundation/input/exact-json.ts';
 import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
 import { invalidHistory, recordedTimeline, violationOf } from '../src/lab/runs/run-timeline.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type Shown, verdictCodes } from '../src/ui/cli/output.ts';
 import { writePage } from '../src/ui/cli/viewer.ts';
 import { verdictText } from '../src/ui/terminal/text.ts';
@@ -55,7 +55,7 @@ export default class Check extends DsysCommand<typeof Check> {
       description: 'write a report that a browser can open offline',
       helpValue: 'FILE',
     }),
-    timeout: durationFlag({ description: 'time limit (default 60s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 60s)' }),
     memory: Flags.string({ description: 'memory limit (default 400MB)', helpValue: 'SIZE' }),
   };
   static override examples = [

@@ -1,7 +1,7 @@
 // `dsys clients refuse|reset|ignore|slow|lose|readonly NODE…`: faults between clients and a node or the Redis
 // gateway, as an application sees them.
 
-import { clientWays, lossesMax } from '../src/database/faults/fault.ts';
+import { clientWays } from '../src/database/faults/fault.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
@@ -14,12 +14,7 @@ const ruleFlags = {
     description:
       'lose: only put, get, del, incr, transaction, or a Redis command (default: writes)',
   }),
-  times: numberFlag({
-    description: 'lose: only N operations (default 1 with --key, --operation or --before)',
-    min: 1,
-    max: lossesMax,
-  })(),
-  before: Flags.boolean({ description: 'lose: the request instead of the answer' }),
+  before: Flags.boolean({ description: 'lose: the request instead of the response' }),
 };
 
 function usage(message: string): DsysError {
@@ -38,7 +33,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
       options: [...clientWays],
       description:
         'refuse connections, reset them when a request comes, ignore requests, see them late (slow), ' +
-        'execute them and lose the answers, or refuse writes as Redis does after a failover (readonly)',
+        'execute them and lose the responses, or refuse writes as Redis does after a failover (readonly)',
     }),
     node: Args.string({
       name: 'NODE',
@@ -49,18 +44,20 @@ export default class Clients extends DsysCommand<typeof Clients> {
   };
   static override flags = {
     ...faultFlags,
-    first: numberFlag({
-      description: 'only the first N requests; for reset, ignore and slow',
+    times: numberFlag({
+      description:
+        'only the next N requests; for reset, ignore, slow and lose (default: all, but 1 with ' +
+        '--key, --operation or --before)',
       min: 1,
       max: 1_000_000,
-    })(),
+    })({ aliases: ['first'] }),
     after: Flags.boolean({ description: 'reset redis: after the command has taken effect' }),
     ...ruleFlags,
   };
   static override examples = [
     '<%= config.bin %> clients refuse node1',
-    '<%= config.bin %> clients reset leader --first 3',
-    '<%= config.bin %> clients slow all 200ms --for 10s',
+    '<%= config.bin %> clients reset leader --times 3',
+    '<%= config.bin %> clients slow all 200ms --duration 10s',
     "<%= config.bin %> clients lose --key 'order:*' --times 1",
     '<%= config.bin %> clients readonly redis',
   ];
@@ -72,18 +69,19 @@ export default class Clients extends DsysCommand<typeof Clients> {
     const { words, delayMs } = withDelay([args.node ?? []].flat());
     const how = clientWays.find((each) => each === args.how) ?? 'refuse';
     const wanted = { ...flags, how, delayMs };
-    const rule = (['key', 'operation', 'times', 'before'] as const).find(
+    const ofLose = (['key', 'operation', 'before'] as const).find(
       (name) => flags[name] !== undefined,
     );
+    const isRule = how === 'lose' && (ofLose ?? flags.times) !== undefined;
     checkClientFault(wanted);
-    if (rule && how !== 'lose') throw usage(`--${rule} can only be used with lose`);
-    if (!rule && words.length === 0) throw usage('NODE is missing');
+    if (ofLose && how !== 'lose') throw usage(`--${ofLose} can only be used with lose`);
+    if (!isRule && words.length === 0) throw usage('NODE is missing');
     return runFault({
       flags,
       words: words.length === 0 ? [] : [words.join(',')],
       acceptsGateway: true,
       effects: ({ sets }, cluster) =>
-        rule ? [lossRule(cluster, sets.flat(), flags)] : clientFaults(sets.flat(), wanted),
+        isRule ? [lossRule(cluster, sets.flat(), flags)] : clientFaults(sets.flat(), wanted),
     });
   }
 }

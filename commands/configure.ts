@@ -3,7 +3,7 @@
 import { ranges } from '../src/foundation/home/settings.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -16,14 +16,14 @@ export default class Configure extends DsysCommand<typeof Configure> {
   static override flags = {
     ...clusterFlag,
     replication: numberFlag({ description: 'copies of each partition', ...ranges.replication })(),
-    'dead-node-timeout': durationFlag({
+    'dead-node-timeout': timeFlag({
       description: 'treat a node as lost after this long',
     }),
     wait: Flags.option({ options: ['ready', 'none'] as const })({
       default: 'ready' as const,
       description: 'ready: return once every copy is in place',
     }),
-    timeout: durationFlag({ description: 'time limit (default 2m)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
   static override examples = [
     '<%= config.bin %> configure',

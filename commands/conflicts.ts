@@ -3,7 +3,7 @@
 import type { Conflict, ConflictingWrite } from '../src/database/client/api.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { jsonValue, operate } from '../src/ui/cli/data.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
@@ -16,7 +16,7 @@ export default class Conflicts extends DsysCommand<typeof Conflicts> {
   };
   static override flags = {
     ...clusterFlag,
-    timeout: durationFlag({ description: 'time limit (default 1s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 1s)' }),
   };
   static override examples = ['<%= config.bin %> conflicts', '<%= config.bin %> conflicts cart'];
 

@@ -21,7 +21,7 @@ export default class Corrupt extends DsysCommand<typeof Corrupt> {
   };
   static override examples = [
     '<%= config.bin %> corrupt leader',
-    '<%= config.bin %> corrupt node2 --how equivocate --for 10s',
+    '<%= config.bin %> corrupt node2 --how equivocate --duration 10s',
   ];
 
   async execute({ args, flags, output }: Input<typeof Corrupt>): Promise<Shown> {

@@ -4,7 +4,7 @@ import { advice, dsys } from '../src/foundation/errors.ts';
 import { runnable } from '../src/foundation/invocation.ts';
 import type { DemoStep } from '../src/lab/cluster/lifecycle/demo.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { durationFlag } from '../src/ui/cli/flags.ts';
+import { timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
@@ -14,7 +14,7 @@ export default class Demo extends DsysCommand<typeof Demo> {
   static override summary = 'show a cluster surviving the loss of its leader';
   static override group = 'more';
   static override flags = {
-    timeout: durationFlag({ description: 'limit for the start (default 30s)' }),
+    timeout: timeFlag({ description: 'limit for the start (default 30s)' }),
   };
   static override examples = ['<%= config.bin %> demo'];
 

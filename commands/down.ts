@@ -1,7 +1,7 @@
 // `dsys down [NODE…]`: stops nodes and keeps their data.
 
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 10_000;
@@ -14,7 +14,7 @@ export default class Down extends DsysCommand<typeof Down> {
   };
   static override flags = {
     ...clusterFlag,
-    timeout: durationFlag({ description: 'time limit (default 10s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
   };
   static override examples = ['<%= config.bin %> down'];
 

@@ -4,7 +4,7 @@
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { hold } from '../src/ui/cli/hold-lock.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
@@ -27,8 +27,8 @@ export default class Elect extends DsysCommand<typeof Elect> {
       description: 'stand for election with this value; without it, show the winners',
       helpValue: 'VALUE',
     }),
-    ttl: durationFlag({ description: 'resign if this process stops answering (default 10s)' }),
-    timeout: durationFlag({ description: 'how long to wait (default: no limit)' }),
+    ttl: timeFlag({ description: 'resign if this process stops answering (default 10s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default: no limit)' }),
   };
   static override examples = ['<%= config.bin %> elect scheduler --candidate "$(hostname)"'];
 

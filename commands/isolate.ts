@@ -15,7 +15,7 @@ export default class Isolate extends DsysCommand<typeof Isolate> {
       description: 'break the connections, so that nodes notice at once',
     }),
   };
-  static override examples = ['<%= config.bin %> isolate leader --for 10s'];
+  static override examples = ['<%= config.bin %> isolate leader --duration 10s'];
 
   async execute({ args, flags }: Input<typeof Isolate>): Promise<Shown> {
     return runFault({

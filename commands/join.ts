@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -26,7 +26,7 @@ export default class Join extends DsysCommand<typeof Join> {
       default: 'ready' as const,
       description: 'ready: return once the node has all its replicas',
     }),
-    timeout: durationFlag({ description: 'time limit (default 2m)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
   static override examples = [
     '<%= config.bin %> join',

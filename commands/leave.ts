@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -20,7 +20,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
     force: Flags.boolean({
       description: 'even if it is down, or too few copies remain; keeps its directory',
     }),
-    timeout: durationFlag({ description: 'time limit (default 2m)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
   static override examples = ['<%= config.bin %> leave node4'];
 

@@ -1,7 +1,7 @@
 // `dsys lock NAME [-- COMMAND…]`: runs a command that no other holder of the lock runs at the same time.
 
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { hold } from '../src/ui/cli/hold-lock.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
@@ -23,10 +23,10 @@ export default class Lock extends DsysCommand<typeof Lock> {
   };
   static override flags = {
     ...clusterFlag,
-    ttl: durationFlag({
+    ttl: timeFlag({
       description: 'free the lock if this process stops answering for this long (default 10s)',
     }),
-    timeout: durationFlag({ description: 'how long to wait for the lock (default: no limit)' }),
+    timeout: timeFlag({ description: 'how long to wait for the lock (default: no limit)' }),
   };
   static override examples = ['<%= config.bin %> lock backup --timeout 10s -- ./backup.sh'];
 

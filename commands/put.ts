@@ -4,13 +4,7 @@ import type { VersionVector } from '../src/core/model/ids.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { readValue, shownWrite } from '../src/ui/cli/data.ts';
-import {
-  dataFlags,
-  durationFlag,
-  fenceFlag,
-  ifVersionFlag,
-  keyArgument,
-} from '../src/ui/cli/flags.ts';
+import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
@@ -24,7 +18,7 @@ export default class Put extends DsysCommand<typeof Put> {
     ...dataFlags,
     ...ifVersionFlag,
     ...fenceFlag,
-    ttl: durationFlag({ description: 'delete the value after this time' }),
+    ttl: timeFlag({ description: 'delete the value after this time' }),
     context: Flags.custom<VersionVector>({
       parse: async (text) => parseContext(text),
       description: 'replace exactly what a read with this context returned',

@@ -10,7 +10,7 @@ import {
   runFault,
   withShare,
 } from '../src/ui/cli/fault.ts';
-import { durationFlag } from '../src/ui/cli/flags.ts';
+import { timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 const windowMsDefault = 50;
@@ -22,7 +22,7 @@ export default class Reorder extends DsysCommand<typeof Reorder> {
   static override flags = {
     ...faultFlags,
     ...oneWayFlag,
-    window: durationFlag({ description: 'how late they may arrive (default 50ms)' }),
+    window: timeFlag({ description: 'how late they may arrive (default 50ms)' }),
   };
   static override examples = ['<%= config.bin %> reorder all 20%'];
 

@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -17,7 +17,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
   };
   static override flags = {
     ...clusterFlag,
-    timeout: durationFlag({ description: 'time limit (default 2m)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
   static override examples = ['<%= config.bin %> replace node2'];
 

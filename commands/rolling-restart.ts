@@ -3,7 +3,7 @@
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { askYes, canAsk } from '../src/ui/terminal/prompts.ts';
@@ -25,7 +25,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
       description: 'wait for the cluster to be healthy before each node instead of failing',
     }),
     yes: Flags.boolean({ char: 'y', description: 'do not ask before continuing' }),
-    timeout: durationFlag({ description: 'limit for each node (default 1m)' }),
+    timeout: timeFlag({ description: 'limit for each node (default 1m)' }),
   };
   static override examples = ['<%= config.bin %> rolling-restart --canary 1'];
 

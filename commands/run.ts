@@ -9,7 +9,7 @@ import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
 import { clientAddress, describeServers } from '../src/lab/servers/server-program.ts';
 import { runServers } from '../src/lab/servers/servers.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { nothing, type Shown } from '../src/ui/cli/output.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
@@ -47,7 +47,7 @@ export default class Run extends DsysCommand<typeof Run> {
       helpValue: "'GET /PATH'",
     }),
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
-    timeout: durationFlag({ description: 'time limit for the start (default 30s)' }),
+    timeout: timeFlag({ description: 'how long to wait for the start (default 30s)' }),
   };
   static override examples = [
     '<%= config.bin %> run -- ./server --port {port} --peers {peers}',

@@ -14,10 +14,15 @@ import {
 } from '../src/simulation/cluster/run-totals.ts';
 import { planOf, simulateScript } from '../src/simulation/cluster/simulated-system.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag } from '../src/ui/cli/flags.ts';
+import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { type Explained, explainFailures } from '../src/ui/cli/simulation/explain.ts';
-import { generatorOf, requestOf, type SimRequest } from '../src/ui/cli/simulation/request.ts';
+import {
+  generatorOf,
+  parseSimulatedTime,
+  requestOf,
+  type SimRequest,
+} from '../src/ui/cli/simulation/request.ts';
 import { runPlan, runSeeds, serveWorker } from '../src/ui/cli/simulation/run.ts';
 import { type GivenScript, readScript, shownScript } from '../src/ui/cli/simulation/script.ts';
 import {
@@ -43,10 +48,14 @@ export default class Sim extends DsysCommand<typeof Sim> {
     seed: Flags.string({ description: 'first seed (default: a random one, which is printed)' }),
     seeds: numberFlag({ description: 'number of seeds (default 1)', min: 1, max: 1_000_000 })(),
     nodes: numberFlag({ description: 'nodes per cluster (default 3 or 5)', ...nodesRange })(),
-    ticks: numberFlag({
-      description: 'duration of the faults in ticks of 10 ms (default 3000)',
-      ...ticksRange,
-    })(),
+    duration: timeFlag({
+      description: 'how long the faults last, in simulated time (default 30s)',
+      parse: async (text) => parseSimulatedTime(text),
+    }),
+    ticks: numberFlag({ description: 'earlier form of --duration, in ticks', ...ticksRange })({
+      hidden: true,
+      exclusive: ['duration'],
+    }),
     members: Flags.option({ options: memberModes })({
       description: 'fixed: no node joins, leaves or is replaced',
       default: 'drawn' as const,

@@ -10,7 +10,7 @@ import {
   runFault,
   withDelay,
 } from '../src/ui/cli/fault.ts';
-import { durationFlag } from '../src/ui/cli/flags.ts';
+import { timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Slow extends DsysCommand<typeof Slow> {
@@ -20,11 +20,11 @@ export default class Slow extends DsysCommand<typeof Slow> {
   static override flags = {
     ...faultFlags,
     ...oneWayFlag,
-    jitter: durationFlag({ description: 'additional random delay of up to this time' }),
+    jitter: timeFlag({ description: 'additional random delay of up to this time' }),
   };
   static override examples = [
     '<%= config.bin %> slow node1 100ms',
-    '<%= config.bin %> slow node1 node3 2s --one-way --for 10s',
+    '<%= config.bin %> slow node1 node3 2s --one-way --duration 10s',
   ];
 
   async execute({ args, flags }: Input<typeof Slow>): Promise<Shown> {

@@ -5,7 +5,7 @@ import { runnable } from '../src/foundation/invocation.ts';
 import { openStore } from '../src/lab/cluster/cluster.ts';
 import type { Snapshot } from '../src/lab/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Output, Shown } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
@@ -38,7 +38,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
   static override flags = {
     ...clusterFlag,
     yes: Flags.boolean({ char: 'y', description: 'restore: replace a cluster without asking' }),
-    timeout: durationFlag({ description: 'restore: time limit of the start (default 30s)' }),
+    timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
   static override examples = [
     '<%= config.bin %> snapshot save prepared',

@@ -44,7 +44,7 @@ export default class Split extends DsysCommand<typeof Split> {
   };
   static override examples = [
     '<%= config.bin %> split node1',
-    '<%= config.bin %> split node1,node2 node3 --for 10s',
+    '<%= config.bin %> split node1,node2 node3 --duration 10s',
     '<%= config.bin %> split leader --one-way',
     '<%= config.bin %> split bridge',
   ];

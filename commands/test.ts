@@ -15,7 +15,7 @@ import {
   topologies,
 } from '../src/lab/maelstrom/workloads.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import {
   clientsOf,
   clientsRange,
@@ -68,7 +68,7 @@ export default class Test extends DsysCommand<typeof Test> {
       description: 'write a first program, or a complete Raft, into this directory',
     }),
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
-    time: durationFlag({ description: 'duration (default 10s)' }),
+    duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
     rate: Flags.custom<number>({
       description: 'operations per second (default 100)',
       helpValue: 'N',
@@ -104,9 +104,11 @@ export default class Test extends DsysCommand<typeof Test> {
       options: isolations.map(({ name }) => name),
       default: 'strict-serializable',
     }),
-    timeout: durationFlag({ description: 'limit for a request (default: 1s plus 10 latencies)' }),
-    'start-timeout': durationFlag({ description: 'limit for the answer to init (default 10s)' }),
-    settle: durationFlag({ description: 'limit for the nodes to agree at the end (default 10s)' }),
+    timeout: timeFlag({ description: 'timeout of a request (default: 1s plus 10 latencies)' }),
+    'start-timeout': timeFlag({ description: 'timeout of the response to init (default 10s)' }),
+    settle: timeFlag({
+      description: 'how long the nodes may take to agree at the end (default 10s)',
+    }),
     seed: Flags.string({ description: 'seed for operations, faults and delays' }),
     simulate: Flags.boolean({
       description: 'run JavaScript or TypeScript in simulated time, where a seed repeats exactly',
@@ -131,7 +133,7 @@ export default class Test extends DsysCommand<typeof Test> {
   ];
 
   override run(): Promise<void> {
-    this.argv = withPlainFlags(this.argv, Object.keys(Test.flags));
+    this.argv = withPlainFlags(this.argv, [...Object.keys(Test.flags), 'time']);
     return super.run();
   }
 
@@ -219,9 +221,9 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   const defaults = isMaelstrom ? maelstromDefaults : own;
   const { topology, concurrency, rate = defaults.rate, 'consistency-models': models } = flags;
   const nodes = flags['node-count'] ?? flags.nodes;
-  const timeMs = flags.time ?? flags['time-limit'] ?? defaults.timeMs;
+  const timeMs = flags.duration ?? flags['time-limit'] ?? defaults.timeMs;
   if ((rate * timeMs) / 1000 > operationsMax)
-    throw usage('a test has at most a million operations', 'lower --rate or --time');
+    throw usage('a test has at most a million operations', 'lower --rate or --duration');
   return {
     ...{ ...target, nodes, rate, topology, timeMs },
     isolation: models === undefined ? flags.isolation : isolationOf(models),

@@ -9,7 +9,7 @@ import { withConnection } from '../src/lab/cluster/connection.ts';
 import type { ScriptRead, TxnStep } from '../src/lab/cluster/data/txn.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { isFed, jsonValue, readStandardInput } from '../src/ui/cli/data.ts';
-import { clusterFlag, durationFlag, fenceFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { asDsysError } from '../src/ui/terminal/error-text.ts';
 import { printable } from '../src/ui/terminal/text.ts';
@@ -34,7 +34,7 @@ export default class Txn extends DsysCommand<typeof Txn> {
     get: Flags.string({ multiple: true, description: 'read this key', helpValue: 'KEY' }),
     put: pairs('write this value'),
     del: Flags.string({ multiple: true, description: 'delete this key', helpValue: 'KEY' }),
-    timeout: durationFlag({ description: 'time limit for all attempts (default 5s)' }),
+    timeout: timeFlag({ description: 'timeout for all attempts together (default 5s)' }),
   };
   static override examples = [
     '<%= config.bin %> txn --check stock=5 --put stock=4 --put order:1=Alice',

@@ -16,7 +16,7 @@ import type { UpResult } from '../src/lab/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/lab/cluster/lifecycle/up-plan.ts';
 import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { shownStatus } from '../src/ui/cli/status.ts';
@@ -46,7 +46,7 @@ export default class Up extends DsysCommand<typeof Up> {
       description: 'zones to assign to the nodes in turn',
       helpValue: 'a,b,c',
     })(),
-    'dead-node-timeout': durationFlag({
+    'dead-node-timeout': timeFlag({
       description: 'treat a node as lost after this long (default 10m)',
     }),
     partitions: numberFlag({
@@ -76,7 +76,7 @@ export default class Up extends DsysCommand<typeof Up> {
       default: 'ready' as const,
       description: 'return once the cluster has reached this state',
     }),
-    timeout: durationFlag({ description: 'time limit (default 30s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 30s)' }),
     foreground: Flags.boolean({ description: 'stay in the foreground; Ctrl-C stops the cluster' }),
     'dry-run': Flags.boolean({ description: 'show what would be done without doing it' }),
     seed: Flags.string({ description: 'seed for the randomness of the nodes' }),

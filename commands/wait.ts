@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, durationFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
@@ -17,7 +17,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
       required: true,
       description: 'leader: every partition has one; converged: all replicas are equal',
     }),
-    timeout: durationFlag({ description: 'time limit (default 10s)' }),
+    timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
   };
   static override examples = [
     '<%= config.bin %> wait --for leader',

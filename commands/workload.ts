@@ -7,7 +7,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import type { NamedPlan, WorkloadResult } from '../src/lab/runs/workload.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, consistencyFlag, durationFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
@@ -35,7 +35,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
       default: 200,
     }),
     clients: numberFlag({ description: 'number of clients', min: 1, max: 1000 })({ default: 8 }),
-    time: durationFlag({ description: 'duration (default 10s)' }),
+    duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
     consistency: consistencyFlag(),
     faults: Flags.string({
       description: `random faults: all, or some of ${randomFaultKinds.join(',')}`,
@@ -53,7 +53,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
       workload: workloadNames.find((name) => name === args.workload) ?? 'register',
       rate: flags.rate,
       clients: flags.clients,
-      timeMs: flags.time ?? timeMsDefault,
+      timeMs: flags.duration ?? timeMsDefault,
       consistency: flags.consistency,
       faults: parseFaultKinds(flags.faults),
       seed: flags.seed ?? String(freshSeed()),

@@ -34,7 +34,7 @@ const inside = [
 ] as const;
 const uncounted = [
   'counting requests, because its proxy sees only bytes',
-  'use --for instead of --first',
+  'use --duration instead of --times',
 ] as const;
 
 const missing = {

@@ -6,12 +6,15 @@ import { parseDuration } from '../../foundation/home/settings.ts';
 import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
 import { linksOf, type SelectedNodes } from '../../lab/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from './command.ts';
-import { clusterFlag, durationFlag } from './flags.ts';
+import { clusterFlag, timeFlag } from './flags.ts';
 import type { Shown } from './output.ts';
 
 export const faultFlags = {
   ...clusterFlag,
-  for: durationFlag({ description: 'end the fault after this time (default: dsys heal)' }),
+  duration: timeFlag({
+    description: 'how long the fault lasts (default: until dsys heal)',
+    aliases: ['for'],
+  }),
   seed: Flags.string({ description: 'seed for random targets' }),
 };
 
@@ -42,7 +45,7 @@ export const linkArgument = Args.string({
 export interface FaultInput {
   readonly flags: {
     readonly name: string | undefined;
-    readonly for: number | undefined;
+    readonly duration: number | undefined;
     readonly seed: string | undefined;
   };
   /** Each word is resolved to nodes. */
@@ -73,7 +76,7 @@ export async function runFault({
     throw amount === undefined ? cause : withAmount(cause, words, amount);
   });
   const wanted = effects(drawn, cluster);
-  const result = await startFaults(cluster, wanted, flags.for ?? null);
+  const result = await startFaults(cluster, wanted, flags.duration ?? null);
   const { faultReport } = await import('../../lab/cluster/faults/faults.ts');
   const { faultLine } = await import('../terminal/status-view.ts');
   const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');

@@ -18,7 +18,11 @@ export const quietFlag = (description: string) => ({
   quiet: Flags.boolean({ char: 'q', description, helpGroup: 'GLOBAL' }),
 });
 
-export const durationFlag = Flags.custom<number>({
+/**
+ * A flag whose value is a time, such as `250ms`. How long something lasts is `--duration` in every command,
+ * and how long a command waits is `--timeout`. Earlier names are `aliases`, which the help does not show.
+ */
+export const timeFlag = Flags.custom<number>({
   parse: async (text) => parseDuration(text),
   helpValue: 'TIME',
 });
@@ -73,7 +77,7 @@ export const dataFlags = {
   ...clusterFlag,
   consistency: consistencyFlag(),
   via: Flags.string({ description: 'send the request to this node', helpValue: 'NODE' }),
-  timeout: durationFlag({ description: 'time limit (default: 1s for reads, 2s for writes)' }),
+  timeout: timeFlag({ description: 'how long to wait (default: 1s for reads, 2s for writes)' }),
 };
 
 export const keyArgument = Args.string({

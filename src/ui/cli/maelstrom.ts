@@ -12,7 +12,7 @@ import {
   isolations,
 } from '../../verification/checkers/transactions/anomalies.ts';
 import { Flags, type Interfaces } from './command.ts';
-import { durationFlag, numberFlag } from './flags.ts';
+import { numberFlag, timeFlag } from './flags.ts';
 
 export const nodesRange = { min: 1, max: 25 } as const;
 export const clientsRange = { min: 1, max: 1000 } as const;
@@ -30,7 +30,7 @@ export const maelstromFlags = {
     exclusive: ['nodes'],
     helpGroup,
   }),
-  'time-limit': durationFlag({ description: 'as --time', exclusive: ['time'], helpGroup }),
+  'time-limit': timeFlag({ description: 'as --duration', exclusive: ['duration'], helpGroup }),
   concurrency: Flags.string({
     description: 'number of clients; 2n is two for each node',
     exclusive: ['clients'],
@@ -43,7 +43,7 @@ export const maelstromFlags = {
     helpValue: 'KINDS',
     helpGroup,
   }),
-  'nemesis-interval': durationFlag({
+  'nemesis-interval': timeFlag({
     description: 'mean time between the start and the end of faults (default 10s)',
     helpGroup,
   }),

@@ -10,7 +10,7 @@ import type {
 import type { SignalName } from '../../lab/cluster/processes/node-process.ts';
 import { removedLine } from '../terminal/status-view.ts';
 import { DsysCommand, type Input } from './command.ts';
-import { durationFlag, targetArgument, targetFlags } from './flags.ts';
+import { targetArgument, targetFlags, timeFlag } from './flags.ts';
 import type { Output, Shown } from './output.ts';
 
 export interface ActionFlags {
@@ -33,7 +33,7 @@ export abstract class NodeCommand extends DsysCommand<typeof NodeCommand> {
 
 export const waitingFlags = {
   ...targetFlags,
-  timeout: durationFlag({ description: 'time limit (default 10s)' }),
+  timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
 };
 
 const defaultTimeoutMs = 10_000;

@@ -18,6 +18,8 @@ export interface Field {
   readonly hidden?: boolean;
   readonly allowNo?: boolean;
   readonly options?: readonly string[];
+  /** Earlier names, which still work. */
+  readonly aliases?: readonly string[];
 }
 
 export interface Endpoint {
@@ -101,9 +103,13 @@ export function commandLineOf({ verb, fields }: Endpoint, given: unknown = {}): 
     names.length === 0 ? `${verb} has no fields` : `the fields of ${verb} are: ${names.join(', ')}`;
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw usage('the request must be a JSON object', listed);
-  const found = new Map(Object.entries(given).filter(([, each]) => each !== null));
-  for (const name of found.keys())
+  const found = new Map<string, unknown>();
+  for (const [word, each] of Object.entries(given).filter(([, each]) => each !== null)) {
+    const name = fields.find(({ aliases }) => aliases?.includes(word))?.name ?? word;
     if (!names.includes(name)) throw unknown(`${verb} has no field`, name, names, listed);
+    if (found.has(name)) throw usage(`the field ${name} is given under two names`, listed);
+    found.set(name, each);
+  }
   const missing = fields.find(
     ({ name, required }) => required && [found.get(name) ?? []].flat().length === 0,
   );

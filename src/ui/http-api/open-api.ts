@@ -94,7 +94,7 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     type: 'object',
     additionalProperties: false,
     required: fields.filter(({ required }) => required).map(({ name }) => name),
-    properties: Object.fromEntries(fields.map((field) => [field.name, bodySchemaOf(field)])),
+    properties: Object.fromEntries(fields.flatMap(propertiesOf)),
   };
   const requestBody = {
     required: schema.required.length > 0,
@@ -110,6 +110,14 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     post: { operationId: verb, summary, requestBody, responses },
     ...(isRead && { get: { operationId: `${verb}-by-query`, summary, parameters, responses } }),
   };
+}
+
+/** Earlier names are listed too, because the schema allows no other properties. */
+function propertiesOf(field: Field): readonly (readonly [name: string, schema: object])[] {
+  const { name, aliases = [] } = field;
+  const schema = bodySchemaOf(field);
+  const earlier = { ...schema, deprecated: true, description: `earlier name of ${name}` };
+  return [[name, schema], ...aliases.map((alias) => [alias, earlier] as const)];
 }
 
 /** In a query, everything is text, and a list repeats the name. */

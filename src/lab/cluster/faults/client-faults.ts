@@ -20,24 +20,23 @@ import { gatewayName } from '../processes/sidecar.ts';
 interface RandomFaultKind {
   readonly how: ClientFault['how'];
   readonly delayMs: number;
-  readonly first?: number | undefined;
+  readonly times?: number | undefined;
   readonly after?: boolean | undefined;
 }
 
-/** Why `first` does not work with these. */
+/** Why `times` does not work with these. */
 const uncounted: Partial<Record<RandomFaultKind['how'], string>> = {
   refuse: 'no request arrives that could be counted',
-  lose: 'it affects answers, not requests',
   readonly: 'it lasts until a client connects again',
 };
 
-export function checkClientFault({ how, first, after }: RandomFaultKind): void {
+export function checkClientFault({ how, times, after }: RandomFaultKind): void {
   if (!clientWays.includes(how))
     throw usage(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
-  if (first !== undefined && uncounted[how])
+  if (times !== undefined && uncounted[how])
     throw usage(
-      `--first cannot be used with ${how}: ${uncounted[how]}`,
-      'use reset, ignore or slow',
+      `--times cannot be used with ${how}: ${uncounted[how]}`,
+      'use reset, ignore, slow or lose',
     );
   if (after && how !== 'reset')
     throw usage(`--after cannot be used with ${how}`, 'use it with reset');
@@ -45,7 +44,7 @@ export function checkClientFault({ how, first, after }: RandomFaultKind): void {
 
 export function clientFaults(nodes: readonly NodeId[], wanted: RandomFaultKind): LiveEffect[] {
   checkClientFault(wanted);
-  const { how, first = null, after } = wanted;
+  const { how, times: first = null, after } = wanted;
   if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
     throw usage(`${after ? '--after' : how} works only for Redis clients`, 'use redis as the node');
   const delayMs = how === 'slow' ? wanted.delayMs : 0;
@@ -76,7 +75,7 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
     throw usage('the key must be a pattern', "use one such as 'order:*'");
   if (!Number.isInteger(times) || times < 1 || times > lossesMax)
     throw usage(
-      `an answer cannot be lost ${times} times`,
+      `a response cannot be lost ${times} times`,
       `use a whole number from 1 to ${lossesMax}`,
     );
   // etcd has no increment: the library reads and puts.

@@ -187,8 +187,8 @@ export class SimulatedTestRun implements ProgramHost {
     const message = `in seed ${this.#plan.seed}, the nodes have sent more than ${sent}; ${most}`;
     const cause = /^error$|_ok$/.test(type)
       ? 'do not respond to a response'
-      : 'do not pass on what a node has seen before, or lower --time or --rate';
-    const hint = `${cause}; to see the messages, run it without --simulate and with --time 1s --ui`;
+      : 'do not pass on what a node has seen before, or lower --duration or --rate';
+    const hint = `${cause}; to see the messages, run it without --simulate and with --duration 1s --ui`;
     this.#refused.abort(new DsysError({ code: 'program-failed', message, hint }));
     return false;
   }

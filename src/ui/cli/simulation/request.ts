@@ -1,19 +1,23 @@
 // Parses the flags of `dsys sim`.
 
 import { isPbftSize } from '../../../core/model/configuration.ts';
+import { limits } from '../../../core/model/limits.ts';
 import { DsysError } from '../../../foundation/errors.ts';
+import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
 import { freshSeed } from '../../../lab/cluster/faults/target.ts';
 import { defaultWorkerCount } from '../../../lab/cluster/processes/workers.ts';
 import type {
   GeneratorOptions,
   MemberMode,
 } from '../../../simulation/cluster/plans/generate-plan.ts';
-import { isSeed } from '../../../simulation/cluster/plans/plan-file.ts';
+import { isSeed, ticksRange } from '../../../simulation/cluster/plans/plan-file.ts';
 
 export interface SimFlags {
   readonly seed?: string | undefined;
   readonly seeds?: number | undefined;
   readonly nodes?: number | undefined;
+  /** In milliseconds. */
+  readonly duration?: number | undefined;
   readonly ticks?: number | undefined;
   readonly members?: MemberMode | undefined;
   readonly consensus?: 'raft' | 'pbft' | undefined;
@@ -52,12 +56,19 @@ export function requestOf(flags: SimFlags): SimRequest {
   };
 }
 
+/** In milliseconds. Simulated time may be longer than the 24 hours that other flags allow. */
+export function parseSimulatedTime(text: string): number {
+  const ms = millisecondsIn(text);
+  return ms > 0 && ms <= ticksRange.max * limits.tickMs ? ms : parseDuration(text);
+}
+
 export function generatorOf({
   nodes,
-  ticks,
+  duration,
+  ticks = duration === undefined ? undefined : Math.ceil(duration / limits.tickMs),
   members,
   consensus,
-}: Pick<SimFlags, 'nodes' | 'ticks' | 'members' | 'consensus'>): GeneratorOptions {
+}: Pick<SimFlags, 'nodes' | 'duration' | 'ticks' | 'members' | 'consensus'>): GeneratorOptions {
   if (consensus === 'pbft' && nodes !== undefined && !isPbftSize(nodes)) throw wrongSize(nodes);
   return {
     ...(consensus === 'pbft' ? { consensus } : {}),
@@ -77,7 +88,7 @@ export function generatorFlags({
   return [
     ...(consensus === undefined ? [] : ['--consensus', consensus]),
     ...(nodes === undefined ? [] : ['--nodes', String(nodes)]),
-    ...(ticks === undefined ? [] : ['--ticks', String(ticks)]),
+    ...(ticks === undefined ? [] : ['--duration', `${(ticks * limits.tickMs) / 1000}s`]),
     ...(members === undefined ? [] : ['--members', members]),
   ];
 }
