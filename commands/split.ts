@@ -9,18 +9,13 @@ import { vocabularyOf } from '../src/database/timeline/cluster-state.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { runnable } from '../src/foundation/invocation.ts';
 import { type Cluster, consensusOf, kindOf } from '../src/lab/cluster/cluster.ts';
-import {
-  groupsOfShape,
-  partitionOf,
-  type Shape,
-  shapes,
-} from '../src/lab/cluster/faults/target.ts';
+import { partitionOf, shapedSplit, shapeNamed } from '../src/lab/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Split extends DsysCommand<typeof Split> {
-  static override summary = 'separate groups of nodes; clients still reach all of them';
+  static override summary = 'split the network between nodes; clients still reach them all';
   static override group = 'break';
   static override args = {
     group: Args.string({
@@ -42,6 +37,7 @@ export default class Split extends DsysCommand<typeof Split> {
       description: 'break the connections, so that nodes notice at once',
     }),
   };
+  static override completions = { group: 'targets' } as const;
   static override examples = [
     '<%= config.bin %> split node1',
     '<%= config.bin %> split node1,node2 node3 --duration 10s',
@@ -51,7 +47,7 @@ export default class Split extends DsysCommand<typeof Split> {
 
   async execute({ args, flags }: Input<typeof Split>): Promise<Shown> {
     const words = [args.group].flat();
-    const shape = words.length === 1 ? shapes.find((each) => each === words[0]) : undefined;
+    const shape = shapeNamed(words);
     const how = { oneWay: flags['one-way'], breaks: flags.reset };
     return runFault({
       flags,
@@ -59,21 +55,11 @@ export default class Split extends DsysCommand<typeof Split> {
       effects: ({ sets }, cluster) => [
         shape === undefined
           ? partitionOf(sets, { nodes: cluster.nodes, ...how })
-          : shaped(shape, cluster, how),
+          : shapedSplit(shape, cluster, how),
       ],
       notes: (effects, cluster) => effects.flatMap((effect) => sideLines(effect, cluster)),
     });
   }
-}
-
-function shaped(
-  shape: Shape,
-  cluster: Cluster,
-  how: { readonly oneWay: boolean; readonly breaks: boolean },
-): LiveEffect {
-  const quorum = quorumOf(consensusOf(cluster), cluster.nodes.length);
-  const groups = groupsOfShape(shape, cluster.nodes.map(nodeId), quorum);
-  return { kind: 'partition', groups, ...how };
 }
 
 /** The sides, and a command for two of them. */

@@ -157,8 +157,8 @@ test('a rule loses one call of an etcd client, while its watch and other calls g
   await using cluster = await startCluster({ engine: 'etcd', nodes: 1, redis: true });
   const db = await cluster.connect();
   await db.put('order:0', 'old');
-  const answers = await cluster.loseAnswer({ target: 'all', operation: 'put', key: 'order:*' });
-  await cluster.loseAnswer({ target: 'all', operation: 'del', before: true });
+  const answers = await cluster.loseResponse({ target: 'all', operation: 'put', key: 'order:*' });
+  await cluster.loseResponse({ target: 'all', operation: 'del', before: true });
   await patiently(() => db.put('other', '1'));
   await expect(db.put('order:0', 'new', { ifVersion: 0 })).rejects.toMatchObject({
     outcome: 'failed',

@@ -77,7 +77,7 @@ describe('PostgreSQL with two replicas', () => {
   });
 
   test('a split holds back only the replica that it cuts off', async () => {
-    await cluster.partition('node3');
+    await cluster.split('node3');
     await query(1, insert('split'));
     await eventually(() => has(2, 'split'));
     expect([await has(3, 'split'), await cluster.warnings()]).toEqual([false, []]);
@@ -130,7 +130,7 @@ describe('Redis Cluster', () => {
     onTestFinished(() => emitWarning.mockRestore());
     const cluster = await open('--cluster-port {peer-port}');
     await eventually(async () => (await cluster.warnings())[0]?.nodes.length === 3);
-    await cluster.partition('node1');
+    await cluster.split('node1');
     expect(emitWarning).toHaveBeenCalledWith(
       expect.stringContaining('bypass the proxy'),
       expect.anything(),
@@ -142,7 +142,7 @@ describe('Redis Cluster', () => {
 
   test('that announces the addresses of the proxy notices a split, without a warning', async () => {
     const cluster = await open(`--cluster-port {peer-port} ${announcing}`);
-    await cluster.partition('node1');
+    await cluster.split('node1');
     const failed = new RegExp(`${cluster.addresses[0]}@\\S+ master,fail `);
     await eventually(async () =>
       failed.test(await redis(cluster.addresses[1], 'cluster', 'nodes')),

@@ -23,24 +23,53 @@ export interface TestCluster extends AsyncDisposable {
    */
   kill(target: string, options?: { readonly loseUnsynced?: boolean }): Promise<readonly string[]>;
   pause(target: string): Promise<readonly string[]>;
-  /** Starts nodes that were killed, and resumes paused ones. */
+  /** Resumes those of the nodes that are paused. Default: all. */
+  resume(target?: string): Promise<readonly string[]>;
+  /** Starts nodes that are down, and resumes paused ones. Default: all. */
   start(target?: string): Promise<readonly string[]>;
+  restart(target: string): Promise<readonly string[]>;
+  /** Stops nodes gracefully, like `dsys stop`. */
+  stopNodes(target: string): Promise<readonly string[]>;
 
-  /** Separates the groups from each other and from all other nodes. Clients still reach all nodes. */
-  partition(...groups: readonly (string | readonly string[])[]): Promise<void>;
   /**
-   * Delays all messages between these nodes and others, or between two sets of nodes, by milliseconds
-   * or by a time such as `'100ms'`.
+   * Separates the groups from each other and from all other nodes. Clients still reach all nodes. In
+   * `split('ring')` and `split('bridge')`, the groups overlap. A new split replaces the last one.
    */
-  slow(target: string | readonly [string, string], delay: number | string): Promise<void>;
-  /** Injects faults into the connections of clients, like `dsys clients`. The target can also be `redis`. */
+  split(...groups: readonly Group[]): Promise<void>;
+  split(...groupsAndOptions: readonly [...groups: Group[], options: SplitOptions]): Promise<void>;
+  /** @deprecated Use `split`. In dsys, a partition is a share of the keys. */
+  partition(...groups: readonly Group[]): Promise<void>;
+  /** Cuts each of the nodes off from all other nodes. Returns their names. */
+  isolate(target: string, options?: Pick<SplitOptions, 'reset'>): Promise<readonly string[]>;
+  /** Delays all messages by milliseconds, or by a time such as `'100ms'`. */
+  slow(link: Link, delay: number | string): Promise<void>;
+  /** Loses a share of the messages, such as `0.3` or `'30%'`. */
+  flaky(link: Link, share: number | string): Promise<void>;
+  /** Delivers a share of the messages twice. */
+  dup(link: Link, share: number | string): Promise<void>;
+  /** Delivers a share of the messages up to 50 ms late, after newer ones. */
+  reorder(link: Link, share: number | string): Promise<void>;
+  /** Loses all messages of one kind, such as `append`; `dsys drop --help` lists the kinds. */
+  drop(link: Link, kind: string): Promise<void>;
+  /** Sets the clocks of the nodes forward, or back with `-2000` or `'-2s'`. Returns their names. */
+  skew(target: string, offset: number | string): Promise<readonly string[]>;
+  /** `slow` delays every write (default: by 100 ms). `full` refuses writes, which stops the node. */
+  disk(how: 'slow' | 'full', target: string, delay?: number | string): Promise<readonly string[]>;
+  /** Makes the nodes send false messages, like `dsys corrupt`. Default: `wrong-value`. */
+  corrupt(
+    target: string,
+    how?: 'wrong-value' | 'equivocate' | 'silent' | 'replay' | 'bad-signature',
+  ): Promise<readonly string[]>;
+  /** Breaks or delays the connections of clients, like `dsys clients`. The target can also be `redis`. */
   clients(how: ClientFault, target: string, options?: ClientFaultOptions): Promise<void>;
   /**
-   * The next matching operation takes effect, but its client gets no response. If none ever matches, `stop`
-   * rejects with `not-as-expected`.
+   * The next matching operation takes effect, but its client gets no response. If none ever matches,
+   * `cleanup` or `stop` rejects with `not-as-expected`.
    */
-  loseAnswer(options?: LoseAnswerOptions): Promise<LostAnswers>;
-  /** Ends all partitions, delays and faults of clients. */
+  loseResponse(options?: LoseResponseOptions): Promise<LostResponses>;
+  /** @deprecated Use `loseResponse`. */
+  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses>;
+  /** Ends all faults. It neither starts nor resumes nodes. */
   heal(): Promise<void>;
   /**
    * Why faults miss their target at the moment, for example because servers bypass the proxy. Faults, `heal`
@@ -48,7 +77,16 @@ export interface TestCluster extends AsyncDisposable {
    */
   warnings(): Promise<readonly FaultWarning[]>;
 
-  /** `leader`: every partition has one. `all-up`: every node answers. `converged`: all replicas are equal. */
+  /** Adds a node and moves its share of the data to it. Returns its name. */
+  join(options?: { readonly name?: string; readonly zone?: string }): Promise<string>;
+  /** Removes a node after moving its data. With `force`, even if it is down. */
+  leave(node: string, options?: { readonly force?: boolean }): Promise<void>;
+  /** Starts a node that is down with an empty disk, and copies its data back to it. */
+  replace(node: string): Promise<void>;
+
+  /** Asks every node for its state. */
+  status(): Promise<ClusterStatus>;
+  /** `leader`: every partition has one. `all-up`: every node responds. `converged`: replicas are equal. */
   waitFor(
     goal: 'leader' | 'all-up' | 'converged',
     options?: { readonly timeoutMs?: number },
@@ -61,8 +99,15 @@ export interface TestCluster extends AsyncDisposable {
     time: string | number,
     options?: { readonly timeoutMs?: number },
   ): Promise<{ readonly now: Date; readonly aheadMs: number; readonly settled: boolean }>;
-  /** Deletes all keys. */
+  /** Deletes all keys. Faults and nodes stay as they are. */
   reset(): Promise<void>;
+  /**
+   * Leaves a healthy, empty cluster for the next test: `afterEach(() => cluster.cleanup())`. Ends all faults,
+   * starts and resumes all nodes, deletes all keys, and waits until the replicas are equal. After that, it
+   * rejects with `not-as-expected` if a rule of `loseResponse` has never matched. Locks that clients still
+   * hold, the members and the time stay as they are.
+   */
+  cleanup(options?: { readonly timeoutMs?: number }): Promise<void>;
   /**
    * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
    * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if nothing could be
@@ -73,18 +118,81 @@ export interface TestCluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
+/** A target, or several. */
+type Group = string | readonly string[];
+
+/** A target for all links of these nodes, or two for the links between them. */
+export type Link = string | readonly [string, string];
+
+export interface SplitOptions {
+  /** Only what the first group sends is lost. */
+  readonly oneWay?: boolean;
+  /** Breaks the connections, so that nodes notice at once. */
+  readonly reset?: boolean;
+}
+
+/** The main fields of `dsys status --json`. The value has all the others too. */
+export interface ClusterStatus {
+  readonly nodes: readonly {
+    readonly name: string;
+    readonly state:
+      | 'starting'
+      | 'up'
+      | 'paused'
+      | 'suspect'
+      | 'unreachable'
+      | 'stopped'
+      | 'killed'
+      | 'crashed';
+    readonly pid: number | null;
+    readonly address: string;
+    readonly keys: number | null;
+  }[];
+  readonly consensus: {
+    /** Its leader is the target `leader`. */
+    readonly control: {
+      readonly leader: string | null;
+      readonly term: number;
+      readonly voters: readonly string[];
+    };
+    readonly partitions: readonly {
+      readonly id: number;
+      readonly leader: string | null;
+      readonly replicas: readonly string[];
+      readonly available: boolean;
+    }[];
+  };
+  readonly data: {
+    readonly keys: number;
+    /** Numbers of partitions. */
+    readonly underReplicated: number;
+    readonly unavailable: number;
+    readonly pendingOneWrites: number;
+    readonly conflicts: number;
+  };
+  readonly faults: readonly {
+    readonly id: string;
+    /** As in the JSON, so a split has the kind `partition`. */
+    readonly kind: string;
+    readonly summary: string;
+    readonly targets: readonly string[];
+  }[];
+}
+
 export type ClientFault = 'refuse' | 'reset' | 'ignore' | 'slow' | 'lose' | 'readonly';
 
 export interface ClientFaultOptions {
   /** For `slow`. Default: 100. */
   readonly delayMs?: number;
-  /** For `reset`, `ignore` and `slow`: only so many requests. */
+  /** For `reset`, `ignore`, `slow` and `lose`: only so many requests. */
+  readonly times?: number;
+  /** @deprecated Use `times`. */
   readonly first?: number;
   /** For `reset` at `redis`: the command takes effect first. */
   readonly after?: boolean;
 }
 
-export interface LoseAnswerOptions {
+export interface LoseResponseOptions {
   /** A pattern such as `order:*`. Default: any key. */
   readonly key?: string;
   /** `put`, `get`, `del`, `incr`, `transaction`, or a command of Redis. Default: any write. */
@@ -97,10 +205,16 @@ export interface LoseAnswerOptions {
   readonly target?: string;
 }
 
-export interface LostAnswers {
+export interface LostResponses {
   /** How many operations the rule has hit so far. */
   readonly count: number;
 }
+
+/** @deprecated Use `LoseResponseOptions`. */
+export interface LoseAnswerOptions extends LoseResponseOptions {}
+
+/** @deprecated Use `LostResponses`. */
+export interface LostAnswers extends LostResponses {}
 
 export interface CheckOptions {
   /**

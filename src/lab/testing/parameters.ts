@@ -11,29 +11,42 @@ import {
   typeCheck,
   wrongArgument,
 } from '../../database/client/validation/arguments.ts';
+import { corruptions, messageKinds } from '../../database/faults/fault.ts';
 import { delayMsMax } from '../../database/faults/file.ts';
 import { millisecondsIn } from '../../foundation/home/settings.ts';
 import { waitGoals } from '../cluster/status/probe.ts';
-import type { CheckOptions, ClientFaultOptions, LoseAnswerOptions } from './api.ts';
+import type { CheckOptions, ClientFaultOptions, LoseResponseOptions, SplitOptions } from './api.ts';
 
 const isStringOrNumber = (value: unknown): boolean =>
   typeof value === 'string' || typeof value === 'number';
 
 export const checks = {
   target: typeCheck("a string such as 'node1' or 'leader'", (value) => typeof value === 'string'),
+  link: typeCheck('a target or an array of two targets', (value) => {
+    const ends = [value].flat();
+    return [1, 2].includes(ends.length) && ends.every((end) => typeof end === 'string');
+  }),
   group: typeCheck('a target or an array of targets', (value) =>
     [value].flat().every(isStringOrNumber),
   ),
   time: typeCheck("milliseconds or a string such as '1h'", isStringOrNumber),
   goal: oneOf(waitGoals),
   killOptions: optionsOf({ loseUnsynced: aBoolean }),
+  splitOptions: optionsOf<SplitOptions>({ oneWay: aBoolean, reset: aBoolean }),
+  isolateOptions: optionsOf({ reset: aBoolean }),
+  joinOptions: optionsOf({ name: aString, zone: aString }),
+  leaveOptions: optionsOf({ force: aBoolean }),
+  messageKind: oneOf(messageKinds),
+  diskFault: oneOf(['slow', 'full']),
+  corruption: oneOf(corruptions),
   waitOptions: optionsOf({ timeoutMs: milliseconds }),
   clientOptions: optionsOf<ClientFaultOptions>({
     delayMs: milliseconds,
+    times: aNumber,
     first: aNumber,
     after: aBoolean,
   }),
-  lossOptions: optionsOf<LoseAnswerOptions>({
+  lossOptions: optionsOf<LoseResponseOptions>({
     key: anything,
     operation: aString,
     times: anything,
@@ -44,12 +57,36 @@ export const checks = {
 } as const;
 
 /** In milliseconds. */
-export function delayOf(delay: unknown): number {
+export function delayOf(delay: unknown, owner: string): number {
   const ms = typeof delay === 'string' ? millisecondsIn(delay) || Number.NaN : delay;
   if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= delayMsMax) return ms;
   throw wrongArgument(
-    'slow: delay',
+    `${owner}: delay`,
     "whole milliseconds or a string such as '100ms', at most 24h",
     delay,
+  );
+}
+
+/** In milliseconds; negative for a clock that is behind. */
+export function offsetOf(offset: unknown): number {
+  const [, minus, time = ''] = (typeof offset === 'string' && /^(-?)(.*)$/.exec(offset)) || [];
+  const ms = minus === undefined ? offset : (minus ? -1 : 1) * (millisecondsIn(time) || Number.NaN);
+  if (typeof ms === 'number' && Number.isInteger(ms) && Math.abs(ms) <= delayMsMax) return ms;
+  throw wrongArgument(
+    'skew: offset',
+    "whole milliseconds or a string such as '-2s', at most 24h",
+    offset,
+  );
+}
+
+/** More than 0, and at most 1. */
+export function shareOf(share: unknown, owner: string): number {
+  const isPercent = typeof share === 'string' && share.endsWith('%');
+  const number = isPercent ? Number(share.slice(0, -1)) / 100 : share;
+  if (typeof number === 'number' && number > 0 && number <= 1) return number;
+  throw wrongArgument(
+    `${owner}: share`,
+    "more than 0 and at most 1, or a string such as '30%'",
+    share,
   );
 }

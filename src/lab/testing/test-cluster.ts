@@ -1,41 +1,60 @@
-// A running cluster in the hands of a test.
+// The cluster that `startCluster` returns. Its methods do the same as the commands with their names.
 
 import { existsSync } from 'node:fs';
+import type { NodeId } from '../../core/model/ids.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { connect } from '../../database/client/connect.ts';
-import { anObject } from '../../database/client/validation/arguments.ts';
+import { anObject, aString, isObject } from '../../database/client/validation/arguments.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
-import type { LiveEffect } from '../../database/faults/fault.ts';
+import type { Corruption, LiveEffect, MessageKind } from '../../database/faults/fault.ts';
 import type { FaultWarning } from '../../database/faults/warning.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
+import { parseZone } from '../../foundation/home/settings.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/data/delete-keys.ts';
 import { advanceTime } from '../cluster/faults/advance.ts';
 import { clientFaults, lossRule } from '../cluster/faults/client-faults.ts';
 import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
 import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults/faults.ts';
-import { linksOf, partitionOf, selectNodes } from '../cluster/faults/target.ts';
+import {
+  linksOf,
+  partitionOf,
+  selectNodes,
+  shapedSplit,
+  shapeNamed,
+} from '../cluster/faults/target.ts';
+import { joinNode } from '../cluster/membership/join.ts';
+import { leaveCluster, replaceNode } from '../cluster/membership/leave.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
-import { type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
+import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
+import { noProgress, waitUntil } from '../cluster/wait-until.ts';
 import { clientAddress } from '../servers/server-program.ts';
 import type {
   CheckedCalls,
   CheckOptions,
   ClientFault,
   ClientFaultOptions,
-  LoseAnswerOptions,
-  LostAnswers,
+  ClusterStatus,
+  Link,
+  LoseResponseOptions,
+  LostResponses,
+  SplitOptions,
   TestCluster,
 } from './api.ts';
-import { checks, delayOf } from './parameters.ts';
+import { checks, delayOf, offsetOf, shareOf } from './parameters.ts';
 import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
 const waitMsDefault = 30_000;
+const moveLimit = { timeoutMs: 120_000 };
+const pollMs = 20;
+const delayMsDefault = 100;
+/** How late a reordered message may arrive. */
+const windowMs = 50;
 
 /** No node is down, or none is paused. */
 function noneIfUnfit(cause: unknown): readonly string[] {
@@ -44,12 +63,21 @@ function noneIfUnfit(cause: unknown): readonly string[] {
   throw cause;
 }
 
+function expectMatched(unmatched: readonly string[]): void {
+  if (unmatched.length === 0) return;
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: `no operation has matched ${unmatched.join('; ')}`,
+    hint: 'check the key and the operation of loseResponse, and await it before the operation',
+  });
+}
+
 export class LiveTestCluster implements TestCluster {
   readonly home: string;
   readonly #name: string;
   readonly #reaper: Reaper;
   readonly #connections = new Set<Db>();
-  readonly #rules: (LostAnswers & { readonly summary: string })[] = [];
+  readonly #rules: (LostResponses & { readonly summary: string })[] = [];
   readonly #warned = new Set<string>();
   /** null for servers of the user, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
@@ -96,44 +124,111 @@ export class LiveTestCluster implements TestCluster {
     return nodes;
   }
 
+  async resume(target = 'all'): Promise<readonly string[]> {
+    checks.target(target, 'target', 'resume');
+    return this.#actWherePossible(['resume'], target);
+  }
+
   async start(target = 'all'): Promise<readonly string[]> {
     checks.target(target, 'target', 'start');
-    const changed: string[] = [];
-    // One by one, because a list is refused as a whole if one of its nodes does not fit.
-    for (const action of ['start', 'resume'] as const)
-      for (const word of target.split(','))
-        changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));
-    return changed.sort();
+    return this.#actWherePossible(['start', 'resume'], target);
   }
 
-  async partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
-    for (const group of groups) checks.group(group, 'each group', 'partition');
-    const cluster = this.#cluster;
-    const { sets } = await selectNodes(cluster, groups.map(String));
-    await this.#inject(partitionOf(sets, { nodes: cluster.nodes, oneWay: false, breaks: false }));
+  async restart(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'restart');
+    return this.#act('restart', target);
   }
 
-  async slow(target: string | readonly [string, string], delay: number | string): Promise<void> {
-    for (const each of [target].flat()) checks.target(each, 'target', 'slow');
-    const delayMs = delayOf(delay);
-    const { sets } = await selectNodes(this.#cluster, [target].flat());
-    await this.#inject({ kind: 'slow', ...linksOf(sets, false), delayMs, jitterMs: 0 });
+  async stopNodes(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'stopNodes');
+    return this.#act('stop', target);
+  }
+
+  async split(...given: readonly (string | readonly string[] | SplitOptions)[]): Promise<void> {
+    const last = given.at(-1);
+    const options: SplitOptions = isObject(last) ? last : {};
+    const groups = isObject(last) ? given.slice(0, -1) : given;
+    checks.splitOptions(options, 'options', 'split');
+    if (groups.length === 0) checks.group(undefined, 'each group', 'split');
+    for (const group of groups) checks.group(group, 'each group', 'split');
+    const [cluster, words] = [this.#cluster, groups.map(String)];
+    const how = { oneWay: options.oneWay ?? false, breaks: options.reset ?? false };
+    const shape = shapeNamed(words);
+    if (shape !== undefined) return this.#inject([shapedSplit(shape, cluster, how)]);
+    const { sets } = await selectNodes(cluster, words);
+    await this.#inject([partitionOf(sets, { nodes: cluster.nodes, ...how })]);
+  }
+
+  partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
+    return this.split(...groups);
+  }
+
+  async isolate(target: string, options: { reset?: boolean } = {}): Promise<readonly string[]> {
+    checks.isolateOptions(options, 'options', 'isolate');
+    const breaks = options.reset ?? false;
+    return this.#injectAt('isolate', target, (node) => ({ kind: 'isolate', node, breaks }));
+  }
+
+  async slow(link: Link, delay: number | string): Promise<void> {
+    const links = await this.#linksOf('slow', link);
+    await this.#inject([{ kind: 'slow', ...links, delayMs: delayOf(delay, 'slow'), jitterMs: 0 }]);
+  }
+
+  async flaky(link: Link, share: number | string): Promise<void> {
+    const links = await this.#linksOf('flaky', link);
+    await this.#inject([{ kind: 'flaky', ...links, share: shareOf(share, 'flaky') }]);
+  }
+
+  async dup(link: Link, share: number | string): Promise<void> {
+    const links = await this.#linksOf('dup', link);
+    await this.#inject([{ kind: 'dup', ...links, share: shareOf(share, 'dup') }]);
+  }
+
+  async reorder(link: Link, share: number | string): Promise<void> {
+    const links = await this.#linksOf('reorder', link);
+    await this.#inject([{ kind: 'reorder', ...links, share: shareOf(share, 'reorder'), windowMs }]);
+  }
+
+  async drop(link: Link, kind: string): Promise<void> {
+    checks.messageKind(kind, 'kind of message', 'drop');
+    const links = await this.#linksOf('drop', link);
+    await this.#inject([{ kind: 'drop', ...links, message: kind as MessageKind }]);
+  }
+
+  async skew(target: string, offset: number | string): Promise<readonly string[]> {
+    const ms = offsetOf(offset);
+    return this.#injectAt('skew', target, (node) => ({ kind: 'skew', node, ms }));
+  }
+
+  async disk(
+    how: 'slow' | 'full',
+    target: string,
+    delay: number | string = delayMsDefault,
+  ): Promise<readonly string[]> {
+    checks.diskFault(how, 'disk fault', 'disk');
+    const delayMs = delayOf(delay, 'disk');
+    return this.#injectAt('disk', target, (node) =>
+      how === 'full' ? { kind: 'disk-full', node } : { kind: 'disk-slow', node, delayMs },
+    );
+  }
+
+  async corrupt(target: string, how: Corruption = 'wrong-value'): Promise<readonly string[]> {
+    checks.corruption(how, 'corruption', 'corrupt');
+    return this.#injectAt('corrupt', target, (node) => ({ kind: 'corrupt', node, how }));
   }
 
   async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
     checks.target(target, 'target', 'clients');
     checks.clientOptions(options, 'options', 'clients');
-    const effects = clientFaults(await this.#serversOf([target]), {
-      delayMs: 100,
-      ...options,
-      how,
-    });
-    await startFaults(this.#cluster, effects, null);
-    this.#warn('started');
+    const times = options.times ?? options.first ?? undefined;
+    if (how === 'lose' && times !== undefined)
+      return void (await this.loseResponse({ target, times }));
+    const wanted = { delayMs: delayMsDefault, ...options, how, times };
+    await this.#inject(clientFaults(await this.#serversOf([target]), wanted));
   }
 
-  async loseAnswer(given: LoseAnswerOptions = {}): Promise<LostAnswers> {
-    checks.lossOptions(given, 'options', 'loseAnswer');
+  async loseResponse(given: LoseResponseOptions = {}): Promise<LostResponses> {
+    checks.lossOptions(given, 'options', 'loseResponse');
     const { target, ...options } = given;
     const cluster = this.#cluster;
     const rule = lossRule(
@@ -150,6 +245,10 @@ export class LiveTestCluster implements TestCluster {
     };
     this.#rules.push(lost);
     return lost;
+  }
+
+  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses> {
+    return this.loseResponse(options);
   }
 
   /** Nodes, or the Redis gateway. */
@@ -176,6 +275,29 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
+  async join(options: { name?: string; zone?: string } = {}): Promise<string> {
+    checks.joinOptions(options, 'options', 'join');
+    const zone = options.zone ? parseZone(options.zone) : '';
+    const wanted = { name: options.name ?? null, zone, wait: 'ready', limit: moveLimit } as const;
+    return (await forCaller(joinNode(this.#cluster, wanted, noProgress))).node;
+  }
+
+  async leave(node: string, options: { force?: boolean } = {}): Promise<void> {
+    aString(node, 'node', 'leave');
+    checks.leaveOptions(options, 'options', 'leave');
+    const wanted = { node, force: options.force ?? false, limit: moveLimit };
+    await forCaller(leaveCluster(this.#cluster, wanted, noProgress));
+  }
+
+  async replace(node: string): Promise<void> {
+    aString(node, 'node', 'replace');
+    await forCaller(replaceNode(this.#cluster, { node, limit: moveLimit }, noProgress));
+  }
+
+  async status(): Promise<ClusterStatus> {
+    return forCaller(probeOnce(this.#cluster));
+  }
+
   async waitFor(goal: WaitGoal, options: { timeoutMs?: number } = {}): Promise<void> {
     checks.goal(goal, 'goal', 'waitFor');
     checks.waitOptions(options, 'options', 'waitFor');
@@ -200,6 +322,34 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
+  async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
+    checks.waitOptions(options, 'options', 'cleanup');
+    const unmatched = this.#takeUnmatchedRules();
+    await this.heal();
+    const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
+    // A node that starts waits for the others, so none of them may be paused.
+    await this.#actWherePossible(['resume', 'start'], all);
+    await this.waitFor('all-up', options);
+    if (this.#history !== null) await this.#deleteEverywhere(options.timeoutMs ?? waitMsDefault);
+    expectMatched(unmatched);
+  }
+
+  /** A write at `one` that is not merged yet would come back after the deletion. */
+  async #deleteEverywhere(timeoutMs: number): Promise<void> {
+    const ask = async () => {
+      const { unavailable, pendingOneWrites } = (await this.status()).data;
+      return unavailable + pendingOneWrites === 0 || null;
+    };
+    if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) === null)
+      throw new DsysError({
+        code: 'not-ready',
+        message: `cleanup: after ${timeoutMs / 1000} s, partitions are unavailable or writes are not merged`,
+        hint: 'stop clients that still write; a larger timeoutMs waits longer',
+      });
+    await this.reset();
+    await this.waitFor('converged', { timeoutMs });
+  }
+
   async check(options: CheckOptions = {}): Promise<CheckedCalls> {
     checks.checkOptions(options, 'options', 'check');
     expectCapability(kindOf(this.#cluster), 'store');
@@ -208,18 +358,19 @@ export class LiveTestCluster implements TestCluster {
 
   async stop(): Promise<void> {
     await Promise.all([...this.#connections].map((db) => db.close()));
-    const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
+    const unmatched = this.#takeUnmatchedRules();
     try {
       if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) this.#warn('ending');
     } finally {
       await this.#reaper.end();
     }
-    if (unmatched.length === 0) return;
-    throw new DsysError({
-      code: 'not-as-expected',
-      message: `no operation has matched ${unmatched.map(({ summary }) => summary).join('; ')}`,
-      hint: 'check the key and the operation of loseAnswer, and await it before the operation',
-    });
+    expectMatched(unmatched);
+  }
+
+  /** Their descriptions. Each rule is reported only once. */
+  #takeUnmatchedRules(): readonly string[] {
+    const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
+    return unmatched.map(({ summary }) => summary);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -247,8 +398,38 @@ export class LiveTestCluster implements TestCluster {
     return nodes.filter(({ changed }) => changed).map(({ name }) => name);
   }
 
-  async #inject(effect: LiveEffect): Promise<void> {
-    await startFaults(this.#cluster, [effect], null);
+  /** Skips the nodes to which an action does not apply. */
+  async #actWherePossible(
+    actions: readonly NodeAction[],
+    target: string,
+  ): Promise<readonly string[]> {
+    const changed: string[] = [];
+    // One by one, because a list is refused as a whole if one of its nodes does not fit.
+    for (const action of actions)
+      for (const word of target.split(','))
+        changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));
+    return changed.sort();
+  }
+
+  async #linksOf(method: string, link: Link): Promise<ReturnType<typeof linksOf>> {
+    checks.link(link, 'target', method);
+    return linksOf((await selectNodes(this.#cluster, [link].flat())).sets, false);
+  }
+
+  /** Starts one fault for each node of the target, and returns the nodes. */
+  async #injectAt(
+    method: string,
+    target: string,
+    effectAt: (node: NodeId) => LiveEffect,
+  ): Promise<readonly string[]> {
+    checks.target(target, 'target', method);
+    const nodes = (await selectNodes(this.#cluster, [target])).sets.flat();
+    await this.#inject(nodes.map(effectAt));
+    return nodes;
+  }
+
+  async #inject(effects: readonly LiveEffect[]): Promise<void> {
+    await startFaults(this.#cluster, effects, null);
     this.#warn('started');
   }
 }

@@ -31,8 +31,12 @@ export type {
   CheckOptions,
   ClientFault,
   ClientFaultOptions,
+  ClusterStatus,
   LoseAnswerOptions,
+  LoseResponseOptions,
   LostAnswers,
+  LostResponses,
+  SplitOptions,
   TestCluster,
 } from './api.ts';
 

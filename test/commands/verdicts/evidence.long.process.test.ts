@@ -101,7 +101,7 @@ describe('cluster.check()', () => {
     await cluster.advance('2h', patient);
     expect((await db.get('session', patient)).found).toBe(false);
     await db.incr('n', 1, patient);
-    const lost = await cluster.loseAnswer({ operation: 'incr' });
+    const lost = await cluster.loseResponse({ operation: 'incr' });
     await expect(db.incr('n', 1, { timeoutMs: 5000 })).rejects.toMatchObject({
       outcome: 'unknown',
     });
@@ -119,7 +119,7 @@ describe('cluster.check()', () => {
     await lab.jsonIn(cluster.home, ['put', 'a', 'from a command', '--timeout', '60s']);
     await redis.multi().incr('b').rpush('c', 'x').set('d', '1', 'EX', 3600).exec();
     redis.disconnect();
-    await cluster.loseAnswer({ key: 'e' });
+    await cluster.loseResponse({ key: 'e' });
     const entry = new URL('../../../bin/dsys.js', import.meta.url).pathname;
     const env = { DSYS_HOME: cluster.home };
     const child = execa('node', [entry, 'put', 'e', 'x', '--timeout', '200s'], {
@@ -166,7 +166,7 @@ describe('cluster.check()', () => {
     await db.put('a', 'old', { consistency: 'all', ...patient });
     const stale = { consistency: 'one', via: 'node3', ...patient } as const;
     await eventually(async () => (await db.get('a', stale)).found);
-    await cluster.partition(['node3']);
+    await cluster.split(['node3']);
     await cluster.reset();
     expect((await db.get('a', stale)).text).toBe('old');
     await db.get('a', patient);

@@ -50,7 +50,7 @@ test('a connection that bypasses the proxy is named by the fault, by status and 
   expect((await dsys('status')).stdout).toMatch(
     /isolated \(bypassed\).*WARNING connections bypass/s,
   );
-  await cluster.partition('node2');
+  await cluster.split('node2');
   await cluster.heal();
   expect(emitted()).toEqual(['bypass']);
 });
@@ -125,7 +125,7 @@ test('a fault for clients says so if only nodes have connected', async () => {
 test('a caller that cannot be identified is reported', async () => {
   const { cluster, told, hold, json } = await open(2);
   await hold(0, told[0]?.DSYS_PEERS);
-  await cluster.partition('node1');
+  await cluster.split('node1');
   const { pid } = JSON.parse(readFileSync(join(cluster.home, 'test/tcp.proxy/pid'), 'utf8'));
   process.kill(pid, 'SIGSTOP');
   const caller = connect(portOf(told[1]?.DSYS_PEER_ADDRESS), '127.0.0.1');

@@ -29,7 +29,7 @@ const dsys = (line: string) =>
 describe('a rule', () => {
   test('loses only the response that it means, although the library asks again', async () => {
     const db = await cluster.connect();
-    const lost = await cluster.loseAnswer({ operation: 'put', key: 'order:*' });
+    const lost = await cluster.loseResponse({ operation: 'put', key: 'order:*' });
     await db.incr('order:count');
     await expect(db.put('order:1', 'x', { ifVersion: 99 })).rejects.toMatchObject({
       outcome: 'failed',
@@ -45,7 +45,7 @@ describe('a rule', () => {
 
   test('counts across all nodes', async () => {
     const db = await cluster.connect();
-    await cluster.loseAnswer({ key: 'n:*', times: 2 });
+    await cluster.loseResponse({ key: 'n:*', times: 2 });
     const results = await Promise.allSettled(
       [...cluster.nodes, ...cluster.nodes].map((via) => db.incr('n:1', 1, { via })),
     );
@@ -56,7 +56,7 @@ describe('a rule', () => {
   test('can lose the request, also of a transaction', async () => {
     const db = await cluster.connect();
     using redis = new RawClient(port);
-    await cluster.loseAnswer({ key: 'never', before: true, times: 2 });
+    await cluster.loseResponse({ key: 'never', before: true, times: 2 });
     await expect(
       db.batch([{ put: 'never', value: '1' }], { timeoutMs: 2000 }),
     ).rejects.toMatchObject(unknown);
@@ -67,14 +67,14 @@ describe('a rule', () => {
   test('makes ioredis push twice', async () => {
     const redis = new Redis(port);
     onTestFinished(() => redis.disconnect());
-    await cluster.loseAnswer({ key: 'orders' });
+    await cluster.loseResponse({ key: 'orders' });
     await redis.rpush('orders', 'book');
     expect(await redis.lrange('orders', 0, -1)).toEqual(['book', 'book']);
   });
 
   test('hits the EXEC of a matching command', async () => {
     using redis = new RawClient(port);
-    await cluster.loseAnswer({ operation: 'HSET' });
+    await cluster.loseResponse({ operation: 'HSET' });
     await redis.call('multi');
     expect(await redis.call('hset user name Ann')).toBe('+QUEUED\r\n');
     await expect(redis.call('exec')).rejects.toThrow(broken);
@@ -98,8 +98,8 @@ describe('a rule', () => {
 
   test('that never matches fails the test at its end', async () => {
     const small = await startCluster({ nodes: 1 });
-    await expect(small.loseAnswer({ operation: 'putt' })).rejects.toThrow('no operation "putt"');
-    await small.loseAnswer({ key: 'typo:*' });
+    await expect(small.loseResponse({ operation: 'putt' })).rejects.toThrow('no operation "putt"');
+    await small.loseResponse({ key: 'typo:*' });
     await expect(small.stop()).rejects.toThrow(/no operation has matched .*typo/);
   });
 });

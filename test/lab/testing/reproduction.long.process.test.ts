@@ -16,7 +16,7 @@ async function afterStaleRead() {
   const db = await cluster.connect();
   const { via } = await db.put('k', 'old', { timeoutMs });
   await cluster.pause(via);
-  await cluster.partition(via);
+  await cluster.split(via);
   await db.put('k', 'new', { timeoutMs });
   await Promise.all([db.get('k', { via, timeoutMs: 5000 }).catch(() => null), cluster.start(via)]);
   return await cluster.check().catch((error) => error);

@@ -23,7 +23,7 @@ describe('a cluster in a test', () => {
     expect(await cluster.start()).toEqual([killed]);
     await cluster.pause('node2');
     expect(await cluster.start()).toEqual(['node2']);
-    await cluster.partition('node1', ['node2', 'node3']);
+    await cluster.split('node1', ['node2', 'node3']);
     await vi.waitFor(() => db.put('a', '3', { via: 'node3' }), patiently);
     await cluster.slow('node2', '20ms');
     await expect(cluster.waitFor('healthy' as never)).rejects.toThrow("unknown goal 'healthy'");
@@ -36,6 +36,22 @@ describe('a cluster in a test', () => {
     await cluster.reset();
     expect((await db.get('a')).found).toBe(false);
     expect(await cluster.check()).toMatchObject({ operations: 1, excluded: [] });
+  });
+
+  it('is healthy and empty after cleanup, which reports a rule that never matched', async () => {
+    await using cluster = await startCluster({ partitions: 2 } as object);
+    const db = await cluster.connect();
+    await db.put('a', '1', { timeoutMs: 120_000 });
+    await cluster.loseResponse({ key: 'typo' });
+    await cluster.isolate('node1');
+    await cluster.kill('node2');
+    await cluster.pause('node3');
+    await expect(cluster.cleanup({ timeoutMs: 120_000 })).rejects.toMatchObject({
+      code: 'not-as-expected',
+      message: expect.stringMatching(/no operation has matched .*typo/),
+    });
+    expect(await cluster.status()).toMatchObject({ faults: [], data: { keys: 0 } });
+    await db.put('typo', '1', { consistency: 'all', timeoutMs: 120_000 });
   });
 
   it('names the operations that are not linearizable', async () => {

@@ -40,6 +40,9 @@ type Quantity = (typeof quantities)[number];
 const roles = ['leader', 'followers', 'primary', 'backups'] as const;
 type Role = (typeof roles)[number];
 
+/** What can be typed instead of the name of a node. */
+export const targetWords = [...roles, ...quantities] as const;
+
 /** True for roles and quantities, which therefore cannot be node names. */
 export function isTargetWord(word: string): boolean {
   return isRole(word) || isQuantity(word);
@@ -99,7 +102,7 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
     const nodes = selectQuantity(word, facts, random);
     return { nodes, named: false, isRandom: word !== 'all' };
   }
-  throw nodeNotFound(word, facts.nodes, [...names, ...roles, ...quantities]);
+  throw nodeNotFound(word, facts.nodes, [...names, ...targetWords]);
 }
 
 function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
@@ -171,7 +174,7 @@ function nodeNotFound(
 }
 
 // Turns the arguments of fault commands into effects: node names, roles and quantities into nodes, and
-// the shapes of partitions into groups.
+// the shapes of splits into groups.
 
 export interface SelectedNodes {
   /** One list for each argument. */
@@ -198,11 +201,29 @@ export async function selectNodes(
   };
 }
 
-export const shapes = ['ring', 'bridge'] as const;
-export type Shape = (typeof shapes)[number];
+/** Splits in which nodes disagree on who is reachable. */
+const shapes = ['ring', 'bridge'] as const;
+type Shape = (typeof shapes)[number];
 
-/** Partitions in which nodes disagree on who is reachable. */
-export function groupsOfShape(shape: Shape, nodes: readonly NodeId[], quorum: number): NodeId[][] {
+/** The shape, if the arguments of a split name one instead of groups. */
+export function shapeNamed(words: readonly string[]): Shape | undefined {
+  return words.length === 1 ? shapes.find((each) => each === words[0]) : undefined;
+}
+
+export function shapedSplit(
+  shape: Shape,
+  cluster: Cluster,
+  how: { readonly oneWay: boolean; readonly breaks: boolean },
+): LiveEffect {
+  const quorum = quorumOf(consensusOf(cluster), cluster.nodes.length);
+  return {
+    kind: 'partition',
+    groups: groupsOfShape(shape, cluster.nodes.map(nodeId), quorum),
+    ...how,
+  };
+}
+
+function groupsOfShape(shape: Shape, nodes: readonly NodeId[], quorum: number): NodeId[][] {
   return shape === 'ring' ? ringOf(nodes, quorum) : bridgeOf(nodes);
 }
 
@@ -224,7 +245,7 @@ function bridgeOf(nodes: readonly NodeId[]): NodeId[][] {
 function tooSmall(shape: Shape, needed: number, nodes: number): DsysError {
   return new DsysError({
     code: 'invalid-argument',
-    message: `the partition "${shape}" needs at least ${needed} nodes; this cluster has ${nodes}`,
+    message: `the split "${shape}" needs at least ${needed} nodes; this cluster has ${nodes}`,
     hint: advice`name the nodes to separate: ${dsys`split node1`}`,
   });
 }

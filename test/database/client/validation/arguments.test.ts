@@ -61,8 +61,8 @@ describe('an argument of the wrong type', () => {
     const url = new URL('etcd://user:secret@127.0.0.1:1');
     await expect(connect(any({ url }))).rejects.toThrow(/url must be a string, not an object$/);
     await expect(startCluster(any({ nodes: '5' }))).rejects.toThrow('nodes must be a number');
-    expect(() => delayOf('soon')).toThrow('slow: delay must be');
-    expect([delayOf('100ms'), delayOf(0)]).toEqual([100, 0]);
+    expect(() => delayOf('soon', 'slow')).toThrow('slow: delay must be');
+    expect([delayOf('100ms', 'slow'), delayOf(0, 'slow')]).toEqual([100, 0]);
     expect(() => expectNode('n2', ['node1', 'node2', 'one'])).toThrow(
       expect.objectContaining({ hint: 'did you mean node2?' }),
     );
