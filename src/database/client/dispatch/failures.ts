@@ -70,7 +70,10 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
     message:
       `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
       `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
-    hint: advice`start a node (${dsys`start ${missing}`})${alternativeTo(call, refusal, notation)}`,
+    hint: [
+      advice`start a node (${dsys`start ${missing}`}) or end a split (${dsys`heal`})`,
+      alternativeTo(call, refusal, notation),
+    ],
     details: { needed, replicas, reachable, partition: call.group },
   }));
 }

@@ -66,7 +66,7 @@ test('too few replicas are reported before the deadline, with a hint', async () 
     code: 'unavailable',
     outcome: 'failed',
     message: `put { consistency: 'quorum' } needs 2 of 3 replicas of partition 1, but only 1 is reachable (node3) (key "k")`,
-    hint: `start a node (dsys start node1), or write with { consistency: 'one' }`,
+    hint: `start a node (dsys start node1) or end a split (dsys heal), or write with { consistency: 'one' }`,
     details: { needed: 2, replicas: ['node1', 'node2', 'node3'], reachable: ['node3'] },
   });
 });
@@ -80,11 +80,13 @@ test('the hint names only consistency levels that can be reached', async () => {
     hintFor(cluster.db.put('k', 'v', { consistency: 'all' })),
     hintFor(cluster.db.incr('k', 1)),
   ]);
-  expect(atAll).toBe(`start a node (dsys start node1), or write with { consistency: 'one' }`);
-  expect(counted).toBe('start a node (dsys start node1)');
+  expect(atAll).toBe(
+    `start a node (dsys start node1) or end a split (dsys heal), or write with { consistency: 'one' }`,
+  );
+  expect(counted).toBe('start a node (dsys start node1) or end a split (dsys heal)');
   script(() => refused({ reason: 'not-leader', reachable: ['node2', 'node3'] }));
   expect(await hintFor(cluster.db.put('k', 'v', { consistency: 'all' }))).toBe(
-    `start a node (dsys start node1), or use { consistency: 'quorum' }`,
+    `start a node (dsys start node1) or end a split (dsys heal), or use { consistency: 'quorum' }`,
   );
 });
 
