@@ -20,6 +20,7 @@ import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { shownStatus } from '../src/ui/cli/status.ts';
+import { folded } from '../src/ui/terminal/columns.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
@@ -85,6 +86,10 @@ export default class Up extends DsysCommand<typeof Up> {
       helpValue: 'NAME',
     }),
   };
+  static override completions = {
+    config: 'files',
+    conflicts: ['lww', 'siblings', 'counter'],
+  } as const;
   static override examples = [
     '<%= config.bin %> up',
     '<%= config.bin %> up --nodes 5 --name big',
@@ -207,7 +212,7 @@ function shownResult(
       `Cluster ${name} is ${state} in ${durationText(elapsedMs)}`,
       ...removed.map(removedLine),
       ...bugLines(report?.cluster.bug ?? null),
-      ...(report?.cluster.command ? [] : [runnable(firstWrite), ...nextSteps()]),
+      ...(report?.cluster.command ? [] : [firstWrite(), ...nextSteps()]),
       ...endpointLines(report?.cluster.endpoints),
       ...selection,
     ],
@@ -215,14 +220,20 @@ function shownResult(
   };
 }
 
-const firstWrite = advice`  write     ${dsys`put user:1001 '{"name":"Alice"}' --consistency quorum`}`;
+/** Without the default level, if the line would have more than 80 columns. */
+function firstWrite(): string {
+  const line = (...level: readonly string[]) =>
+    runnable(advice`  write     ${dsys`put user:1001 '{"name":"Alice"}' ${level}`}`);
+  const whole = line('--consistency', 'quorum');
+  return whole.length <= 80 ? whole : line();
+}
 
-/** In one line, unless the commands are longer because they begin with npx. */
+/** In one line of 80 columns, unless the commands are longer because of npx or --name. */
 function nextSteps(): readonly string[] {
   const line = runnable(
-    advice`  break it  ${dsys`kill leader`}       watch  ${dsys`status --watch`}       stop  ${dsys`down`}`,
+    advice`  break it  ${dsys`kill leader`}    watch  ${dsys`status --watch`}    stop  ${dsys`down`}`,
   );
-  if (!line.includes('npx ')) return [line];
+  if (line.length <= 80) return [line];
   return [
     advice`break it  ${dsys`kill leader`}`,
     advice`watch     ${dsys`status --watch`}`,
@@ -239,7 +250,8 @@ function bugLines(name: string | null): string[] {
   const bug = name === null ? undefined : knownBugs()[name];
   if (bug === undefined) return [];
   return [
-    `  BUG       ${bug.story}`,
-    runnable(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}; ${dsys`check`}`),
+    folded(`  BUG       ${bug.story}`.split(' '), { width: 80, indent: ' '.repeat(12) }),
+    runnable(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}`),
+    runnable(advice`            ${dsys`check`}`),
   ];
 }

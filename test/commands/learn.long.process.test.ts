@@ -56,16 +56,22 @@ function sit() {
     screen += text;
   });
   const see = (text: RegExp) => eventually(() => text.test(screen));
-  return { terminal, see, press: (keys: string) => terminal.stdin.write(keys) };
+  return {
+    terminal,
+    see,
+    shown: () => screen,
+    press: (keys: string) => terminal.stdin.write(keys),
+  };
 }
 
 it('asks again after a typo, leaves nothing after Ctrl-C, and goes on where it was left', async () => {
-  const { terminal, see, press } = sit();
+  const { terminal, see, shown, press } = sit();
   await see(/Your answer/);
   const other = await lab.json(['learn', 'majority']);
   expect([other.code, other.json.at('error', 'code')]).toEqual([5, 'still-running']);
   press('7\r');
-  await see(/"7" is not a choice; use 1 to 3.*Your answer/s);
+  await see(/"7" is not a choice; use 1 to 3/);
+  expect(shown()).not.toContain('✔ Your answer');
   press('2\r');
   await see(/Right\..*Enter: go on/s);
   press('\u0003');

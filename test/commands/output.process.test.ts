@@ -47,6 +47,15 @@ it('commands to try begin with npx where dsys is not on the PATH', async () => {
   expect(stdout).toContain('  write     npx dsys put');
 });
 
+it('commands to try fit 80 columns, also with --name', async () => {
+  for (const flags of [[], ['--name', 'lab']]) {
+    await lab.run(['down']);
+    const { stdout } = await lab.up(...flags);
+    expect(stdout).toContain('break it');
+    expect(stdout.split('\n').filter((line) => line.length > 80)).toEqual([]);
+  }
+});
+
 describe('stdin', () => {
   it('without content is not used as an empty value: the missing VALUE is reported', async () => {
     const { code, stderr } = await lab.shell('dsys put forgotten </dev/null');

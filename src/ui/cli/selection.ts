@@ -19,12 +19,13 @@ export async function selectCluster(name: string): Promise<readonly string[]> {
   const before = useCluster(name);
   const instead = await selectedInstead(name);
   if (instead !== null)
-    return [`  NOTE      other commands use cluster ${instead}; for this one: --name ${name}`];
+    return [
+      `  NOTE      other commands use cluster ${instead};`,
+      `            for this one: --name ${name}`,
+    ];
   if (before === null) return [];
   return [
-    runnable([
-      advice`  NOTE      other commands now use cluster ${name}; `,
-      advice`back to the former: ${dsys`use ${before}`}`,
-    ]),
+    `  NOTE      other commands now use cluster ${name};`,
+    runnable(advice`            back to the former: ${dsys`use ${before}`}`),
   ];
 }

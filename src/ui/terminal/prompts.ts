@@ -7,10 +7,21 @@ export function canAsk(): boolean {
   return process.stdin.isTTY === true && process.stderr.isTTY === true;
 }
 
-/** Rejects with `interrupted` after Ctrl-C, or when `signal` aborts. */
-export async function askText(message: string, signal?: AbortSignal): Promise<string> {
+/**
+ * Asks again while `problemOf` returns a text, which is shown. Rejects with `interrupted` after Ctrl-C, or
+ * when `signal` aborts.
+ */
+export async function askText(
+  message: string,
+  signal?: AbortSignal,
+  problemOf?: (text: string) => string | null,
+): Promise<string> {
   return ask(async (inquirer) => {
-    const answers = await inquirer.prompt([{ type: 'input', name: 'text', message }]);
+    const validate = (text: string) => problemOf?.(text) ?? true;
+    const theme = { validationFailureMode: 'clear' } as const;
+    const answers = await inquirer.prompt([
+      { type: 'input', name: 'text', message, validate, theme },
+    ]);
     return String(answers.text);
   }, signal);
 }

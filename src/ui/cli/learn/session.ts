@@ -142,12 +142,8 @@ function person(emit: PassageListener, signal: AbortSignal): Learner {
   return {
     emit,
     async choose(question) {
-      for (;;) {
-        const word = await askText(`Your answer (1 to ${question.choices.length}):`, signal);
-        const problem = problemOf(word, question);
-        if (problem === null) return Number(word);
-        process.stderr.write(`  ${problem}\n`);
-      }
+      const message = `Your answer (1 to ${question.choices.length}):`;
+      return Number(await askText(message, signal, (word) => problemOf(word, question)));
     },
     proceed: async () => void (await askText('Enter: go on', signal)),
   };
