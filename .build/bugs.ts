@@ -29,12 +29,12 @@ const bugs: Readonly<Record<string, Listed>> = {
   'double-vote': { id: 'double-vote', workload: 'register --faults kill,flaky,slow' },
   'early-commit': {
     id: 'heartbeat-commit-unclamped',
-    workload: 'register --faults partition,isolate',
+    workload: 'register --faults split,isolate',
   },
   'log-cut': { id: 'log-repair-cuts-committed', workload: 'register --faults reorder,dup,slow' },
   'stuck-follower': {
     id: 'conflict-hint-off-by-one',
-    workload: 'register --faults partition,isolate',
+    workload: 'register --faults split,isolate',
   },
   'applied-twice': { id: 'applied-index-behind-state', workload: 'counter --faults kill' },
   'read-skew': { id: 'read-ignores-transactions', workload: 'append --faults slow,pause' },

@@ -1,4 +1,4 @@
-// Build step: writes .oclif.manifest.json, which `dsys --help` reads, and makes the files in bin/
+// Build step: writes .oclif.manifest.json, which describes all commands, and makes the files in bin/
 // executable.
 
 import { chmodSync, writeFileSync } from 'node:fs';

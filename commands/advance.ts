@@ -8,8 +8,8 @@ import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Advance extends DsysCommand<typeof Advance> {
-  static override summary = 'let time jump forward, so that values and locks expire';
-  static override group = 'prove';
+  static override summary = 'move cluster time forward, so that TTLs and locks expire';
+  static override group = 'code';
   static override args = {
     time: Args.string({
       name: 'TIME',

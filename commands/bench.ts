@@ -12,7 +12,7 @@ import type { Output, Shown } from '../src/ui/cli/output.ts';
 import { benchLines, levelsChart, levelsLines } from '../src/ui/terminal/bench-view.ts';
 
 export default class Bench extends DsysCommand<typeof Bench> {
-  static override summary = 'measure throughput and latency';
+  static override summary = 'measure the throughput and latency of the running cluster';
   static override group = 'prove';
   static override flags = {
     ...clusterFlag,

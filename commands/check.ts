@@ -21,7 +21,7 @@ const levelNames = isolations.map(({ name }) => name);
 
 export default class Check extends DsysCommand<typeof Check> {
   static override summary = 'check a recorded history against a consistency model';
-  static override group = 'prove';
+  static override group = 'results';
   static override args = {
     file: Args.string({
       name: 'RUN',
@@ -55,9 +55,10 @@ export default class Check extends DsysCommand<typeof Check> {
       description: 'write a report that a browser can open offline',
       helpValue: 'FILE',
     }),
-    timeout: timeFlag({ description: 'how long to wait (default 60s)' }),
+    timeout: timeFlag({ description: 'how long the check may take (default 60s)' }),
     memory: Flags.string({ description: 'memory limit (default 400MB)', helpValue: 'SIZE' }),
   };
+  static override completions = { model: modelNames, isolation: levelNames } as const;
   static override examples = [
     '<%= config.bin %> check',
     '<%= config.bin %> check history.jsonl --html report.html',

@@ -23,7 +23,7 @@ function usage(message: string): DsysError {
 }
 
 export default class Clients extends DsysCommand<typeof Clients> {
-  static override summary = 'disturb the connections between clients and a node';
+  static override summary = 'break or delay the connections between clients and nodes';
   static override group = 'break';
   static override args = {
     how: Args.string({

@@ -21,6 +21,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
       helpValue: 'P',
     }),
   };
+  static override completions = { from: 'clusters', to: 'clusters' } as const;
   static override examples = ['<%= config.bin %> copy lab prod --prefix user:'];
 
   async execute({ args, flags }: Input<typeof Copy>): Promise<Shown> {

@@ -8,7 +8,7 @@ import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Corrupt extends DsysCommand<typeof Corrupt> {
-  static override summary = 'make a node lie';
+  static override summary = 'make a node send false messages (a Byzantine fault)';
   static override group = 'break';
   static override args = { node: nodesArgument };
   static override flags = {

@@ -16,6 +16,7 @@ export default class Down extends DsysCommand<typeof Down> {
     ...clusterFlag,
     timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
   };
+  static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> down'];
 
   async execute({ args, flags, output }: Input<typeof Down>): Promise<Shown> {

@@ -14,7 +14,7 @@ export default class Drop extends DsysCommand<typeof Drop> {
     ...faultFlags,
     ...oneWayFlag,
     kind: Flags.option({ options: messageKinds, required: true, helpValue: 'KIND' })({
-      description: `one of ${messageKinds.join(', ')}`,
+      description: 'kind of message',
     }),
   };
   static override examples = ['<%= config.bin %> drop --kind append node1 node3'];

@@ -11,7 +11,7 @@ import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Elect extends DsysCommand<typeof Elect> {
-  static override summary = 'win an election, or watch who does';
+  static override summary = 'elect one leader among your own processes, or show who leads';
   static override group = 'data';
   static override args = {
     name: Args.string({

@@ -8,8 +8,7 @@ import { folded } from '../src/ui/terminal/columns.ts';
 import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Explain extends DsysCommand<typeof Explain> {
-  static override summary =
-    'explain what happened to a key or a failed operation, or why a node leads';
+  static override summary = 'explain a key, a failed operation, or why a node leads';
   static override description =
     'The error message of a failed operation ends with its id. Nodes remember only their latest steps.';
   static override group = 'look';

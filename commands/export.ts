@@ -38,10 +38,10 @@ const formats: Readonly<Record<string, (flags: ExportFlags) => Exported | Promis
 };
 
 export default class Export extends DsysCommand<typeof Export> {
-  static override summary = 'write files for production, Prometheus, Grafana or OpenTelemetry';
+  static override summary = 'write deployment files, dashboards or traces';
   static override description =
     'compose, systemd and kubernetes run a new etcd cluster. Its connections are not encrypted, so it ' +
-    'belongs into a private network. prometheus and grafana monitor an existing cluster of dsys, and ' +
+    'belongs in a private network. prometheus and grafana monitor an existing cluster of dsys, and ' +
     'traces are its latest operations for OpenTelemetry.';
   static override group = 'cluster';
   static override args = {
@@ -63,7 +63,7 @@ export default class Export extends DsysCommand<typeof Export> {
     }),
     dir: Flags.string({
       description: 'directory for the files (default: this one)',
-      helpValue: 'DIRECTORY',
+      helpValue: 'DIR',
     }),
   };
   static override examples = [

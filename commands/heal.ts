@@ -15,6 +15,7 @@ export default class Heal extends DsysCommand<typeof Heal> {
     id: Args.string({ name: 'ID', ignoreStdin: true, description: 'such as f3; see dsys faults' }),
   };
   static override flags = clusterFlag;
+  static override completions = { id: 'faults' } as const;
   static override examples = ['<%= config.bin %> heal', '<%= config.bin %> heal f3'];
 
   async execute({ args, flags, output }: Input<typeof Heal>): Promise<Shown> {

@@ -5,7 +5,7 @@ import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Isolate extends DsysCommand<typeof Isolate> {
-  static override summary = 'separate nodes from all other nodes';
+  static override summary = 'cut nodes off from all other nodes';
   static override group = 'break';
   static override args = { node: nodesArgument };
   static override flags = {

@@ -14,7 +14,7 @@ export default class Kill extends DsysCommand<typeof Kill> {
     ...targetFlags,
     signal: Flags.option({ options: signalNames, helpValue: 'SIGNAL' })({
       default: 'SIGKILL',
-      description: 'signal to send instead of SIGKILL',
+      description: 'signal to send',
     }),
     'lose-unsynced': Flags.boolean({
       default: false,

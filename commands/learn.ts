@@ -47,6 +47,7 @@ export default class Learn extends DsysCommand<typeof Learn> {
     ...viewerFlags(['ui']),
     html: pageFlag(),
   };
+  static override completions = { lesson: 'lessons' } as const;
   static override examples = [
     '<%= config.bin %> learn',
     '<%= config.bin %> learn lost-leader --ui --open',

@@ -22,6 +22,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
     }),
     timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
+  static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> leave node4'];
 
   async execute({ args, flags, output }: Input<typeof Leave>): Promise<Shown> {

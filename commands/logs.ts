@@ -20,6 +20,7 @@ export default class Logs extends DsysCommand<typeof Logs> {
     follow: Flags.boolean({ char: 'f', description: 'keep following' }),
     tail: numberFlag({ description: 'show only the last N lines', min: 1, max: 1_000_000 })(),
   };
+  static override completions = { node: 'nodes' } as const;
   static override examples = [
     '<%= config.bin %> logs node2 --tail 20',
     '<%= config.bin %> logs -f',

@@ -5,5 +5,6 @@ import Split from './split.ts';
 
 export default class Partition extends Split {
   static override summary = 'the same as split';
+  static override hidden = true;
   static override examples = ['<%= config.bin %> partition node1'];
 }

@@ -27,8 +27,8 @@ import { readScenario, type Scenario } from '../src/verification/scenarios/scena
 const startMsMax = 60_000;
 
 export default class Play extends DsysCommand<typeof Play> {
-  static override summary = 'play a scenario of faults and expectations';
-  static override group = 'break';
+  static override summary = 'run a scripted scenario of faults and expected results';
+  static override group = 'prove';
   static override args = {
     scenario: Args.string({
       name: 'SCENARIO',
@@ -45,6 +45,7 @@ export default class Play extends DsysCommand<typeof Play> {
     }),
     html: pageFlag(),
   };
+  static override completions = { scenario: 'scenarios' } as const;
   static override examples = [
     '<%= config.bin %> play lost-leader',
     '<%= config.bin %> play split-and-merge --fresh --step',

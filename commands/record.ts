@@ -9,10 +9,10 @@ import type { Shown } from '../src/ui/cli/output.ts';
 import { omissionText, uncheckedEvidence } from '../src/verification/checkers/evidence.ts';
 
 export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
-  static override summary = 'record what people and programs do, for dsys check';
+  static override summary = 'record what your programs read and write, for dsys check';
   static override description =
     'Records the reads, writes and transactions of commands and programs, including Redis clients.';
-  static override group = 'prove';
+  static override group = 'code';
   static override args = {
     state: Args.string({
       name: 'STATE',

@@ -19,6 +19,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
     ...clusterFlag,
     timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
+  static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> replace node2'];
 
   async execute({ args, flags, output }: Input<typeof Replace>): Promise<Shown> {

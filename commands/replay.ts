@@ -23,12 +23,12 @@ import { failureLines, planLines, timeLine } from '../src/ui/terminal/simulation
 import { paletteFor } from '../src/ui/terminal/text.ts';
 
 export default class Replay extends DsysCommand<typeof Replay> {
-  static override summary = 'repeat a simulated run';
+  static override summary = 'repeat a failed simulation exactly, from its replay file';
   static override description =
     'The file of a failed program runs that program or its test again. COMMAND replaces the ' +
     'command in the file.';
   static override usage = 'replay FILE [FLAGS] [-- COMMAND...]';
-  static override group = 'prove';
+  static override group = 'results';
   static override args = {
     file: Args.string({
       name: 'FILE',
@@ -55,6 +55,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
       max: 65_535,
     })({ dependsOn: ['inspect'] }),
   };
+  static override completions = { command: 'files' } as const;
   static override examples = [
     '<%= config.bin %> replay sim-2.json',
     '<%= config.bin %> replay sim-2.json --ui',

@@ -10,10 +10,13 @@ import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 export default class Rm extends DsysCommand<typeof Rm> {
   static override summary = 'delete a stopped cluster and its data';
   static override group = 'cluster';
-  static override args = { name: Args.string({ required: true, ignoreStdin: true }) };
+  static override args = {
+    name: Args.string({ required: true, ignoreStdin: true, description: 'the cluster' }),
+  };
   static override flags = {
     yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
   };
+  static override completions = { name: 'clusters' } as const;
   static override examples = ['<%= config.bin %> rm lab'];
 
   async execute({ args, flags }: Input<typeof Rm>): Promise<Shown> {

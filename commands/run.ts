@@ -18,7 +18,7 @@ import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 const defaultTimeoutMs = 30_000;
 
 export default class Run extends DsysCommand<typeof Run> {
-  static override summary = 'run a cluster of any server that uses TCP';
+  static override summary = 'run your own TCP servers as a cluster, to inject faults';
   static override description =
     'Each node is one process of SERVER behind a proxy, so kill, split, slow and clients work on it. ' +
     'In its arguments, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
@@ -26,7 +26,7 @@ export default class Run extends DsysCommand<typeof Run> {
     'shared list of members use {peer-port}, {address}, {peer-address}, {members} and {member-urls}. ' +
     'All are also in the environment, as DSYS_PORT and so on. Ctrl-C deletes the cluster.';
   static override usage = 'run [FLAGS] -- SERVER...';
-  static override group = 'cluster';
+  static override group = 'code';
   static override args = {
     server: Args.string({
       name: 'SERVER',
@@ -49,6 +49,7 @@ export default class Run extends DsysCommand<typeof Run> {
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
     timeout: timeFlag({ description: 'how long to wait for the start (default 30s)' }),
   };
+  static override completions = { server: 'files', name: [] } as const;
   static override examples = [
     '<%= config.bin %> run -- ./server --port {port} --peers {peers}',
     "<%= config.bin %> run --nodes 5 --name shop --ready 'GET /health' -- node shop.js",

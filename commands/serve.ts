@@ -10,10 +10,10 @@ import { serveCommands } from '../src/ui/http-api/server.ts';
 import { newToken } from '../src/ui/viewer/local-server.ts';
 
 export default class Serve extends DsysCommand<typeof Serve> {
-  static override summary = 'control the cluster over HTTP, from any language';
+  static override summary = 'let your tests control a cluster over HTTP, in any language';
   static override description =
     'Listens on 127.0.0.1 until Ctrl-C. Requests need the token that is printed; DSYS_TOKEN sets it.';
-  static override group = 'prove';
+  static override group = 'code';
   static override flags = {
     ...clusterFlag,
     port: numberFlag({ description: 'port (default: a free one)', min: 0, max: 65_535 })(),

@@ -42,7 +42,7 @@ import {
 import { count, paletteFor } from '../src/ui/terminal/text.ts';
 
 export default class Sim extends DsysCommand<typeof Sim> {
-  static override summary = 'test clusters in a deterministic simulator';
+  static override summary = 'search for bugs in dsys itself, in deterministic simulation';
   static override group = 'prove';
   static override flags = {
     seed: Flags.string({ description: 'first seed (default: a random one, which is printed)' }),
@@ -106,6 +106,7 @@ export default class Sim extends DsysCommand<typeof Sim> {
     html: pageFlag({ exclusive: ['ui', 'seeds', 'trace'] }),
     'as-worker': Flags.boolean({ hidden: true, description: 'seeds on stdin, reports on stdout' }),
   };
+  static override completions = { scenario: 'scenarios', lesson: 'lessons' } as const;
   static override examples = [
     '<%= config.bin %> sim --seeds 20',
     '<%= config.bin %> sim --seed 7 --ui',

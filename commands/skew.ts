@@ -5,7 +5,7 @@ import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fa
 import type { Shown } from '../src/ui/cli/output.ts';
 
 export default class Skew extends DsysCommand<typeof Skew> {
-  static override summary = 'set the clock of a node wrong';
+  static override summary = 'set the clock of a node forward or back';
   static override group = 'break';
   static override args = { node: nodesArgument };
   static override flags = {

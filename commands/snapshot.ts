@@ -40,6 +40,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
     yes: Flags.boolean({ char: 'y', description: 'restore: replace a cluster without asking' }),
     timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
+  static override completions = { snapshot: 'files' } as const;
   static override examples = [
     '<%= config.bin %> snapshot save prepared',
     '<%= config.bin %> snapshot restore prepared --name copy',

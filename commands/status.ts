@@ -24,6 +24,7 @@ export default class Status extends DsysCommand<typeof Status> {
     verbose: Flags.boolean({ char: 'v', description: 'add the raft and links views' }),
     'exit-code': Flags.boolean({ description: 'exit with 1 if the cluster is degraded' }),
   };
+  static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status --watch'];
 
   async execute({ args, flags, output }: Input<typeof Status>): Promise<Shown> {

@@ -7,7 +7,7 @@ import { parseDuration } from '../src/foundation/home/settings.ts';
 import { runnable } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
-import { languages, writeStarter } from '../src/lab/maelstrom/starters.ts';
+import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
 import type { TestPlan } from '../src/lab/maelstrom/test-run.ts';
 import {
   type MaelstromWorkloadName,
@@ -30,6 +30,7 @@ import {
 } from '../src/ui/cli/maelstrom.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
+import { faultName } from '../src/verification/checkers/evidence.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
 import {
   parseFaultKinds,
@@ -47,13 +48,13 @@ const operationsMax = 1_000_000;
 const rateMax = 100_000;
 
 export default class Test extends DsysCommand<typeof Test> {
-  static override summary = 'test a program of your own, in any language';
+  static override summary = 'test your own nodes (Maelstrom protocol, any language)';
   static override description =
     'Each node is one process of PROGRAM, which reads messages from stdin and writes them to ' +
     'stdout as JSON lines. Programs and command lines of Maelstrom work unchanged. Its flags select ' +
     'its defaults: 60 s, 5 operations per second, one client for each node, a timeout of 5 s.';
   static override usage = 'test WORKLOAD [FLAGS] -- PROGRAM...';
-  static override group = 'prove';
+  static override group = 'code';
   static override args = {
     // One argument, because oclif allows no optional one before a list.
     workload: Args.string({
@@ -64,8 +65,9 @@ export default class Test extends DsysCommand<typeof Test> {
     }),
   };
   static override flags = {
-    new: Flags.option({ options: languages })({
-      description: 'write a first program, or a complete Raft, into this directory',
+    new: Flags.option({ options: [...languages, 'samples'] as const })({
+      description: 'write a first program, a complete Raft, or all samples into this directory',
+      helpValue: 'LANGUAGE',
     }),
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
     duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
@@ -79,7 +81,7 @@ export default class Test extends DsysCommand<typeof Test> {
       ...clientsRange,
     })(),
     faults: Flags.string({
-      description: `random faults: all, none, or some of ${possible.join(', ')}`,
+      description: `random faults: all, none, or some of ${possible.map(faultName).join(', ')}`,
       helpValue: 'KINDS',
     }),
     availability: Flags.custom<number>({
@@ -93,6 +95,7 @@ export default class Test extends DsysCommand<typeof Test> {
     }),
     'latency-dist': Flags.option({ options: distributions })({
       description: 'distribution of the delays',
+      helpValue: 'KIND',
       default: 'constant' as const,
     }),
     topology: Flags.option({ options: topologies })({
@@ -101,6 +104,7 @@ export default class Test extends DsysCommand<typeof Test> {
     }),
     isolation: Flags.string({
       description: 'transactions: what they promise',
+      helpValue: 'LEVEL',
       options: isolations.map(({ name }) => name),
       default: 'strict-serializable',
     }),
@@ -123,6 +127,11 @@ export default class Test extends DsysCommand<typeof Test> {
     html: pageFlag(),
     ...maelstromFlags,
   };
+  static override completions = {
+    workload: workloads,
+    faults: ['all', 'none', ...possible.map(faultName)],
+    nemesis: ['partition'],
+  } as const;
   static override examples = [
     '<%= config.bin %> test --new python',
     '<%= config.bin %> test echo -- python3 node.py',
@@ -149,12 +158,15 @@ export default class Test extends DsysCommand<typeof Test> {
   }
 }
 
-function shownStarter(language: (typeof languages)[number]): Shown {
-  const { files, build, command, sampleOf = 'echo' } = writeStarter(language);
+function shownStarter(language: (typeof languages)[number] | 'samples'): Shown {
+  const starter = language === 'samples' ? writeSamples() : writeStarter(language);
+  const { files, build, command, sampleOf = 'echo' } = starter;
   return {
     json: { language, files, build, command, workload: sampleOf },
     text: () => [
-      `wrote ${files.join(' and ')}`,
+      ...(files.length > 2
+        ? files.map((file) => `wrote ${file}`)
+        : [`wrote ${files.join(' and ')}`]),
       ...(build === null ? [] : [`  build it  ${build}`]),
       runnable(advice`  test it   ${dsys`test ${sampleOf} -- ${command}`}`),
     ],
@@ -252,6 +264,6 @@ function faultsOf(text: string): readonly RandomFaultKind[] {
   throw new DsysError({
     code: 'unsupported',
     message: `the fault ${impossible} needs the clock or the files of a node, which a program uses directly`,
-    hint: `use all, or ${possible.join(', ')}`,
+    hint: `use all, or ${possible.map(faultName).join(', ')}`,
   });
 }

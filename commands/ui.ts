@@ -30,6 +30,7 @@ export default class Ui extends DsysCommand<typeof Ui> {
     ...viewerFlags(),
     html: pageFlag({ exclusive: ['open', 'port'] }),
   };
+  static override completions = { run: 'files' } as const;
   static override examples = ['<%= config.bin %> ui --open', '<%= config.bin %> ui 3-register'];
 
   async execute({ args, flags, output }: Input<typeof Ui>): Promise<Shown> {

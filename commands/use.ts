@@ -8,7 +8,10 @@ import type { Shown } from '../src/ui/cli/output.ts';
 export default class Use extends DsysCommand<typeof Use> {
   static override summary = 'set the default cluster';
   static override group = 'cluster';
-  static override args = { name: Args.string({ required: true, ignoreStdin: true }) };
+  static override args = {
+    name: Args.string({ required: true, ignoreStdin: true, description: 'the cluster' }),
+  };
+  static override completions = { name: 'clusters' } as const;
   static override examples = ['<%= config.bin %> use lab'];
 
   async execute({ args }: Input<typeof Use>): Promise<Shown> {

@@ -11,14 +11,14 @@ import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cl
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
-import { countsText } from '../src/verification/checkers/evidence.ts';
+import { countsText, faultName } from '../src/verification/checkers/evidence.ts';
 import { parseFaultKinds, randomFaultKinds } from '../src/verification/faults/generate-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const timeMsDefault = 10_000;
 
 export default class Workload extends DsysCommand<typeof Workload> {
-  static override summary = 'run clients and faults, and record a history for dsys check';
+  static override summary = 'run generated clients and faults on the running cluster';
   static override group = 'prove';
   static override args = {
     workload: Args.string({
@@ -38,13 +38,14 @@ export default class Workload extends DsysCommand<typeof Workload> {
     duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
     consistency: consistencyFlag(),
     faults: Flags.string({
-      description: `random faults: all, or some of ${randomFaultKinds.join(',')}`,
+      description: `random faults: all, or some of ${randomFaultKinds.map(faultName).join(', ')}`,
       helpValue: 'KINDS',
     }),
     seed: Flags.string({ description: 'seed for operations and faults' }),
   };
+  static override completions = { faults: ['all', ...randomFaultKinds.map(faultName)] } as const;
   static override examples = [
-    '<%= config.bin %> workload register --faults kill,partition',
+    '<%= config.bin %> workload register --faults kill,split',
     '<%= config.bin %> check',
   ];
 

@@ -4,7 +4,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { exitCodes } from '../src/foundation/errors.ts';
-import { readCommands } from './docs/manifest.ts';
+import { readCommands, visibleFlags } from './docs/manifest.ts';
 import { describeCommands, shapeOf } from './surface/describe.ts';
 
 const commands = readCommands();
@@ -36,6 +36,44 @@ describe('the command line', () => {
       bug: 70,
       interrupted: 130,
     });
+  });
+});
+
+describe('the names of flags', () => {
+  // Maelstrom's flags keep their names.
+  const flags = commands.flatMap((command) =>
+    visibleFlags(command)
+      .filter(({ helpGroup }) => helpGroup !== 'MAELSTROM')
+      .map((flag) => ({ ...flag, place: `${command.id} --${flag.name}` })),
+  );
+  const namesWith = (value: string) =>
+    [
+      ...new Set(flags.filter(({ helpValue }) => helpValue === value).map(({ name }) => name)),
+    ].sort();
+
+  it('are --duration for how long something lasts, and --timeout for how long to wait', () => {
+    const otherTimes = ['jitter', 'latency', 'settle', 'ttl', 'window'];
+    const isUsual = (name: string) => /^duration$|timeout$/.test(name) || otherTimes.includes(name);
+    expect(namesWith('TIME').filter((name) => !isUsual(name))).toEqual([]);
+    const times = flags.filter(({ name }) => isUsual(name));
+    expect(times.filter(({ helpValue }) => helpValue !== 'TIME')).toEqual([]);
+  });
+
+  it('are --times for repetitions, and never a unit of time', () => {
+    const synonyms = /^(first|count|repeat|repetitions|time|seconds|minutes|ticks|(.*-)?ms)$/;
+    expect(flags.filter(({ name }) => synonyms.test(name)).map(({ place }) => place)).toEqual([]);
+    expect(namesWith('N')).toContain('times');
+  });
+
+  it('are the current ones in all examples', () => {
+    for (const { id, examples = [] } of commands)
+      for (const example of examples) {
+        const [, name = id, rest = ''] = /%> (\S+)(.*?)(?: -- |$)/.exec(example) ?? [];
+        const used = (rest.match(/--[a-z][\w-]*/g) ?? []).map((flag) => flag.slice(2));
+        const command = commands.find((each) => each.id === name) ?? expect.unreachable();
+        const visible = visibleFlags(command).map((flag) => flag.name);
+        expect(visible, example).toEqual(expect.arrayContaining(used));
+      }
   });
 });
 

@@ -15,6 +15,7 @@ export const commands: Readonly<Record<string, CommandLoader>> = {
   bench: () => import('../bench.ts'),
   check: () => import('../check.ts'),
   clients: () => import('../clients.ts'),
+  completion: () => import('../completion.ts'),
   configure: () => import('../configure.ts'),
   conflicts: () => import('../conflicts.ts'),
   copy: () => import('../copy.ts'),

@@ -1,12 +1,18 @@
 // Entry point of the command line: finds the command and runs it, or shows help.
 
 import { exitCodes } from '../../src/foundation/errors.ts';
-import { packageRoot } from '../../src/foundation/package.ts';
-import { type Config, importConfig, importHelp, settings } from '../../src/ui/cli/command.ts';
-import { commandHelpJson, rootHelp, rootHelpJson } from '../../src/ui/cli/help.ts';
+import { type Config, settings } from '../../src/ui/cli/command.ts';
+import {
+  commandHelp,
+  commandHelpJson,
+  firstScreen,
+  rootHelp,
+  rootHelpJson,
+} from '../../src/ui/cli/help.ts';
 import { interrupt } from '../../src/ui/cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
 import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
+import { readManifest } from '../../src/ui/terminal/manifest.ts';
 import { type CommandLoader, commands } from './commands.ts';
 
 /** The parts of `process` that only the entry point uses. */
@@ -59,12 +65,13 @@ function hangUp(world: World): void {
 async function dispatch(argv: readonly string[]): Promise<void> {
   const words = commandFirst(argv);
   const [command, ...rest] = words[0] === 'help' ? helpWords(words) : words;
-  const request = { json: wantsJson(argv), load: loaderOf(command) };
-  if (command === undefined || helpFlags.includes(command)) return showRootHelp(request);
-  if (command === '--version') return showVersion(request);
-  if (request.load === undefined) throw unknownCommand(command, Object.keys(commands));
-  if (asksForHelp(rest)) return showHelp(command, request);
-  const { default: CommandClass } = await request.load();
+  const [json, load] = [wantsJson(argv), loaderOf(command)];
+  if (command === undefined && !json) return print(firstScreen);
+  if (command === undefined || helpFlags.includes(command)) return showRootHelp(json);
+  if (command === '--version') return showVersion(json);
+  if (load === undefined) throw unknownCommand(command, Object.keys(commands));
+  if (asksForHelp(rest)) return showHelp(command, json);
+  const { default: CommandClass } = await load();
   CommandClass.id = command;
   await new CommandClass(rest, commandConfig as Config).start();
 }
@@ -73,36 +80,20 @@ function loaderOf(command = ''): CommandLoader | undefined {
   return Object.hasOwn(commands, command) ? commands[command] : undefined;
 }
 
-interface HelpRequest {
-  readonly json: boolean;
+function showRootHelp(json: boolean): void {
+  const manifest = readManifest();
+  print(json ? jsonLine(rootHelpJson(manifest)) : rootHelp(manifest));
 }
 
-async function showRootHelp({ json }: HelpRequest): Promise<void> {
-  const config = await wholeConfig();
-  print(json ? jsonLine(rootHelpJson(config)) : rootHelp(config));
-}
-
-async function showVersion({ json }: HelpRequest): Promise<void> {
-  const { version } = await wholeConfig();
+function showVersion(json: boolean): void {
+  const { version } = readManifest();
   print(json ? jsonLine({ schema: 1, version }) : `dsys ${version}\n`);
 }
 
-async function showHelp(command: string, { json }: HelpRequest): Promise<void> {
-  const config = await wholeConfig();
-  if (json) return print(jsonLine(commandHelpJson(config.findCommand(command, { must: true }))));
-  const { Help } = await importHelp();
-  await new Help(config, helpOptions()).showHelp([command]);
-}
-
-const helpOptions = () => ({
-  maxWidth: Math.min(100, process.stdout.columns ?? 100),
-  // It is the first line already.
-  hideCommandSummaryInDescription: true,
-});
-
-async function wholeConfig(): Promise<Config> {
-  const { Config } = await importConfig();
-  return Config.load({ root: packageRoot() });
+function showHelp(name: string, json: boolean): void {
+  const command = readManifest().commands.find(({ id }) => id === name);
+  if (command === undefined) throw new Error(`the manifest does not describe ${name}`);
+  print(json ? jsonLine(commandHelpJson(command)) : commandHelp(command));
 }
 
 /** Accepts `dsys --json put …` as `dsys put --json …`. */
@@ -156,10 +147,7 @@ function print(text: string): void {
   process.stdout.write(text);
 }
 
-/**
- * The part of oclif's configuration that commands need. Loading all of it takes longer than most commands, so
- * only help does that.
- */
+/** The part of oclif's configuration that commands need. Loading all of it takes longer than they do. */
 const commandConfig: Partial<Config> = {
   bin: 'dsys',
   scopedEnvVarKeys: () => [],

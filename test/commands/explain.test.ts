@@ -53,7 +53,7 @@ describe('failures', () => {
       join(out, 'sim-3.json'),
     ]);
     expect(explained[1]?.commands.map((each) => adviceText(each))).toEqual([
-      'dsys sim --seed 2 --nodes 3 --ticks 20',
+      'dsys sim --seed 2 --nodes 3 --duration 0.2s',
     ]);
     expect(explained[1]?.story).toEqual(['      7  ✖ one-vote-per-term: node1 voted twice']);
   });
@@ -82,7 +82,7 @@ describe('failures', () => {
     expect(only?.file).toBe(join(out, 'sim-.._it_s.json'));
     expect(readdirSync(out)).toContain('sim-.._it_s.json');
     expect(adviceText(only?.commands[1] ?? '')).toBe(
-      "dsys sim --seed '../it'\\''s' --nodes 3 --ticks 20",
+      "dsys sim --seed '../it'\\''s' --nodes 3 --duration 0.2s",
     );
   });
 });

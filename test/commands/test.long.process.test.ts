@@ -165,3 +165,13 @@ it.each([
   const { code, stderr } = await lab.run(['test', ...words.split(' ')]);
   expect([code, stderr, readdirSync(lab.home)]).toEqual([64, expect.stringContaining(text), []]);
 });
+
+it('--new samples copies the samples to where the manual names them, and overwrites nothing', async () => {
+  const inHome = (line: string) => lab.shell(`cd '${lab.home}' && ${line}`);
+  const { command } = JSON.parse((await inHome('dsys test --new samples --json')).stdout);
+  const samplesIn = (root: string) => readdirSync(join(root, 'templates/samples'));
+  expect(samplesIn(lab.home)).toEqual(samplesIn(packageRoot()));
+  const flags = '--simulate --seed 1 --duration 2s --faults none';
+  expect((await inHome(`dsys test lin-kv ${flags} -- ${command.join(' ')}`)).code).toBe(0);
+  expect((await inHome('dsys test --new samples')).code).toBe(5);
+});

@@ -16,6 +16,8 @@ interface ManifestFlag {
   readonly multiple?: boolean;
   readonly required?: boolean;
   readonly hidden?: boolean;
+  readonly aliases?: readonly string[];
+  readonly helpGroup?: string;
 }
 
 interface ManifestArgument {

@@ -12,7 +12,8 @@ function describeCommand(command: ManifestCommand): string {
   const usage = [command.id, ...Object.values(command.args).map(argumentText)].join(' ');
   const flags = visibleFlags(command).map((flag) => {
     const value = flag.default === undefined ? '' : ` = ${JSON.stringify(flag.default)}`;
-    return `  ${flagText(flag)}${value}`;
+    const aliases = (flag.aliases ?? []).map((alias) => ` (also --${alias})`).join('');
+    return `  ${flagText(flag)}${value}${aliases}`;
   });
   return [usage, ...flags].join('\n');
 }

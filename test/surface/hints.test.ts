@@ -4,13 +4,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type ManifestCommand, readCommands } from '../docs/manifest.ts';
+import { type ManifestCommand, readCommands, visibleFlags } from '../docs/manifest.ts';
 import { root } from '../tidy/tree.ts';
 
 /** `dsys`, a command, and the flags, placeholders and values in capitals that follow. */
 const token = String.raw`--[a-z][a-z-]*(?:[ =](?:\$\{[^}]*\}|[A-Z]\w*|\d\w*|[a-z]+(?=[\s'\x60),;:.]|$)))?`;
 const argument = String.raw`\$\{[^}]*\}|[A-Z][A-Z_]+\b|\[[A-Z]+\]|all\b|leader\b`;
-const command = new RegExp(`dsys ([a-z][a-z-]+)((?: (?:${token}|${argument}))*)`, 'g');
+const command = new RegExp(`(?<!_)dsys ([a-z][a-z-]+)((?: (?:${token}|${argument}))*)`, 'g');
 
 interface PrintedCommand {
   readonly place: string;
@@ -67,7 +67,8 @@ function faultOf(
 ): string | null {
   if (command === undefined) return `unknown command ${name}`;
   const flags = [...rest.matchAll(/--([a-z-]+)/g)].map(([, flag = '']) => flag);
-  const unknown = flags.find((flag) => flag !== 'help' && !(flag in command.flags));
+  const visible = visibleFlags(command).map((flag) => flag.name);
+  const unknown = flags.find((flag) => flag !== 'help' && !visible.includes(flag));
   if (unknown !== undefined) return `${name} has no flag --${unknown}`;
   const values =
     rest.replace(/--[a-z-]+(?:[ =](?:\$\{[^}]*\}|(?!--)\S+))?/g, '').match(/\S+/g) ?? [];

@@ -1,7 +1,8 @@
-// `dsys test --new LANGUAGE`: copies a first program from templates/programs into the current directory.
+// `dsys test --new LANGUAGE`: copies a first program from templates/programs into the current directory,
+// or with `samples` all the samples.
 
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
@@ -53,15 +54,49 @@ export const languages = Object.keys(starters) as readonly Language[];
 /** Overwrites nothing. */
 export function writeStarter(language: Language): Starter {
   const starter: Starter = starters[language];
-  const folder = starter.sampleOf === undefined ? 'templates/programs' : 'templates/samples';
-  const taken = starter.files.find(existsSync);
+  copyFiles(
+    starter.sampleOf === undefined ? 'templates/programs' : 'templates/samples',
+    starter.files,
+  );
+  return starter;
+}
+
+/** Keeps the paths that the samples have in the repository, so the commands in the manual work as printed. */
+export function writeSamples(): Starter {
+  const folder = 'templates/samples';
+  const samples = readdirSync(join(packageRoot(), folder), { withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ name }) => `${folder}/${name}`);
+  // The sample in Rust includes this file.
+  const files = [...samples.sort(), 'templates/programs/json.rs'];
+  copyFiles('.', files);
+  return { files, build: null, command: ['node', `${folder}/raft.mjs`], sampleOf: 'lin-kv' };
+}
+
+function copyFiles(folder: string, files: readonly string[]): void {
+  const taken = files.find(existsSync);
   if (taken !== undefined)
     throw new DsysError({
       code: 'already-exists',
       message: `${taken} exists already, and was not changed`,
       hint: 'use an empty directory',
     });
-  for (const file of starter.files)
+  for (const file of files) {
+    createDirectory(dirname(file));
     writeGivenFile(file, readFileSync(join(packageRoot(), folder, file), 'utf8'));
-  return starter;
+  }
+}
+
+function createDirectory(path: string): void {
+  try {
+    mkdirSync(path, { recursive: true });
+  } catch (cause) {
+    const message = `cannot create the directory ${path}`;
+    throw new DsysError({
+      code: 'invalid-argument',
+      message,
+      hint: 'use an empty directory',
+      cause,
+    });
+  }
 }

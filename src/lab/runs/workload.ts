@@ -13,7 +13,11 @@ import type { EtcdHash } from '../../database/etcd/statuses.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
-import { type Evidence, uncheckedEvidence } from '../../verification/checkers/evidence.ts';
+import {
+  type Evidence,
+  faultName,
+  uncheckedEvidence,
+} from '../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
 import { randomFaultKinds } from '../../verification/faults/generate-faults.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
@@ -117,8 +121,12 @@ function assertPlayable(cluster: Cluster, { workload, consistency, faults }: Nam
   const possible = randomFaultKinds.filter((fault) => can(kind, capabilityFor(fault)));
   const inner = faults.find((fault) => !possible.includes(fault));
   if (inner !== undefined && possible.length > 0) {
-    const instead = `use only these: --faults ${possible.join(',')}`;
-    throw unsupported(kind, `the fault ${inner}, which happens inside of a node`, instead);
+    const instead = `use only these: --faults ${possible.map(faultName).join(',')}`;
+    throw unsupported(
+      kind,
+      `the fault ${faultName(inner)}, which happens inside of a node`,
+      instead,
+    );
   }
   for (const fault of faults) expectFault(cluster, fault);
 }

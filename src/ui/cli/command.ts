@@ -7,15 +7,14 @@ import type { Config } from '@oclif/core/config';
 import * as Flags from '@oclif/core/flags';
 import type * as Interfaces from '@oclif/core/interfaces';
 import { settings } from '@oclif/core/settings';
+import type { Completions } from '../terminal/manifest.ts';
 import { type Output, type Shown, standardOutput } from './output.ts';
 import { reportFailure } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
 
-/** Only the help and the build need these parts of oclif. */
+/** Only the build needs this part of oclif. */
 export const importConfig = () => import('@oclif/core/config');
-export const importHelp = (): Promise<typeof import('@oclif/core/help')> =>
-  import('@oclif/core/help');
 
 const globalFlags = {
   json: Flags.boolean({
@@ -42,6 +41,9 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
 
   /** Heading in `dsys --help`. */
   static group = 'more';
+
+  /** What Tab offers for arguments and flags, if neither their `options` nor their name tell. */
+  static completions: Completions | undefined;
 
   /** Runs the command; the result is printed. */
   abstract execute(input: Input<Class>): Promise<Shown>;

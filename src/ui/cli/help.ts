@@ -1,77 +1,171 @@
-// Output of `dsys` and `dsys --help`.
+// Output of `dsys`, `dsys --help` and `dsys COMMAND --help`. Lines end between words, and have at most 80
+// columns.
 
-import type { Config } from './command.ts';
+import { folded, terminalWidth } from '../terminal/columns.ts';
+import {
+  type CommandDescription,
+  type Field,
+  type Manifest,
+  visibleFlags,
+} from '../terminal/manifest.ts';
+
+const title = 'dsys: run a real cluster on one machine, break it, and check what happens';
+
+/** Output of `dsys`. It fits a terminal of 24 lines, together with the prompts before and after it. */
+export const firstScreen = `${title}
+
+Run and learn
+  dsys up --nodes 3                       start a cluster of three nodes
+  dsys put user:1001 '{"name":"Alice"}'   write a value; dsys get reads it
+  dsys kill leader                        inject a fault
+  dsys status                             see how the cluster recovers
+  dsys down                               stop it and keep its data
+  dsys learn                              short lessons on how clusters work
+
+Test your code
+  dsys test --new python                  write a first node; also js, go, ...
+  dsys test echo -- python3 node.py       test it; --faults all injects faults
+  dsys test echo --simulate -- node x.js  test it in deterministic simulation
+  dsys run -- ./server --port {port}      run your servers, and inject faults
+  Node.js tests can import dsys/testing (real nodes) or dsys/sim (simulated).
+
+Help
+  dsys --help                             all commands
+  dsys COMMAND --help                     flags and examples of one command
+  dsys completion --help                  set up Tab completion
+`;
 
 const headings: Readonly<Record<string, string>> = {
   cluster: 'Run a cluster',
   data: 'Read and write data',
   grow: 'Resize and maintain',
-  break: 'Break things',
+  break: 'Inject faults',
   look: 'Observe',
-  prove: 'Test and measure',
+  code: 'Test your code',
+  prove: 'Test the built-in store',
+  results: 'Examine the results of either',
   more: 'More',
 };
 
-export function rootHelp(config: Config): string {
-  const sections = Object.entries(headings).flatMap(([group, heading]) =>
-    section(heading, commandsOf(config, group)),
+export function rootHelp({ commands }: Manifest): string {
+  const visible = commands.filter(({ hidden }) => !hidden);
+  const nameWidth = Math.max(...visible.map(({ id }) => id.length));
+  const sections = Object.entries(headings).map(([group, heading]) => {
+    const rows = visible
+      .filter((command) => command.group === group)
+      .map(({ id, summary }): Row => [id.padEnd(nameWidth), summary]);
+    return section(heading, table(rows));
+  });
+  const ending = 'dsys COMMAND --help shows its flags. Every command accepts --json and -q.';
+  return page([wrapped(title), ...sections, wrapped(ending)]);
+}
+
+export function commandHelp(command: CommandDescription): string {
+  const { summary, description, usage = usageOf(command), examples = [] } = command;
+  const flags = visibleFlags(command);
+  const groups = new Set([undefined, ...flags.map(({ helpGroup }) => helpGroup).sort()]);
+  return page([
+    wrapped(summary),
+    section('USAGE', [shellLine(`dsys ${usage}`)]),
+    section('ARGUMENTS', table(Object.values(command.args).map(argumentRow))),
+    ...[...groups].map((group) =>
+      section(
+        group === undefined ? 'FLAGS' : `${group} FLAGS`,
+        table(flags.filter(({ helpGroup }) => helpGroup === group).map(flagRow)),
+      ),
+    ),
+    section('DESCRIPTION', description === undefined ? [] : [wrapped(description, '  ')]),
+    section(
+      'EXAMPLES',
+      examples.map((example) => shellLine(example.replaceAll('<%= config.bin %>', 'dsys'))),
+    ),
+  ]);
+}
+
+function usageOf(command: CommandDescription): string {
+  const args = Object.values(command.args).map((each) =>
+    each.required ? argumentName(each) : `[${argumentName(each)}]`,
   );
-  return `${[...opening, ...sections, ...ending].join('\n')}\n`;
+  const required = visibleFlags(command).filter((flag) => flag.required);
+  return [command.id, ...args, ...required.map(flagUsage), '[FLAGS]'].join(' ');
 }
 
-const opening = [
-  'dsys: run a real cluster on one machine, break it, and watch it recover',
-  '',
-  '  dsys up --nodes 3                        start a cluster of three nodes',
-  '  dsys put user:1001 \'{"name":"Alice"}\'    write a value; read it with dsys get',
-  '  dsys kill leader                         kill the leader; watch with dsys status',
-  '  dsys learn                               lessons on how a cluster works',
-];
-
-const ending = ['', 'dsys COMMAND --help shows its flags. Every command accepts --json and -q.'];
-
-interface HelpCommand {
-  readonly id: string;
-  readonly summary: string;
+function argumentName({ name, multiple }: Field): string {
+  return `${name.toUpperCase()}${multiple ? '...' : ''}`;
 }
 
-function commandsOf(config: Config, group: string): HelpCommand[] {
-  return config.commands
-    .filter((command) => !command.hidden && groupOf(command) === group)
-    .map(({ id, summary, description }) => ({ id, summary: summary ?? description ?? '' }));
+function flagUsage({ name, type, allowNo, helpValue = name.toUpperCase() }: Field): string {
+  return type === 'option' ? `--${name} ${helpValue}` : `--${allowNo ? '[no-]' : ''}${name}`;
 }
 
-function groupOf(command: { readonly [name: string]: unknown }): string {
-  const { group } = command;
-  return typeof group === 'string' && group in headings ? group : 'more';
+type Row = readonly [name: string, text: string];
+
+function argumentRow(argument: Field): Row {
+  return [argumentName(argument), explanation(argument)];
 }
 
-function section(heading: string, commands: readonly HelpCommand[]): string[] {
-  if (commands.length === 0) return [];
-  const lines = commands.map(({ id, summary }) => `  ${id.padEnd(15)} ${summary.split('\n')[0]}`);
-  return ['', heading, ...lines];
+function flagRow(flag: Field): Row {
+  const short = flag.char === undefined ? '' : `-${flag.char}, `;
+  return [`${short}${flagUsage(flag)}`, explanation(flag)];
 }
 
-type Described = Config['commands'][number];
+/** Adds the default, and the possible values unless the description names them all. */
+function explanation({ description = '', options = [], default: usual }: Field): string {
+  const words = description.split(/[^\w-]+/);
+  const isListed = options.every((option) => words.includes(option));
+  const notes = [
+    ...(isListed ? [] : [`one of ${options.join(', ')}`]),
+    ...(usual === undefined || typeof usual === 'boolean' ? [] : [`default ${usual}`]),
+  ];
+  return notes.length === 0 ? description : `${description} (${notes.join('; ')})`;
+}
+
+const widthMax = 80;
+const width = (): number => Math.min(widthMax, terminalWidth());
+
+function table(rows: readonly Row[]): readonly string[] {
+  const nameWidth = Math.max(0, ...rows.map(([name]) => name.length));
+  return rows.map(([name, text]) => wrapped(text, `  ${name.padEnd(nameWidth)}  `).trimEnd());
+}
+
+/** The following lines are indented as far as `opening` is long. */
+function wrapped(text: string, opening = ''): string {
+  const [first = '', ...others] = text.split(' ');
+  const indent = ' '.repeat(opening.length);
+  return folded([opening + first, ...others], { width: width(), indent });
+}
+
+/** A command that can be copied into a shell, even if it needs several lines. */
+function shellLine(command: string): string {
+  const line = `  $ ${command}`;
+  if (line.length <= width()) return line;
+  const lines = folded(line.split(/ (?=--)/), { width: width() - 2, indent: '      ' });
+  return lines.replaceAll('\n', ' \\\n');
+}
+
+function section(heading: string, lines: readonly string[]): string {
+  return lines.length === 0 ? '' : [heading, ...lines].join('\n');
+}
+
+function page(sections: readonly string[]): string {
+  return `${sections.filter((text) => text !== '').join('\n\n')}\n`;
+}
+
 type Json = Readonly<Record<string, unknown>>;
 
 /** Output of `--help --json`. */
-export function rootHelpJson({ version, commands }: Config): Json {
+export function rootHelpJson({ version, commands }: Manifest): Json {
   const verbs = commands
-    .filter((command) => !command.hidden)
-    .map((command) => ({
-      name: command.id,
-      group: groupOf(command),
-      summary: command.summary ?? null,
-    }));
+    .filter(({ hidden }) => !hidden)
+    .map(({ id, group, summary }) => ({ name: id, group, summary }));
   return { schema: 1, version, verbs };
 }
 
-export function commandHelpJson({ id, summary, args, flags }: Described): Json {
+export function commandHelpJson({ id, summary, args, flags }: CommandDescription): Json {
   return {
     schema: 1,
     verb: id,
-    summary: summary ?? null,
+    summary,
     args: Object.values(args).map(argumentJson),
     flags: Object.values(flags)
       .filter((flag) => !flag.hidden)
@@ -79,7 +173,7 @@ export function commandHelpJson({ id, summary, args, flags }: Described): Json {
   };
 }
 
-function argumentJson({ name, required, multiple, description }: Described['args'][string]): Json {
+function argumentJson({ name, required, multiple, description }: Field): Json {
   return {
     name,
     required: required ?? false,
@@ -88,17 +182,16 @@ function argumentJson({ name, required, multiple, description }: Described['args
   };
 }
 
-function flagJson(flag: Described['flags'][string]): Json {
-  const { name, char, type, required, description } = flag;
-  const value = flag.type === 'option' ? flag : null;
+function flagJson(flag: Field): Json {
+  const { name, char, type, required, multiple, options, description } = flag;
   return {
     name,
     char: char ?? null,
     type,
     required: required ?? false,
-    multiple: value?.multiple ?? false,
-    options: value?.options ?? null,
-    default: value?.default ?? null,
+    multiple: multiple ?? false,
+    options: options ?? null,
+    default: type === 'option' ? (flag.default ?? null) : null,
     description: description ?? null,
   };
 }

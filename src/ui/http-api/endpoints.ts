@@ -1,26 +1,9 @@
 // The commands that `dsys serve` offers, and how the fields of a request become a command line. Both
 // follow from the description that also makes the help, so the two cannot differ.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { packageRoot } from '../../foundation/package.ts';
-
-/** An argument or a flag, as oclif describes it. */
-export interface Field {
-  readonly name: string;
-  /** Absent for an argument. */
-  readonly type?: 'boolean' | 'option';
-  readonly description?: string;
-  readonly required?: boolean;
-  readonly multiple?: boolean;
-  readonly hidden?: boolean;
-  readonly allowNo?: boolean;
-  readonly options?: readonly string[];
-  /** Earlier names, which still work. */
-  readonly aliases?: readonly string[];
-}
+import { type Field, readManifest } from '../terminal/manifest.ts';
 
 export interface Endpoint {
   readonly verb: string;
@@ -53,24 +36,14 @@ export const streams = ['watch', 'logs', 'lock', 'elect'];
 const withheldArguments = ['file', 'command'];
 const withheldFlags = ['name', 'json', 'quiet', 'config', 'html', 'svg', 'foreground', 'watch'];
 
-interface Manifest {
-  readonly version: string;
-  readonly commands: Record<
-    string,
-    { summary: string; args: Record<string, Field>; flags: Record<string, Field> }
-  >;
-}
-
 export function readEndpoints(): {
   readonly version: string;
   readonly endpoints: readonly Endpoint[];
 } {
-  const { version, commands }: Manifest = JSON.parse(
-    readFileSync(join(packageRoot(), '.oclif.manifest.json'), 'utf8'),
-  );
-  const endpoints = Object.entries(commands)
-    .filter(([verb]) => reads.includes(verb) || changes.includes(verb))
-    .map(([verb, { summary, args, flags }]) => {
+  const { version, commands } = readManifest();
+  const endpoints = commands
+    .filter(({ id }) => reads.includes(id) || changes.includes(id))
+    .map(({ id: verb, summary, args, flags }) => {
       const fields = [...kept(args, withheldArguments), ...kept(flags, withheldFlags)];
       return {
         verb,

@@ -1,7 +1,8 @@
 // Describes the endpoints of `dsys serve` in OpenAPI 3.1.
 
 import { errorCodes, exitCodes } from '../../foundation/errors.ts';
-import { type Endpoint, type Field, streams } from './endpoints.ts';
+import type { Field } from '../terminal/manifest.ts';
+import { type Endpoint, streams } from './endpoints.ts';
 
 /** The HTTP status for each exit code, and its meaning. */
 export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {

@@ -148,7 +148,7 @@ function faultWarnings(faults: FaultEvidence | null): readonly string[] {
 }
 
 /** In text, a partition is a share of the keys. JSON keeps the name that the fault has in `status`. */
-function faultName(kind: string): string {
+export function faultName(kind: string): string {
   return kind === 'partition' ? 'split' : kind;
 }
 

@@ -19,7 +19,7 @@ import {
 } from '../../database/faults/fault.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { countsOf } from '../checkers/evidence.ts';
+import { countsOf, faultName } from '../checkers/evidence.ts';
 import { leaderOf, type SystemUnderTest, tookEffect } from '../system-under-test.ts';
 
 /** Faults that happen by themselves, unlike changes by the operator. */
@@ -208,14 +208,12 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
       (each) => each === word.trim().replace(/^split$/, 'partition'),
     );
     if (kind !== undefined) return kind;
-    const similar = didYouMean(word, randomFaultKinds);
+    const names = randomFaultKinds.map(faultName);
+    const similar = didYouMean(word, names);
     throw new DsysError({
       code: 'usage',
       message: `unknown fault ${JSON.stringify(word)}`,
-      hint:
-        similar === null
-          ? `use all, or ${randomFaultKinds.join(', ')}`
-          : `did you mean ${similar}?`,
+      hint: similar === null ? `use all, or ${names.join(', ')}` : `did you mean ${similar}?`,
     });
   });
 }

@@ -37,7 +37,7 @@ const failure = {
   tick: 812,
   story: ['    100  fault: kill node1, 1.2 s', '    812  ✖ one-vote-per-term: node1 voted twice'],
   shrunk: '9 faults → 1 fault (12 runs)',
-  commands: [dsys`replay sim-7.json`, dsys`sim --seed 7 --nodes 3 --ticks 3000`],
+  commands: [dsys`replay sim-7.json`, dsys`sim --seed 7 --nodes 3 --duration 30s`],
 };
 
 describe('a run', () => {
@@ -77,7 +77,7 @@ describe('a failure', () => {
       '      100  fault: kill node1, 1.2 s',
       '      812  ✖ one-vote-per-term: node1 voted twice',
       '  replay   dsys replay sim-7.json',
-      '           dsys sim --seed 7 --nodes 3 --ticks 3000',
+      '           dsys sim --seed 7 --nodes 3 --duration 30s',
     ]);
   });
 

@@ -1,0 +1,68 @@
+// Tests that the help fits a terminal, and says what each command takes. Requires a build.
+
+import { describe, expect, it } from 'vitest';
+import { commandHelp, firstScreen, rootHelp } from '../../src/ui/cli/help.ts';
+import { readManifest, visibleFlags } from '../../src/ui/terminal/manifest.ts';
+
+const manifest = readManifest();
+const helpOf = (name: string) =>
+  commandHelp(manifest.commands.find(({ id }) => id === name) ?? expect.unreachable());
+const tooWide = (text: string) => text.split('\n').filter((line) => line.length > 80);
+const wordsOf = (text: string) => text.split(/\s+/).filter(Boolean);
+
+it('the first screen fits 24 lines of 80 columns, with a prompt before and after it', () => {
+  expect(firstScreen.trimEnd().split('\n').length).toBeLessThanOrEqual(22);
+  expect(tooWide(firstScreen)).toEqual([]);
+});
+
+describe('the list of commands', () => {
+  const text = rootHelp(manifest);
+  const namesUnder = (heading: string) =>
+    text
+      .split('\n\n')
+      .find((section) => section.startsWith(`${heading}\n`))
+      ?.match(/(?<=^ {2})\S+/gm);
+
+  it('has one line for each command, except for partition', () => {
+    const names = manifest.commands.map(({ id }) => id).filter((id) => id !== 'partition');
+    const lines = text.split('\n').filter((line) => line.startsWith(' '));
+    expect(lines.map((line) => wordsOf(line)[0]).sort()).toEqual(names);
+    expect(tooWide(text)).toEqual([]);
+  });
+
+  it('says whose code a command tests', () => {
+    expect(namesUnder('Test your code')).toEqual(['advance', 'record', 'run', 'serve', 'test']);
+    expect(namesUnder('Test the built-in store')).toEqual(['bench', 'play', 'sim', 'workload']);
+  });
+});
+
+describe('the help of a command', () => {
+  it('fits 80 columns, and has every word and every option in one piece', () => {
+    for (const command of manifest.commands) {
+      const text = commandHelp(command);
+      expect(tooWide(text), command.id).toEqual([]);
+      const fields = [...Object.values(command.args), ...visibleFlags(command)];
+      const texts = [command, ...fields].map(({ description = '' }) => description);
+      const options = fields.flatMap((field) => field.options ?? []);
+      const missing = [...texts.flatMap(wordsOf), ...options].filter(
+        (word) => !text.includes(word),
+      );
+      expect(missing, command.id).toEqual([]);
+    }
+  });
+
+  it('has only the arguments and the required flags in its usage', () => {
+    expect(helpOf('sim')).toContain('USAGE\n  $ dsys sim [FLAGS]\n');
+    expect(helpOf('put')).toContain('  $ dsys put KEY [VALUE] [FLAGS]\n');
+    expect(helpOf('drop')).toContain('  $ dsys drop LINK... --kind KIND [FLAGS]\n');
+  });
+
+  it('continues a long example with a backslash', () => {
+    expect(helpOf('test')).toMatch(/--time-limit 20 \\\n +--rate 10\n/);
+  });
+
+  it('shows no earlier names', () => {
+    expect(helpOf('split') + helpOf('sim')).not.toMatch(/--for\b|--ticks/);
+    expect(helpOf('workload')).not.toMatch(/--time\b|partition/);
+  });
+});
