@@ -1,10 +1,12 @@
-// Checks that the documentation matches the code: generated tables are current, links work, every
-// dependency is listed. `npm run docs` (DSYS_WRITE_DOCS=1) updates the generated tables.
+// Checks that the documentation matches the code: generated parts are current, links work, every
+// dependency is listed. `npm run docs` (DSYS_WRITE_DOCS=1) updates the generated parts.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../src/core/model/limits.ts';
+import { apiReference } from './docs/api.ts';
+import { anchorsOf, linksOf } from './docs/links.ts';
 import { readCommands } from './docs/manifest.ts';
 import { blockOf, commandReference, errorTable, exitTable, withBlock } from './docs/reference.ts';
 import { root } from './tidy/tree.ts';
@@ -18,27 +20,37 @@ const pages = [
     .map((name) => `docs/${name}`),
 ].sort();
 
-const generated = {
-  errors: errorTable,
-  'exit-codes': exitTable,
-  commands: () => commandReference(readCommands()),
-};
+const index = 'docs/README.md';
+const architecture = 'docs/internals/architecture.md';
 
-const reference = 'docs/reference/commands.md';
+const generated = [
+  { page: 'docs/reference/commands.md', name: 'errors', render: errorTable },
+  { page: 'docs/reference/commands.md', name: 'exit-codes', render: exitTable },
+  {
+    page: 'docs/reference/commands.md',
+    name: 'commands',
+    render: () => commandReference(readCommands()),
+  },
+  { page: 'docs/reference/api.md', name: 'api', render: apiReference },
+];
 
-describe(reference, () => {
-  for (const [name, render] of Object.entries(generated)) {
-    it(`has the current ${name}; \`npm run docs\` updates them`, () => {
-      if (process.env.DSYS_WRITE_DOCS === '1') {
-        writeFileSync(
-          join(root, reference),
-          withBlock(read(reference), { name, content: render() }),
-        );
-      }
-      expect(blockOf(read(reference), name)).toBe(render());
-    });
-  }
-});
+it.each(generated)(
+  '$page has the current $name; `npm run docs` updates the page',
+  ({ page, name, render }) => {
+    const content = render();
+    if (process.env.DSYS_WRITE_DOCS === '1')
+      writeFileSync(join(root, page), withBlock(read(page), { name, content }));
+    expect(blockOf(read(page), name)).toBe(content);
+  },
+);
+
+/** The links of a page, with paths from the root of the repository. */
+function targetsOf(page: string): { link: string; path: string; anchor: string | undefined }[] {
+  return linksOf(read(page)).map((link) => {
+    const [path = '', anchor] = link.split('#');
+    return { link, path: path === '' ? page : join(dirname(page), path), anchor };
+  });
+}
 
 it('the help of every command has an example', () => {
   const without = readCommands().filter(({ examples = [] }) => examples.length === 0);
@@ -47,7 +59,7 @@ it('the help of every command has an example', () => {
 
 describe('README.md', () => {
   it('is short', () => {
-    expect(read('README.md').split('\n').length).toBeLessThan(250);
+    expect(read('README.md').split('\n').length).toBeLessThan(140);
   });
 
   it('states the limits that users encounter', () => {
@@ -59,29 +71,30 @@ describe('README.md', () => {
       limits.pendingRequestsMax.toLocaleString('en'),
     );
   });
-
-  it('mentions every folder of src/ in docs/internals/architecture.md', () => {
-    const house = read('docs/internals/architecture.md');
-    for (const folder of readdirSync(join(root, 'src'), { withFileTypes: true })) {
-      if (folder.isDirectory()) expect(house).toContain(`  ${folder.name}/`);
-    }
-  });
 });
 
 describe('the documentation', () => {
-  it('contains no broken links', () => {
+  it('links only to files, images and headings that exist', () => {
+    const anchors = new Map(pages.map((page) => [page, anchorsOf(read(page))]));
     const broken = pages.flatMap((page) =>
-      [...read(page).matchAll(/\]\((?!https?:|#|mailto:)([^)#\s]+)/g)]
-        .map((match) => match[1] ?? '')
-        .filter((target) => !existsSync(join(root, dirname(page), target)))
-        .map((target) => `${page}: ${target}`),
+      targetsOf(page)
+        .filter(({ path, anchor }) =>
+          anchor === undefined
+            ? !existsSync(join(root, path))
+            : !anchors.get(path)?.includes(anchor),
+        )
+        .map(({ link }) => `${page}: ${link}`),
     );
     expect(broken).toEqual([]);
   });
 
   it('names only existing source files', () => {
     const gone = pages.flatMap((page) =>
-      [...read(page).matchAll(/`((?:src|test|bench|bin|commands|docs)\/[\w./-]+)`/g)]
+      [
+        ...read(page).matchAll(
+          /`((?:src|test|bench|bin|commands|docs|templates|\.build|\.ci)\/[\w./-]+)`/g,
+        ),
+      ]
         .map((match) => match[1] ?? '')
         .filter((target) => !existsSync(join(root, target)))
         .map((target) => `${page}: ${target}`),
@@ -89,19 +102,42 @@ describe('the documentation', () => {
     expect(gone).toEqual([]);
   });
 
-  it('is completely linked from the README', () => {
-    const linked = read('README.md');
-    for (const page of pages.filter((each) => /^docs\/[^/]+\.md$/.test(each))) {
-      expect(linked).toContain(`(${page})`);
-    }
+  it('names only existing npm scripts', () => {
+    const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
+    const gone = pages.flatMap((page) =>
+      [...read(page).matchAll(/npm run (\w[\w:]*)/g)]
+        .filter(([, script = '']) => !(script in scripts))
+        .map(([command]) => `${page}: ${command}`),
+    );
+    expect(gone).toEqual([]);
   });
 
-  it('has decision records with consecutive numbers, a situation and a decision', () => {
+  it(`lists every page in ${index}`, () => {
+    const listed = new Set([index, ...targetsOf(index).map(({ path }) => path)]);
+    expect(pages.filter((page) => page.startsWith('docs/') && !listed.has(page))).toEqual([]);
+  });
+
+  it(`describes every layer of src/ and its folders in ${architecture}`, () => {
+    const foldersOf = (path: string): string[] =>
+      readdirSync(join(root, path), { withFileTypes: true })
+        .filter((each) => each.isDirectory())
+        .map(({ name }) => name);
+    const text = read(architecture);
+    const missing = foldersOf('src').flatMap((layer) => {
+      const section = text.split(`### src/${layer}\n`)[1]?.split('\n#')[0] ?? '';
+      return foldersOf(`src/${layer}`)
+        .filter((folder) => !section.includes(`\`${folder}/\``))
+        .map((folder) => `src/${layer}/${folder}`);
+    });
+    expect(missing).toEqual([]);
+  });
+
+  it('has decision records with consecutive numbers, a context and a decision', () => {
     const records = readdirSync(join(root, 'docs/internals/decisions')).sort();
     records.forEach((name, index) => {
       expect(name.slice(0, 4)).toBe(`${String(index + 1).padStart(3, '0')}-`);
       expect(read(`docs/internals/decisions/${name}`)).toMatch(
-        /\*\*Situation\.\*\*[\s\S]*\*\*Decided\.\*\*/,
+        /\*\*Context\.\*\*[\s\S]*\*\*Decision\.\*\*/,
       );
     });
   });

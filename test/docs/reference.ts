@@ -1,7 +1,10 @@
 // Generates parts of the documentation from tables in the code: errors, exit codes and the command
 // reference.
 
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { errorCodes, exitCodes } from '../../src/foundation/errors.ts';
+import { root } from '../tidy/tree.ts';
 import { argumentText, flagText, type ManifestCommand, visibleFlags } from './manifest.ts';
 
 const global = new Set(['json', 'quiet']);
@@ -33,23 +36,58 @@ export function exitTable(): string {
   return ['| code | meaning |', '| --- | --- |', ...rows].join('\n');
 }
 
-export function commandReference(commands: readonly ManifestCommand[]): string {
-  return commands.map(section).join('\n\n');
+interface Group {
+  readonly heading: string;
+  readonly commands: readonly ManifestCommand[];
 }
+
+/** The groups of `dsys --help`, in its order: a heading, then one indented line for each command. */
+function groupsOf(commands: readonly ManifestCommand[]): Group[] {
+  const help = execFileSync(process.execPath, [join(root, 'bin/dsys.js'), '--help'], {
+    encoding: 'utf8',
+    env: { NO_COLOR: '1' },
+  });
+  const groups = help.split('\n\n').map((paragraph) => {
+    const [heading = '', ...lines] = paragraph.split('\n');
+    const ids = lines.map((line) => /^ {2}(\S+) /.exec(line)?.[1]);
+    return { heading, commands: ids.flatMap((id) => commands.filter((each) => each.id === id)) };
+  });
+  const unlisted = commands.find((each) => !groups.some((group) => group.commands.includes(each)));
+  if (unlisted !== undefined) throw new Error(`dsys --help does not list ${unlisted.id}`);
+  return groups.filter((group) => group.commands.length > 0);
+}
+
+export function commandReference(commands: readonly ManifestCommand[]): string {
+  const groups = groupsOf(commands);
+  const withoutName = commands.filter(({ flags }) => flags.name === undefined);
+  const rows = groups.map(({ heading, commands }) => `| ${heading} | ${links(commands)} |`);
+  return [
+    `All commands take \`--name\`, except for ${links(withoutName)}.`,
+    ['| group | commands |', '| --- | --- |', ...rows].join('\n'),
+    ...groups.flatMap(({ heading, commands }) => [`## ${heading}`, ...commands.map(section)]),
+  ].join('\n\n');
+}
+
+const links = (commands: readonly ManifestCommand[]): string =>
+  commands.map(({ id }) => `[\`${id}\`](#dsys-${id})`).join(', ');
+
+/** The page describes these once, at its top. `dsys run` has a `--name` with another meaning. */
+const isCommon = ({ name, description = '' }: { name: string; description?: string }): boolean =>
+  global.has(name) || (name === 'name' && description.includes('DSYS_CLUSTER'));
 
 function section(command: ManifestCommand): string {
   const usage = ['dsys', command.id, ...Object.values(command.args).map(argumentText)].join(' ');
-  const own = visibleFlags(command).filter((flag) => !global.has(flag.name));
-  const flags = own.map(
-    (flag) => `| \`${flagText(flag).replaceAll('|', '\\|')}\` | ${aboutFlag(flag)} |`,
-  );
+  const flags = visibleFlags(command)
+    .filter((flag) => !isCommon(flag))
+    .map((flag) => `| \`${flagText(flag).replaceAll('|', '\\|')}\` | ${aboutFlag(flag)} |`);
   const table = flags.length === 0 ? [] : ['', '| flag | meaning |', '| --- | --- |', ...flags];
-  return [
-    `### \`${usage}\``,
-    '',
-    firstLine(command.summary ?? command.description ?? ''),
-    ...table,
-  ].join('\n');
+  const summary = firstLine(command.summary ?? command.description ?? '');
+  const examples = (command.examples ?? []).map((example) =>
+    example.replaceAll('<%= config.bin %>', 'dsys').replace(/^/gm, '    '),
+  );
+  return [`### dsys ${command.id}`, '', `\`${usage}\`: ${summary}`, '', ...examples, ...table].join(
+    '\n',
+  );
 }
 
 const firstLine = (text: string): string => (text.split('\n')[0] ?? '').replaceAll('|', '\\|');
