@@ -2,7 +2,7 @@
 // all kinds, then `dsys check`. The seed selects operations and faults, but a run cannot be repeated
 // exactly, because real processes have real timing.
 
-import { randomFaultKinds } from '../src/verification/faults/generate-faults.ts';
+import { randomFaultKinds } from '../src/verification/faults/random-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 import { BenchCluster } from './cluster.ts';
 import { type Outcome, runProgram } from './program.ts';

@@ -23,7 +23,7 @@ import {
   requestOf,
   type SimRequest,
 } from '../src/ui/cli/simulation/request.ts';
-import { runPlan, runSeeds, serveWorker } from '../src/ui/cli/simulation/run.ts';
+import { runPlan, serveWorker, simulateSeeds } from '../src/ui/cli/simulation/run.ts';
 import { type GivenScript, readScript, shownScript } from '../src/ui/cli/simulation/script.ts';
 import {
   finishedSource,
@@ -124,7 +124,7 @@ export default class Sim extends DsysCommand<typeof Sim> {
     if (script !== null) return shownScript(script, request.seeds, output);
     expectDirectory(request.out, '--out');
     const startedAt = performance.now();
-    const reports = await runSeeds(request, output);
+    const reports = await simulateSeeds(request, output);
     const elapsedMs = performance.now() - startedAt;
     const totals = totalsOf(reports);
     const failures = await explainFailures(totals.failed, request, output);

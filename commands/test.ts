@@ -36,7 +36,7 @@ import {
   parseFaultKinds,
   type RandomFaultKind,
   randomFaultKinds,
-} from '../src/verification/faults/generate-faults.ts';
+} from '../src/verification/faults/random-faults.ts';
 
 const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
 /** A program reads its clock and writes its files without asking dsys. */

@@ -12,7 +12,7 @@ import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { Shown } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
 import { countsText, faultName } from '../src/verification/checkers/evidence.ts';
-import { parseFaultKinds, randomFaultKinds } from '../src/verification/faults/generate-faults.ts';
+import { parseFaultKinds, randomFaultKinds } from '../src/verification/faults/random-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const timeMsDefault = 10_000;

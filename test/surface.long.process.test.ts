@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { formatReplayFile } from '../src/simulation/cluster/plans/plan-file.ts';
+import { formatPlanFile } from '../src/simulation/cluster/plans/plan-file.ts';
 import { Lab } from './commands/lab.ts';
 import { hopeless } from './simulation/cluster/hopeless.ts';
 import { shapeOf } from './surface/describe.ts';
@@ -17,7 +17,7 @@ beforeAll(async () => {
   expect((await lab.up()).code).toBe(0);
   const failure = { kind: 'liveness', invariant: 'progress', message: '' } as const;
   const file = { schema: 1, story: '', failure, plan: hopeless } as const;
-  writeFileSync(join(lab.home, 'plan.json'), formatReplayFile(file));
+  writeFileSync(join(lab.home, 'plan.json'), formatPlanFile(file));
 });
 
 afterAll(() => lab.close());

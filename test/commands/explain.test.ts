@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { adviceText } from '../../src/foundation/errors.ts';
 import type { Failure } from '../../src/simulation/cluster/outcome.ts';
-import { parseReplayFile } from '../../src/simulation/cluster/plans/plan-file.ts';
+import { parsePlanFile } from '../../src/simulation/cluster/plans/plan-file.ts';
 import type { RunReport } from '../../src/simulation/cluster/run-totals.ts';
 import { standardOutput } from '../../src/ui/cli/output.ts';
 import { type Explained, explainFailures } from '../../src/ui/cli/simulation/explain.ts';
@@ -67,7 +67,7 @@ describe('failures', () => {
   it('are saved to a file that can be replayed', async () => {
     const [only] = await explain(failed('5', vote));
     const path = only?.file ?? '';
-    const file = parseReplayFile(readFileSync(path, 'utf8'), path);
+    const file = parsePlanFile(readFileSync(path, 'utf8'), path);
     expect(file.plan).toMatchObject({ seed: '5', nodes: 3, ticks: 20 });
     expect(file.failure).toEqual({
       kind: vote.kind,

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { pause, waitUntil } from '../../src/lab/cluster/wait-until.ts';
-import { formatReplayFile, type ReplayFile } from '../../src/simulation/cluster/plans/plan-file.ts';
+import { formatPlanFile, type PlanFile } from '../../src/simulation/cluster/plans/plan-file.ts';
 import { hopeless } from '../simulation/cluster/hopeless.ts';
 import { Lab } from './lab.ts';
 
@@ -18,12 +18,12 @@ beforeAll(async () => {
 afterAll(() => lab.close());
 
 const short = ['--ticks', '200'];
-const keep = (name: string, file: ReplayFile): string => {
+const keep = (name: string, file: PlanFile): string => {
   const path = join(lab.home, name);
-  writeFileSync(path, formatReplayFile(file));
+  writeFileSync(path, formatPlanFile(file));
   return path;
 };
-const neverEnds: ReplayFile = {
+const neverEnds: PlanFile = {
   schema: 1,
   story: 'two of three disks are wiped',
   failure: { kind: 'liveness', invariant: 'progress', message: '' },

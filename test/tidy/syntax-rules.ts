@@ -101,10 +101,9 @@ export const erasableSyntax = everyNode('erasable', everywhere, (node) => {
     : null;
 });
 
-/** etcd, oclif and the assertions of the simulator say what happened only in words. */
+/** etcd and oclif say what happened only in words. */
 const hasOnlyWords = (path: string): boolean =>
-  path.startsWith('src/database/etcd/') ||
-  ['src/ui/cli/usage-error.ts', 'src/simulation/cluster/observers/event-log.ts'].includes(path);
+  path.startsWith('src/database/etcd/') || path === 'src/ui/cli/usage-error.ts';
 const sentences = /^(message|hint|advice|summary|sentence|sentences)$/;
 const readers = /^(includes|startsWith|endsWith|match|matchAll|indexOf|search|replace|replaceAll)$/;
 

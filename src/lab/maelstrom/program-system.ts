@@ -33,7 +33,7 @@ import type { TimelineWriter } from './timeline-writer.ts';
 export interface ProgramHost extends Timer {
   start(node: string, listener: ProcessListener): NodeProcess;
   /** How long clients must wait before they send anything. */
-  readonly quietMs?: number;
+  readonly idleMs?: number;
   onMessage?(node: string, message: Message): void;
 }
 
@@ -150,8 +150,8 @@ export class ProgramSystem implements SystemUnderTest {
 
   /** Sends the request of a client. */
   async request(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
-    const { quietMs = 0 } = this.#options.host;
-    if (quietMs > 0) await this.sleep(quietMs);
+    const { idleMs = 0 } = this.#options.host;
+    if (idleMs > 0) await this.sleep(idleMs);
     const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
     const trouble = faults.find((effect) => effect.node === node);
     if (trouble !== undefined) this.#met.add(trouble);

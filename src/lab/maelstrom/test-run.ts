@@ -20,7 +20,7 @@ import {
   type RunFindings,
   withFindings,
 } from '../../verification/checkers/result.ts';
-import type { FaultCounts } from '../../verification/faults/generate-faults.ts';
+import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';

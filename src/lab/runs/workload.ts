@@ -19,7 +19,7 @@ import {
   uncheckedEvidence,
 } from '../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
-import { randomFaultKinds } from '../../verification/faults/generate-faults.ts';
+import { randomFaultKinds } from '../../verification/faults/random-faults.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
   connectClients,

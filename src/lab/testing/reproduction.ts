@@ -5,6 +5,7 @@ import { advice, dsys } from '../../foundation/errors.ts';
 import { runnable } from '../../foundation/invocation.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { saveReplay } from '../../simulation/search/replay-file.ts';
+import { consecutiveSeeds, runSeeds } from '../../simulation/search/run-seeds.ts';
 import { parseScenario } from '../../verification/scenarios/scenario.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { bugOf, simulatorWith } from '../cluster/processes/known-bugs.ts';
@@ -24,32 +25,41 @@ export async function reproduce(
   timeMs: number,
 ): Promise<Reproduction> {
   const yaml = scenarioOf(happened);
-  const scenario = saveReplay(yaml, 'yaml');
-  const saved = `the run is saved as the scenario ${scenario}`;
-  if (cluster.file.etcd !== undefined || timeMs === 0) return { scenario, seed: null, text: saved };
   const bug = bugOf(cluster.paths);
-  const [simulate, parsed] = [simulatorWith(bug), await parseScenario(yaml, scenario)];
-  const endMs = monotonicMs() + timeMs;
-  for (let seed = 1; ; seed++) {
+  const canSimulate = cluster.file.etcd === undefined && timeMs > 0;
+  const found = canSimulate ? await findSeed(yaml, bug, timeMs) : null;
+  const seed = found?.seed ?? null;
+  const replay = JSON.stringify({ seed: seed ?? 1, bug: bug ?? undefined });
+  const scenario = saveReplay(`${yaml}replay: ${replay}\n`, 'yaml');
+  if (seed === null) {
+    const tried = found === null ? '' : `; none of ${found.tried} seeds fails in the same way`;
+    return { scenario, seed, text: `the run is saved as the scenario ${scenario}${tried}` };
+  }
+  const words = bug === null ? scenario : [scenario, '--bug', bug];
+  const repeat = dsys`sim --seed ${seed} --scenario ${words}`;
+  return { scenario, seed, text: runnable(advice`seed ${seed} fails in the same way: ${repeat}`) };
+}
+
+async function findSeed(
+  yaml: string,
+  bug: string | null,
+  timeMs: number,
+): Promise<{ readonly seed: number | null; readonly tried: number }> {
+  const [simulate, scenario] = [simulatorWith(bug), await parseScenario(yaml, 'the recorded run')];
+  const failsTheCheck = async (seed: string): Promise<boolean> => {
     let passed = 0;
-    const { failure } = await simulate(parsed, String(seed), ({ kind }) => {
+    const { failure } = await simulate(scenario, seed, ({ kind }) => {
       if (kind !== 'title') passed += 1;
     });
     // The check is the last step.
-    if (failure?.invariant === 'expectation' && passed === parsed.steps.length - 1) {
-      const words = bug === null ? scenario : [scenario, '--bug', bug];
-      const repeat = dsys`sim --seed ${seed} --scenario ${words}`;
-      return {
-        scenario,
-        seed,
-        text: runnable(advice`seed ${seed} fails in the same way: ${repeat}`),
-      };
-    }
-    if (!(monotonicMs() < endMs))
-      return {
-        scenario,
-        seed: null,
-        text: `${saved}; none of ${seed} seeds fails in the same way`,
-      };
+    return failure?.invariant === 'expectation' && passed === scenario.steps.length - 1;
+  };
+  const endMs = monotonicMs() + timeMs;
+  let tried = 0;
+  for await (const fails of runSeeds(consecutiveSeeds(1), failsTheCheck)) {
+    tried += 1;
+    if (fails) return { seed: tried, tried };
+    if (!(monotonicMs() < endMs)) break;
   }
+  return { seed: null, tried };
 }

@@ -1,38 +1,29 @@
-// Generates the faults of one run. Each is tied to a call that a program makes, or to one of its timers,
-// because a program that takes 30 ms would hardly ever meet a fault at a random time.
+// Chooses the faults of one run of `simulate`. Each is tied to a call that a program makes, or to one of its
+// timers, because a program that takes 30 ms would hardly ever meet a fault at a random time.
 
 import { tick } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { pick, type Random, seededRandom } from '../../core/model/random.ts';
 import { effectOf } from '../../database/faults/fault.ts';
 import { generateFault } from '../../verification/faults/generate-faults.ts';
+import type {
+  CallFault,
+  CallTrigger,
+  ClusterEffect,
+  PlannedFault,
+} from '../../verification/faults/planned-fault.ts';
 import { memberNames } from '../cluster/machines/initial-cluster.ts';
-import type { FaultEffect } from '../search/nemesis.ts';
-import type { Cues, WorldPlan } from '../search/search.ts';
+import type { FaultPlan } from '../search/stored-plan.ts';
+import {
+  type InjectionPoint,
+  nameOfPoint,
+  type ReachedPoint,
+  type ReachedPoints,
+} from './injection-points.ts';
 import type { Settings } from './settings.ts';
 import type { FaultName } from './types.ts';
 
-export interface Mishap {
-  readonly kind: FaultName;
-  /** See `cueOf`. */
-  readonly cue: string;
-  /** It hits the first, second, … such call. */
-  readonly call: number;
-  /** Before or after the call takes effect. */
-  readonly when: 'before' | 'after';
-  /** Its duration; for `skew`, how far the clock jumps. */
-  readonly ms: number;
-  /** True: the pause is longer by the duration of the program's lock, up to `lockMsMax`. */
-  readonly outlastsLock?: boolean;
-  /** If it hits the cluster. */
-  readonly effect?: FaultEffect;
-}
-
-export interface MishapPlan extends WorldPlan {
-  readonly faults: readonly Mishap[];
-}
-
-/** The faults of programs find more mistakes than those of the cluster, which dsys mostly hides. */
+/** The faults of programs find more bugs than those of the cluster, which dsys mostly hides. */
 const weights: Readonly<Record<FaultName, number>> = {
   lose: 4,
   pause: 4,
@@ -45,45 +36,44 @@ const weights: Readonly<Record<FaultName, number>> = {
 };
 const ofCluster = { kill: 'kill', split: 'partition', slow: 'slow' } as const;
 
+/** A pause that outlasts a lock is extended by at most this. */
 export const lockMsMax = 60_000;
 /** After a lock has expired, it takes a while until another program gets it and has used it. */
-const outlasting = {
-  kind: 'pause',
+const outlastLock = {
   when: 'before',
-  ms: limits.coolingTicks * limits.tickMs + 3000,
-  outlastsLock: true,
+  effect: { kind: 'pause-program', outlastsLock: true },
+  durationMs: limits.coolingTicks * limits.tickMs + 3000,
 } as const;
 
-/** Stands for all timers of a program. */
-export const timerMethod = 'timer';
 /** The others need a request to the cluster. */
 const atTimers: readonly FaultName[] = ['pause', 'crash', 'skew'];
 /** Of the runs that have faults at calls, this share also has one at a timer. */
 const timerShare = 0.3;
 
-const isTimer = (cue: string): boolean => cue.endsWith(`: ${timerMethod}`);
-
-/** For example `shop: incr`, or `shop: put with a lock`. */
-export function cueOf(program: string, method: string, hasLock: boolean): string {
-  return `${program}: ${method}${hasLock ? ' with a lock' : ''}`;
+export function outlastsLock({ effect }: PlannedFault): boolean {
+  return effect.kind === 'pause-program' && effect.outlastsLock;
 }
 
 /** The longest time for which these faults can hold a run up. */
-export function delayOf(mishaps: readonly Mishap[]): number {
-  const lasting = mishaps.filter(({ kind }) => kind !== 'skew');
-  return lasting.reduce(
-    (sum, { ms, outlastsLock }) => sum + ms + (outlastsLock ? lockMsMax : 0),
+export function delayOf(faults: readonly PlannedFault[]): number {
+  return faults.reduce(
+    (sum, fault) => sum + fault.durationMs + (outlastsLock(fault) ? lockMsMax : 0),
     0,
   );
 }
 
-type InjectionPoint = Pick<Mishap, 'cue' | 'call'>;
-
-/** `cues`: how often each call was made, and timers fired, without faults. */
-export function generateMishaps(seed: string, cues: Cues | null, settings: Settings): MishapPlan {
-  const all = Object.entries(cues ?? {});
-  const calls = all.filter(([cue]) => !isTimer(cue));
-  const timers = all.filter(([cue]) => isTimer(cue) && kindsAt(cue, settings).length > 0);
+/** `baseline`: what the run without faults has reached; null for that run itself. */
+export function generatePlan(
+  seed: string,
+  baseline: ReachedPoints | null,
+  settings: Settings,
+): FaultPlan {
+  const all = Object.values(baseline ?? {});
+  const calls = all.filter(({ method }) => method !== 'timer');
+  const timers = all.filter(
+    (point) => point.method === 'timer' && kindsAt(point, settings).length > 0,
+  );
+  // Other names of the random streams would give every seed other faults.
   const atCalls = generateSeveral(seededRandom(`${seed}/mishaps`), calls, settings);
   const random = seededRandom(`${seed}/timers`);
   const countMax = atCalls.length === 0 ? Infinity : Number(random.chance(timerShare));
@@ -98,93 +88,98 @@ export function generateMishaps(seed: string, cues: Cues | null, settings: Setti
  * the plan with one more fault, at such a call; null if there is none.
  */
 export function withFollowUp(
-  { seed, faults }: MishapPlan,
-  { reached, known }: Readonly<Record<'reached' | 'known', Cues>>,
+  { seed, faults }: FaultPlan,
+  { reached, known }: Readonly<Record<'reached' | 'known', ReachedPoints>>,
   settings: Settings,
-): MishapPlan | null {
+): FaultPlan | null {
   const random = seededRandom(`${seed}/follow-up/${faults.length}`);
-  const more = Object.entries(reached).filter(
-    ([cue, count]) => count > (known[cue] ?? 0) && kindsAt(cue, settings).length > 0,
+  const knownCount = (point: InjectionPoint): number => known[nameOfPoint(point)]?.count ?? 0;
+  const more = Object.values(reached).filter(
+    (point) => point.count > knownCount(point) && kindsAt(point, settings).length > 0,
   );
-  const unseen = more.filter(([cue]) => known[cue] === undefined);
+  const unseen = more.filter((point) => knownCount(point) === 0);
   if (more.length === 0) return null;
-  const [cue, count] = pick(random, unseen.length > 0 && random.chance(0.75) ? unseen : more);
-  const call = random.between((known[cue] ?? 0) + 1, count);
-  return { seed, faults: [...faults, ...generateAt(random, { cue, call }, settings)] };
+  const point = pick(random, unseen.length > 0 && random.chance(0.75) ? unseen : more);
+  const occurrence = random.between(knownCount(point) + 1, point.count);
+  return { seed, faults: [...faults, ...generateAt(random, { point, occurrence }, settings)] };
+}
+
+interface Site {
+  readonly point: InjectionPoint;
+  readonly occurrence: number;
 }
 
 function generateSeveral(
   random: Random,
-  counts: readonly (readonly [string, number])[],
+  points: readonly ReachedPoint[],
   settings: Settings,
-): readonly Mishap[] {
-  const faults: Mishap[] = [];
-  for (let left = counts.length === 0 ? 0 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
-    const [cue, count] = pick(random, counts);
-    const last = faults.at(-1);
-    // What a program does about one fault is rarely ready for another.
-    const point =
+): readonly CallFault[] {
+  const faults: CallFault[] = [];
+  let last: Site | undefined;
+  for (let left = points.length === 0 ? 0 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
+    const point = pick(random, points);
+    // The code that handles one fault is rarely ready for another.
+    const site: Site =
       last !== undefined && random.chance(0.3)
-        ? { cue: last.cue, call: last.call + 1 }
-        : { cue, call: random.between(1, count) };
-    faults.push(...generateAt(random, point, settings));
+        ? { ...last, occurrence: last.occurrence + 1 }
+        : { point, occurrence: random.between(1, point.count) };
+    const generated = generateAt(random, site, settings);
+    if (generated.length > 0) last = site;
+    faults.push(...generated);
   }
   return faults;
 }
 
-function kindsAt(cue: string, { faults }: Settings): readonly FaultName[] {
+function kindsAt({ program, method }: InjectionPoint, { faults }: Settings): readonly FaultName[] {
   return faults
-    .filter((kind) => kind !== 'crash' || !cue.startsWith('test: '))
-    .filter((kind) => !isTimer(cue) || atTimers.includes(kind));
+    .filter((kind) => kind !== 'crash' || program !== 'test')
+    .filter((kind) => method !== 'timer' || atTimers.includes(kind));
 }
 
 /** Empty if none of the wanted kinds can happen there. */
-function generateAt(random: Random, point: InjectionPoint, settings: Settings): readonly Mishap[] {
-  const { cue } = point;
-  const kinds = kindsAt(cue, settings).flatMap((kind) =>
+function generateAt(
+  random: Random,
+  { point, occurrence }: Site,
+  settings: Settings,
+): readonly CallFault[] {
+  const kinds = kindsAt(point, settings).flatMap((kind) =>
     Array<FaultName>(weights[kind]).fill(kind),
   );
   if (kinds.length === 0) return [];
-  if (kinds.includes('pause') && cue.endsWith(' with a lock') && random.chance(0.5))
-    return [{ ...point, ...outlasting }];
-  const mishap = { ...point, ...generateMishap(random, pick(random, kinds), settings.nodes) };
-  return [isTimer(cue) ? { ...mishap, when: 'before' } : mishap];
+  const { when, ...fault } =
+    kinds.includes('pause') && point.holdsLock && random.chance(0.5)
+      ? outlastLock
+      : generateEffect(random, pick(random, kinds), settings.nodes);
+  const trigger = { kind: 'call', point: nameOfPoint(point), occurrence } as const;
+  return [{ trigger: { ...trigger, when: point.method === 'timer' ? 'before' : when }, ...fault }];
 }
 
-function generateMishap(
+function generateEffect(
   random: Random,
   kind: FaultName,
   nodes: number,
-): Omit<Mishap, 'cue' | 'call'> {
+): Omit<CallFault, 'trigger'> & Pick<CallTrigger, 'when'> {
   const when = random.chance(0.35) ? 'before' : 'after';
   switch (kind) {
     case 'lose':
       // At most: it ends when the call gives up.
-      return { kind, when, ms: 6000 };
+      return { when, effect: { kind }, durationMs: 6000 };
     case 'delay':
-      return { kind, when: 'before', ms: random.between(2000, 2500) };
-    case 'pause':
-      return { kind, when, ms: pick(random, [50, 300, 1500, 4000, 12_000]) };
+      return { when: 'before', effect: { kind }, durationMs: random.between(2000, 2500) };
+    case 'pause': {
+      const durationMs = pick(random, [50, 300, 1500, 4000, 12_000]);
+      return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
+    }
     case 'crash':
-      return { kind, when, ms: pick(random, [10, 100, 1000]) };
-    case 'skew':
-      return {
-        kind,
-        when,
-        ms: pick(random, [-1, 1]) * pick(random, [200, 5000, 60_000, 3_600_000]),
-      };
+      return { when, effect: { kind }, durationMs: pick(random, [10, 100, 1000]) };
+    case 'skew': {
+      const offsetMs = pick(random, [-1, 1]) * pick(random, [200, 5000, 60_000, 3_600_000]);
+      return { when, effect: { kind: 'skew-program', offsetMs }, durationMs: 0 };
+    }
     default: {
-      const fault = generateFault(random, {
-        kind: ofCluster[kind],
-        at: tick(0),
-        members: memberNames(nodes),
-      });
-      return {
-        kind,
-        when: 'before',
-        ms: random.between(100, 3000),
-        effect: effectOf(fault) as FaultEffect,
-      };
+      const site = { kind: ofCluster[kind], at: tick(0), members: memberNames(nodes) };
+      const effect = effectOf(generateFault(random, site)) as ClusterEffect;
+      return { when: 'before', effect, durationMs: random.between(100, 3000) };
     }
   }
 }

@@ -12,15 +12,15 @@ import type {
   SocketOptions,
 } from '../../database/client/platform/platform.ts';
 import { decodeReplies, decodeRequests } from '../../foundation/wire/frame.ts';
+import type { CallFault, CallTrigger } from '../../verification/faults/planned-fault.ts';
 import { simulatedCluster } from '../cluster/machines/initial-cluster.ts';
 import { globalTimeMs } from '../cluster/machines/machine.ts';
 import { type Guest, outside } from '../runtime/guest.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
-import type { Mishap } from './generate-faults.ts';
 
 export class GuestLink {
   /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */
-  readonly troubles = new Map<Mishap, () => void>();
+  readonly faults = new Map<CallFault, () => void>();
   readonly #guest: Guest;
   readonly #scheduler: Scheduler;
   readonly #sockets: ClientSocket[] = [];
@@ -51,16 +51,16 @@ export class GuestLink {
       events: {
         onUp: () => later(() => events.onUp()),
         onDown: (fault) => later(() => events.onDown(fault)),
-        onFrame: (frame) => this.#trouble('after', frame) ?? later(() => events.onFrame(frame)),
+        onFrame: (frame) => this.#faultOf('after', frame) ?? later(() => events.onFrame(frame)),
       },
     });
     this.#sockets.push(socket);
     return {
       send: async (frame) => {
-        const trouble = this.#trouble('before', frame);
-        if (trouble === undefined) await socket.send(frame);
-        else if (trouble.kind === 'delay')
-          this.#scheduler.after(trouble.ms, () => void socket.send(frame));
+        const fault = this.#faultOf('before', frame);
+        if (fault === undefined) await socket.send(frame);
+        else if (fault.effect.kind === 'delay')
+          this.#scheduler.after(fault.durationMs, () => void socket.send(frame));
       },
       close: () => {
         isOpen = false;
@@ -69,12 +69,12 @@ export class GuestLink {
     };
   }
 
-  #trouble(when: Mishap['when'], frame: Uint8Array): Mishap | undefined {
-    const [trouble, onHit] = [...this.troubles].find(([each]) => each.when === when) ?? [];
-    if (trouble === undefined) return undefined;
+  #faultOf(when: CallTrigger['when'], frame: Uint8Array): CallFault | undefined {
+    const [fault, onHit] = [...this.faults].find(([each]) => each.trigger.when === when) ?? [];
+    if (fault === undefined) return undefined;
     if (when === 'before' ? onlyPrepares(frame) : onlyInforms(frame)) return undefined;
     onHit?.();
-    return trouble;
+    return fault;
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { expectAmong, wrongArgument } from '../../database/client/validation/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
+import { consecutiveSeeds } from '../search/run-seeds.ts';
 import { faultNames, type Program, type SimulateOptions } from './types.ts';
 
 export interface Settings extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out'>> {
@@ -53,7 +54,7 @@ function seedsOf({
 }: SimulateOptions): readonly string[] {
   const given = seed ?? (process.env.DSYS_SEED || 1);
   const first = whole('seed', /^\d+$/.test(String(given)) ? Number(given) : given, 0, 10 ** 15);
-  return Array.from({ length: whole('seeds', seeds, 1, seedsMax) }, (_, at) => String(first + at));
+  return [...consecutiveSeeds(first, whole('seeds', seeds, 1, seedsMax))];
 }
 
 function whole(name: string, value: unknown, min: number, max: number): number {

@@ -1,9 +1,9 @@
 // `import { simulate } from 'dsys/sim'`: runs a user's code against hundreds of simulated clusters, and
 // prints the shortest counterexample.
 //
-//   simulate ─► search ─► Performance (one run) ─► Actor (one program) ─► the user's function
-//                              ▲ frames                                          ▼ calls
-//                          GuestLink ◄──────── the client library ◄───────── narratedDb
+//   simulate ─► search ─► SimulationRun ─► SimulatedProgram ─► the user's function
+//                              ▲ frames                               ▼ calls
+//                          GuestLink ◄───── the client library ◄── tracedDb
 
 import { connectOverride } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
@@ -14,10 +14,12 @@ import {
   missedAllFaults,
   noEvidence,
 } from '../../verification/checkers/evidence.ts';
+import { awaitDebugger } from '../runtime/debugger.ts';
 import { inRuntime, installRuntime } from '../runtime/runtime.ts';
-import { awaitDebugger, saveCase, type TestCall } from '../search/replay-file.ts';
-import { type Finding, hashOf, search } from '../search/search.ts';
-import { generateMishaps, type MishapPlan, withFollowUp } from './generate-faults.ts';
+import { saveProgramReplay, type TestCall } from '../search/replay-file.ts';
+import { hashOf, type SearchResult, search } from '../search/search.ts';
+import { decodePlan, type FaultPlan } from '../search/stored-plan.ts';
+import { generatePlan, withFollowUp } from './generate-faults.ts';
 import { type Settings, settingsOf } from './settings.ts';
 import { currentWorld } from './simulated-program.ts';
 import { type ProgramRunResult, SimulationRun } from './simulation-run.ts';
@@ -57,10 +59,13 @@ export async function simulate(
     const caller = noteCall();
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
-    const found = await inRuntime(() => searchWorlds(settings));
+    const found = await inRuntime(() => searchSeeds(settings));
     const { seeds, undecided, traceHash, evidence, run } = found;
     if (run.verdict !== 'valid')
-      throw failureOf(found, saveCase(found, { ...caller, args: caller.args() }, options.out));
+      throw failureOf(
+        found,
+        saveProgramReplay(found, { ...caller, args: caller.args() }, options.out),
+      );
     expectEvidence(evidence, seeds);
     return { seeds, undecided, traceHash, evidence };
   } catch (error) {
@@ -73,15 +78,15 @@ export async function simulate(
   }
 }
 
-function searchWorlds(settings: Settings): Promise<Finding<MishapPlan, ProgramRunResult>> {
-  return search<MishapPlan, ProgramRunResult>(
+function searchSeeds(settings: Settings): Promise<SearchResult<FaultPlan, ProgramRunResult>> {
+  return search<FaultPlan, ProgramRunResult>(
     {
-      lanes: 1,
-      draw: (seed, cues) => generateMishaps(seed, cues, settings),
-      play: (plan) => new SimulationRun(plan, settings).play(),
-      followUp({ plan, run: { cues: reached, hasRecovered } }, known, round) {
+      concurrency: 1,
+      generate: (seed, points) => generatePlan(seed, points, settings),
+      run: (plan) => new SimulationRun(plan, settings).play(),
+      followUp({ plan, run: { points: reached, hasRecovered } }, known, round) {
         // After a pause, programs also poll more often, but that is the same code as before.
-        const hasNewCalls = Object.keys(reached).some((cue) => !(cue in known));
+        const hasNewCalls = Object.keys(reached).some((name) => !(name in known));
         if (!hasNewCalls && !(hasRecovered && round === 0)) return null;
         return withFollowUp(plan, { reached, known }, settings);
       },
@@ -95,20 +100,21 @@ async function replay(
   { test, call }: Omit<TestCall, 'args'>,
   settings: Settings,
 ): Promise<SimulateResult | null> {
-  const order = replayRequest();
-  if (order === null) return null;
-  if (order.caller.test !== test || order.caller.call !== call)
+  const request = replayRequest();
+  if (request === null) return null;
+  if (request.caller.test !== test || request.caller.call !== call)
     return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence };
-  if (order.port !== null) awaitDebugger(order.port);
+  if (request.port !== null) awaitDebugger(request.port);
   try {
     const { cause, ...run } = await inRuntime(() =>
-      new SimulationRun(order.plan as MishapPlan, settings, true).play(),
+      new SimulationRun(decodePlan(request.plan), settings, true).play(),
     );
-    order.answer({ run });
+    request.respond({ run });
     const undecided = Number(run.verdict === 'unknown');
     return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
   } catch (error) {
-    if (error instanceof DsysError) order.answer({ error: { ...error, message: error.message } });
+    if (error instanceof DsysError)
+      request.respond({ error: { ...error, message: error.message } });
     throw error;
   }
 }
@@ -136,7 +142,7 @@ function expectEvidence(evidence: Evidence, seeds: number): void {
 }
 
 function failureOf(
-  { plan, run, seeds, undecided, evidence }: Finding<MishapPlan, ProgramRunResult>,
+  { plan, run, seeds, undecided, evidence }: SearchResult<FaultPlan, ProgramRunResult>,
   replay: string,
 ): DsysError {
   const { verdict, why, story, cause } = run;

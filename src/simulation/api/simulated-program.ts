@@ -5,37 +5,41 @@ import type { Db } from '../../database/client/api.ts';
 import { type ClientPlatform, withJumps } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { checkedDb } from '../../database/client/validation/checked-client.ts';
-import { offsetOf, timeOf } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { Nemesis } from '../../verification/faults/nemesis.ts';
+import {
+  type CallFault,
+  type CallTrigger,
+  isClusterEffect,
+} from '../../verification/faults/planned-fault.ts';
 import type { SimulatedClients } from '../cluster/clients/clients.ts';
 import { currentGuest, Guest, outside } from '../runtime/guest.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import { locationIn, stackHere } from '../runtime/source-locations.ts';
-import type { Nemesis } from '../search/nemesis.ts';
-import type { Step } from '../search/trace.ts';
-import { cueOf, lockMsMax, type Mishap, timerMethod } from './generate-faults.ts';
+import type { Call, FaultSite, ProgramEvent, Step } from '../trace/steps.ts';
+import { lockMsMax, outlastsLock } from './generate-faults.ts';
 import { GuestLink } from './guest-link.ts';
+import type { InjectionPoint } from './injection-points.ts';
 import { type TracedCall, tracedDb } from './traced-db.ts';
 import type { FaultName, Program, World } from './types.ts';
 
-/** What the actors of a run share. */
+/** What the programs of a run share. */
 export interface RunContext {
   readonly seed: string;
   readonly scheduler: Scheduler;
   readonly clients: SimulatedClients;
   readonly nemesis: Nemesis;
-  readonly isHealed: boolean;
   readonly aheadMs: number;
   wallMs(): number;
   advance(time: string | number): Promise<void>;
-  tell(step: Omit<Step, 't'>): void;
+  record(step: Omit<Step, 't'>): void;
   /** Counts a fault that has taken effect. */
   onFault(kind: FaultName): void;
   /** Counts a call that has ended, or a timer that has fired. */
   onOperation(error: unknown): void;
-  /** Counts a call, and returns the faults that hit it. */
-  mishapsAt(cue: string): readonly Mishap[];
-  onError(actor: SimulatedProgram, error: unknown): void;
+  /** Counts a call or a timer, and returns the faults that it triggers. */
+  reach(point: InjectionPoint): readonly CallFault[];
+  onError(program: SimulatedProgram, error: unknown): void;
   onRefusal(error: DsysError): void;
   crash(target: string): Promise<void>;
   heal(): Promise<void>;
@@ -46,7 +50,7 @@ interface Incarnation {
   readonly guest: Guest;
   readonly link: GuestLink;
   /** The calls that have not ended. */
-  readonly open: Set<() => string>;
+  readonly open: Set<() => Call>;
 }
 
 const worlds = new WeakMap<Guest, World>();
@@ -80,19 +84,19 @@ export class SimulatedProgram {
     });
   }
 
-  get openCalls(): readonly string[] {
-    return [...(this.#incarnation?.open ?? [])].map((text) => text());
+  get openCalls(): readonly Call[] {
+    return [...(this.#incarnation?.open ?? [])].map((call) => call());
   }
 
   start(): void {
     const context = this.#context;
     this.#starts += 1;
-    if (this.#starts > 1) this.#tell('write', 'starts again');
+    if (this.#starts > 1) this.#record({ kind: 'restart' });
     const guest = new Guest({
       scheduler: context.scheduler,
       random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
       wallMs: () => context.wallMs() + this.#clockOffMs,
-      log: (line) => this.#tell('log', `logs: ${line}`),
+      log: (line) => this.#record({ kind: 'log', line }),
       onError: (error) => context.onError(this, error),
       onRefusal: (error) => context.onRefusal(error),
       onTimer: (ms) => this.#onTimer(ms, incarnation),
@@ -112,10 +116,10 @@ export class SimulatedProgram {
     guest.after(0, () => void run().catch((error) => guest.fail(error)));
   }
 
-  /** `circumstances` follow the word "crashes". */
-  crash(forMs: number, circumstances = '', place: string | null = null): void {
+  /** `event`: why. */
+  crash(forMs: number, event: ProgramEvent, location: string | null = null): void {
     if (this.#incarnation === null) return;
-    this.#tell('fault', `crashes${circumstances}`, place);
+    this.#record(event, location);
     this.stop();
     this.#recoverAfter(forMs, () => this.start());
   }
@@ -128,7 +132,7 @@ export class SimulatedProgram {
 
   heal(): void {
     this.#clockOffMs = 0;
-    this.#incarnation?.link.troubles.clear();
+    this.#incarnation?.link.faults.clear();
     this.#recover?.();
   }
 
@@ -172,19 +176,19 @@ export class SimulatedProgram {
     const adapt = (platform: ClientPlatform) =>
       withJumps(incarnation.link.adapt(platform), () => this.#context.aheadMs);
     const db = this.#context.clients.open({ name, adapt });
-    const traced = tracedDb(db, (act, lockMs) => this.#perform(act, incarnation, lockMs));
+    const traced = tracedDb(db, (call, lockMs) => this.#intercept(call, incarnation, lockMs));
     return checkedDb(traced, outside);
   }
 
   #onTimer(ms: number, incarnation: Incarnation): void {
     this.#context.onOperation(null);
-    for (const mishap of this.#context.mishapsAt(cueOf(this.name, timerMethod, false)))
-      if (incarnation.guest.isAlive)
-        this.#strike(mishap, incarnation, `its timer of ${timeOf(ms)} fires`, null);
+    const point = { program: this.name, method: 'timer', holdsLock: false } as const;
+    for (const fault of this.#context.reach(point))
+      if (incarnation.guest.isAlive) this.#inject(fault, incarnation, { timerMs: ms }, null);
   }
 
-  async #perform<Result>(
-    act: TracedCall<Result>,
+  async #intercept<Result>(
+    { call, execute, resultOf }: TracedCall<Result>,
     incarnation: Incarnation,
     lockMs: number,
   ): Promise<Result> {
@@ -193,74 +197,82 @@ export class SimulatedProgram {
       currentGuest()?.refuse('a client from an earlier run or start', 'connect again each time');
       await guest.sleep(0);
     }
-    const mishaps = this.#context
-      .mishapsAt(cueOf(this.name, act.method, lockMs > 0))
-      .map((each) =>
-        each.outlastsLock ? { ...each, ms: each.ms + Math.min(lockMs, lockMsMax) } : each,
-      );
-    const place = mishaps.length === 0 ? null : outside(() => locationIn(stackHere()));
-    const ofLink = mishaps.filter(({ kind }) => kind === 'lose' || kind === 'delay');
-    const strike = (some: readonly Mishap[]): void => {
-      for (const mishap of some)
+    const faults = this.#faultsOf(call(), lockMs);
+    const location = faults.length === 0 ? null : outside(() => locationIn(stackHere()));
+    const ofLink = faults.filter(({ effect }) => effect.kind === 'lose' || effect.kind === 'delay');
+    const inject = (some: readonly CallFault[]): void => {
+      for (const fault of some)
         if (guest.isAlive)
-          outside(() => this.#strike(mishap, incarnation, `\`${act.text()}\``, place));
+          outside(() => this.#inject(fault, incarnation, { call: call() }, location));
     };
-    const meet = (when: Mishap['when']): Promise<void> => {
-      strike(mishaps.filter((mishap) => mishap.when === when && !ofLink.includes(mishap)));
+    const injectAt = (when: CallTrigger['when']): Promise<void> => {
+      inject(faults.filter((fault) => fault.trigger.when === when && !ofLink.includes(fault)));
       return new Promise((resolve) => guest.soon(resolve));
     };
     // Only one fault can happen to a frame, and only at the first attempt of a transaction.
     const unsent = ofLink.slice(0, 1);
-    if (mishaps.length > 0) await meet('before');
-    open.add(act.text);
+    if (faults.length > 0) await injectAt('before');
+    open.add(call);
     try {
-      const result = await act.work(() => strike(unsent.splice(0)));
-      this.#tell(act.role, `${act.text()} → ${act.shown(result)}`);
+      const result = await execute(() => inject(unsent.splice(0)));
+      this.#record({ kind: 'call', call: call(), result: resultOf(result) });
       this.#context.onOperation(null);
       return result;
     } catch (error) {
       this.#context.onOperation(error);
-      this.#tell(act.role, `${act.text()} → ${error instanceof DsysError ? error.code : 'throws'}`);
+      const code = error instanceof DsysError ? error.code : null;
+      this.#record({ kind: 'call', call: call(), result: { kind: 'error', code } });
       throw error;
     } finally {
-      open.delete(act.text);
-      for (const mishap of ofLink) link.troubles.delete(mishap);
+      open.delete(call);
+      for (const fault of ofLink) link.faults.delete(fault);
       // Also without a fault: a loop of calls that fail at once must let time pass.
-      await meet('after');
+      await injectAt('after');
     }
   }
 
-  /** `point`: the call or timer, as text. */
-  #strike(mishap: Mishap, { guest, link }: Incarnation, point: string, place: string | null): void {
-    const { kind, when, ms, effect } = mishap;
-    const tell = (text: string): void => this.#tell('fault', text, place);
-    if (this.#context.isHealed) return;
-    if (effect !== undefined) this.#context.nemesis.start(effect, ms);
-    else if (kind === 'lose' || kind === 'delay') {
-      const what = when === 'after' ? 'the answer of' : 'the request';
-      let hasHit = false;
-      link.troubles.set(mishap, () => {
-        if (hasHit) return;
-        hasHit = true;
-        this.#context.onFault(kind);
-        tell(`${what} ${point} is ${kind === 'lose' ? 'lost' : `delayed by ${timeOf(ms)}`}`);
-      });
-      this.#context.scheduler.after(ms, () => link.troubles.delete(mishap));
-    } else {
-      this.#context.onFault(kind);
-      if (kind === 'crash') this.crash(ms, ` ${when} ${point}`, place);
-      else if (kind === 'skew') {
-        tell(`its clock jumps by ${offsetOf(ms)} ${when} ${point}`);
-        this.#clockOffMs += ms;
-      } else {
-        tell(`is paused for ${timeOf(ms)} ${when} ${point}`);
-        guest.pause();
-        this.#recoverAfter(ms, () => guest.resume());
-      }
+  #faultsOf({ method }: Call, lockMs: number): readonly CallFault[] {
+    const extraMs = Math.min(lockMs, lockMsMax);
+    return this.#context
+      .reach({ program: this.name, method, holdsLock: lockMs > 0 })
+      .map((fault) =>
+        outlastsLock(fault) ? { ...fault, durationMs: fault.durationMs + extraMs } : fault,
+      );
+  }
+
+  #inject(
+    fault: CallFault,
+    { guest, link }: Incarnation,
+    site: FaultSite,
+    location: string | null,
+  ): void {
+    const { effect, durationMs } = fault;
+    const context = this.#context;
+    const event = { kind: 'program-fault', fault, site } as const;
+    const onHit = (name: FaultName): void => {
+      context.onFault(name);
+      this.#record(event, location);
+    };
+    if (context.nemesis.isDisarmed) return;
+    if (isClusterEffect(effect)) context.nemesis.start(effect, durationMs);
+    else if (effect.kind === 'lose' || effect.kind === 'delay') {
+      let hits = 0;
+      link.faults.set(fault, () => ++hits === 1 && onHit(effect.kind));
+      context.scheduler.after(durationMs, () => link.faults.delete(fault));
+    } else if (effect.kind === 'crash') {
+      context.onFault('crash');
+      this.crash(durationMs, event, location);
+    } else if (effect.kind === 'skew-program') {
+      onHit('skew');
+      this.#clockOffMs += effect.offsetMs;
+    } else if (effect.kind === 'pause-program') {
+      onHit('pause');
+      guest.pause();
+      this.#recoverAfter(durationMs, () => guest.resume());
     }
   }
 
-  #tell(role: Step['role'], text: string, place: string | null = null): void {
-    this.#context.tell({ who: this.name, role, text, place });
+  #record(event: ProgramEvent, location: string | null = null): void {
+    this.#context.record({ who: this.name, event, location });
   }
 }

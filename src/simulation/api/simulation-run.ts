@@ -1,4 +1,4 @@
-// One run of `simulate`: a simulated cluster starts, and the test and its programs play on it until the test
+// One run of `simulate`: a simulated cluster starts, and the test and its programs run on it until the test
 // returns or something fails.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
@@ -7,36 +7,45 @@ import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
 import { timeOf } from '../../database/faults/fault.ts';
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
 import {
   countsOf,
   type Evidence,
   noEvidence,
   withContext,
 } from '../../verification/checkers/evidence.ts';
+import { Nemesis } from '../../verification/faults/nemesis.ts';
+import type { CallFault, PlannedFault } from '../../verification/faults/planned-fault.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
 import type { SimulatedClients } from '../cluster/clients/clients.ts';
 import { globalTimeMs } from '../cluster/machines/machine.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
 import { locationIn } from '../runtime/source-locations.ts';
-import { Nemesis } from '../search/nemesis.ts';
-import type { Replayed } from '../search/replay-file.ts';
-import { baselineSeed, type Played } from '../search/search.ts';
-import { passagesOf, type Step, storyOf, traceOf } from '../search/trace.ts';
-import { delayOf, type Mishap, type MishapPlan } from './generate-faults.ts';
+import type { RecordedResult } from '../search/replay-file.ts';
+import { baselineSeed, type RunResult } from '../search/search.ts';
+import type { FaultPlan } from '../search/stored-plan.ts';
+import { counterexampleOf, passagesOf, traceOf } from '../trace/counterexample.ts';
+import { roleOf, type Step } from '../trace/steps.ts';
+import { delayOf } from './generate-faults.ts';
+import {
+  type InjectionPoint,
+  nameOfPoint,
+  type ReachedPoint,
+  type ReachedPoints,
+} from './injection-points.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { type RunContext, SimulatedProgram } from './simulated-program.ts';
 import type { FaultName } from './types.ts';
 
-export interface ProgramRunResult extends Replayed {
+export interface ProgramRunResult extends RecordedResult {
+  readonly points: ReachedPoints;
   /** What the program has thrown. */
   readonly cause?: unknown;
   /** True if a call has failed or a program has crashed, so that other code has run than usually. */
   readonly hasRecovered: boolean;
 }
 
-type Ending = Pick<Played, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
+type Ending = Pick<RunResult, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
 
 const restartMs = 300;
 const stepsMax = 200_000;
@@ -46,17 +55,16 @@ export class SimulationRun implements RunContext {
   readonly scheduler = new Scheduler();
   readonly clients: SimulatedClients;
   readonly nemesis: Nemesis;
-  isHealed = false;
   aheadMs = 0;
-  readonly #mishaps: readonly Mishap[];
+  readonly #plannedFaults: readonly PlannedFault[];
   readonly #settings: Settings;
   readonly #cluster: SimulatedCluster;
   readonly #setup: SimulatedProgram;
   readonly #test: SimulatedProgram;
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #steps: Step[] = [];
-  readonly #cues: Record<string, number> = {};
-  readonly #faults: FaultName[] = [];
+  readonly #points: Record<string, ReachedPoint> = {};
+  readonly #programFaults: FaultName[] = [];
   readonly #operations = { all: 0, answered: 0, failed: 0 };
   #startMs = 0;
   #isSetUp = false;
@@ -65,11 +73,11 @@ export class SimulationRun implements RunContext {
   #resolve: ((ending: Ending | Promise<never>) => void) | null = null;
 
   /** `isRecorded`: with the events for the page. */
-  constructor({ seed, faults }: MishapPlan, settings: Settings, isRecorded = false) {
+  constructor({ seed, faults }: FaultPlan, settings: Settings, isRecorded = false) {
     this.seed = seed;
-    this.#mishaps = faults;
+    this.#plannedFaults = faults;
     this.#settings = settings;
-    const isAwaited = () => this.#actors.some(({ openCalls }) => openCalls.length > 0);
+    const isAwaited = () => this.#all.some(({ openCalls }) => openCalls.length > 0);
     this.#cluster = new SimulatedCluster({
       scheduler: this.scheduler,
       seed,
@@ -78,9 +86,10 @@ export class SimulationRun implements RunContext {
       isAwaited,
     });
     this.clients = this.#cluster.environment.clients;
-    this.nemesis = new Nemesis(this.#cluster.system, this.scheduler, (text) =>
-      this.tell({ who: '', role: 'fault', text }),
+    this.nemesis = new Nemesis(this.#cluster.system, this.scheduler, (event) =>
+      this.record({ who: '', event }),
     );
+    this.nemesis.arm(faults);
     this.#setup = new SimulatedProgram('setup', settings.setup, this);
     this.#test = new SimulatedProgram('test', settings.test, this);
     const programs = Object.entries(settings.programs);
@@ -92,7 +101,7 @@ export class SimulationRun implements RunContext {
   async play(): Promise<ProgramRunResult> {
     const over = new Promise<Ending>((resolve, reject) => {
       this.#resolve = resolve;
-      this.#perform().catch(reject);
+      this.#runPrograms().catch(reject);
     });
     const ending = await this.scheduler.run(over);
     const steps = this.#steps;
@@ -102,11 +111,14 @@ export class SimulationRun implements RunContext {
       ) ?? [];
     return {
       ...ending,
-      story: ending.verdict === 'valid' && this.#cluster.timeline === null ? [] : storyOf(steps),
+      story:
+        ending.verdict === 'valid' && this.#cluster.timeline === null
+          ? []
+          : counterexampleOf(steps),
       trace: traceOf(steps),
-      cues: this.#cues,
+      points: this.#points,
       evidence: this.#evidence(),
-      hasRecovered: this.#operations.failed > 0 || this.#faults.includes('crash'),
+      hasRecovered: this.#operations.failed > 0 || this.#programFaults.includes('crash'),
       events: events.sort((a, b) => a.t - b.t),
     };
   }
@@ -118,19 +130,19 @@ export class SimulationRun implements RunContext {
   async advance(time: string | number): Promise<void> {
     const byMs = jumpOf(time, this.aheadMs);
     this.aheadMs += byMs;
-    this.tell({ who: '', role: 'write', text: `the time jumps by ${exactDuration(byMs)}` });
+    this.record({ who: '', event: { kind: 'advance', byMs } });
     await Promise.all([this.#cluster.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
   }
 
-  tell(step: Omit<Step, 't'>): void {
+  record(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
-    this.#hasFaults ||= step.role === 'fault';
+    this.#hasFaults ||= roleOf(step.event) === 'fault';
     const steps = this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
     if (steps === stepsMax) this.#neverEnds(`has not ended after ${stepsMax} steps`);
   }
 
   onFault(kind: FaultName): void {
-    if (this.#resolve !== null) this.#faults.push(kind);
+    if (this.#resolve !== null) this.#programFaults.push(kind);
   }
 
   onOperation(error: unknown): void {
@@ -143,24 +155,25 @@ export class SimulationRun implements RunContext {
     );
   }
 
-  mishapsAt(cue: string): readonly Mishap[] {
-    if (this.isHealed || cue.startsWith('setup: ')) return [];
-    const call = (this.#cues[cue] ?? 0) + 1;
-    this.#cues[cue] = call;
-    return this.#mishaps.filter((mishap) => mishap.cue === cue && mishap.call === call);
+  reach(point: InjectionPoint): readonly CallFault[] {
+    if (this.nemesis.isDisarmed || point.program === 'setup') return [];
+    const name = nameOfPoint(point);
+    const count = (this.#points[name]?.count ?? 0) + 1;
+    this.#points[name] = { ...point, count };
+    return this.nemesis.faultsAt(name, count);
   }
 
-  onError(actor: SimulatedProgram, cause: unknown): void {
+  onError(program: SimulatedProgram, cause: unknown): void {
     const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
     const why = stripVTControlCharacters(String(message));
     const isExcused = this.#hasFaults && !this.#settings.strict && comesFromFaults(cause);
-    if (isExcused && this.#programs.has(actor.name)) {
-      actor.crash(restartMs, ', because nothing catches that error');
+    if (isExcused && this.#programs.has(program.name)) {
+      program.crash(restartMs, { kind: 'crash', isUnhandledError: true });
       return;
     }
-    const place = locationIn(stack);
-    this.tell({ who: actor.name, role: 'failure', text: why, place });
-    const symptom = cause instanceof DsysError ? cause.code : (place ?? withoutNumbers(why));
+    const location = locationIn(stack);
+    this.record({ who: program.name, event: { kind: 'failure', message: why }, location });
+    const symptom = cause instanceof DsysError ? cause.code : (location ?? withoutNumbers(why));
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
   }
 
@@ -173,16 +186,18 @@ export class SimulationRun implements RunContext {
     expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...system.nodes]);
     if (this.#programs.has(target)) {
       this.onFault('crash');
-      return this.#programs.get(target)?.crash(restartMs);
+      return this.#programs
+        .get(target)
+        ?.crash(restartMs, { kind: 'crash', isUnhandledError: false });
     }
     const node = target === 'leader' ? await this.#cluster.leader() : target;
     if (node !== null) this.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
   async heal(): Promise<void> {
-    this.isHealed = true;
-    this.tell({ who: '', role: 'write', text: 'all faults end' });
-    for (const actor of this.#actors) actor.heal();
+    this.nemesis.disarm();
+    this.record({ who: '', event: { kind: 'heal' } });
+    for (const program of this.#all) program.heal();
     await this.nemesis.heal();
     await this.#cluster.untilReady();
   }
@@ -195,7 +210,7 @@ export class SimulationRun implements RunContext {
     );
   }
 
-  get #actors(): readonly SimulatedProgram[] {
+  get #all(): readonly SimulatedProgram[] {
     return [this.#setup, ...this.#programs.values(), this.#test];
   }
 
@@ -203,15 +218,15 @@ export class SimulationRun implements RunContext {
   #evidence(): Evidence {
     const { all: operations, answered } = this.#operations;
     const { partition: split, ...ofCluster } = this.nemesis.counts.effective;
-    const effective = { ...countsOf(this.#faults), ...ofCluster, ...(split && { split }) };
+    const effective = { ...countsOf(this.#programFaults), ...ofCluster, ...(split && { split }) };
     const requested = this.seed === baselineSeed ? [] : this.#settings.faults;
     const counts = { ...noEvidence, operations, answered, checked: operations };
     return withContext(counts, { faults: { requested, effective } });
   }
 
-  async #perform(): Promise<void> {
+  async #runPrograms(): Promise<void> {
     const { timeMs } = this.#settings;
-    const limitMs = timeMs + delayOf(this.#mishaps);
+    const limitMs = timeMs + delayOf(this.#plannedFaults);
     await this.#cluster.start(() => {
       if (this.#cluster.isDeserted)
         this.#neverEnds('waits for a promise that nothing in the simulation will settle');
@@ -222,27 +237,27 @@ export class SimulationRun implements RunContext {
     this.#setup.start();
     await this.#setup.returned;
     this.#isSetUp = true;
-    for (const actor of [...this.#programs.values(), this.#test]) actor.start();
+    for (const program of [...this.#programs.values(), this.#test]) program.start();
     await this.#test.returned;
     // A rejection that the test has left unhandled is reported first.
     await this.scheduler.sleep(0);
-    this.tell({ who: 'test', role: 'write', text: 'returns' });
+    this.record({ who: 'test', event: { kind: 'return' } });
     this.#end({ verdict: 'valid', why: '', symptom: '' });
   }
 
   #neverEnds(what: string): void {
     const why = `the test ${what}`;
-    for (const { name, openCalls } of this.#actors)
+    for (const { name, openCalls } of this.#all)
       for (const call of openCalls.slice(0, 3))
-        this.tell({ who: name, role: 'write', text: `still waits for \`${call}\`` });
-    this.tell({ who: '', role: 'failure', text: why });
+        this.record({ who: name, event: { kind: 'pending-call', call } });
+    this.record({ who: '', event: { kind: 'failure', message: why } });
     this.#end({ verdict: 'invalid', why, symptom: 'never ends' });
   }
 
   #end(ending: Ending | Promise<never>): void {
     this.#resolve?.(ending);
     this.#resolve = null;
-    for (const actor of this.#actors) actor.stop();
+    for (const program of this.#all) program.stop();
   }
 }
 
@@ -260,7 +275,7 @@ function comesFromFaults(error: unknown, seen = new Set<unknown>()): boolean {
   return inner.every((each) => comesFromFaults(each, path));
 }
 
-/** For an error without a place. With fewer faults, the same violation has other counts and times. */
+/** For an error without a location. With fewer faults, the same violation has other counts and times. */
 function withoutNumbers(message: string): string {
   return message.split('\n')[0]?.replaceAll(/\d+/g, '#') ?? '';
 }

@@ -1,5 +1,5 @@
 // A function cannot be saved in a file, so `dsys replay` runs the user's test again. This finds out which
-// test calls `simulate`, and is both ends of the order to repeat one run there.
+// test calls `simulate`, and is both ends of the request to repeat one run there.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,17 +9,18 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
-import type { Replayed, TestCall } from '../search/replay-file.ts';
-import type { WorldPlan } from '../search/search.ts';
+import type { RecordedResult, TestCall } from '../search/replay-file.ts';
+import type { StoredPlan } from '../search/stored-plan.ts';
 
 export interface ReplayRequest {
   readonly caller: TestCall;
-  readonly plan: WorldPlan;
+  /** In its stored form, because the test may import another release of dsys. */
+  readonly plan: StoredPlan;
   /** For a debugger; null: none. */
   readonly port: number | null;
 }
 
-type ReplayResponse = { readonly run: Replayed } | { readonly error: DsysErrorOptions };
+type ReplayResponse = { readonly run: RecordedResult } | { readonly error: DsysErrorOptions };
 
 /** What `expect.getState()` returns in vitest and jest. */
 interface RunnerState {
@@ -64,12 +65,12 @@ export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => read
 
 /** null: this process was not started by `dsys replay`. */
 export function replayRequest():
-  | (ReplayRequest & { readonly answer: (answer: ReplayResponse) => void })
+  | (ReplayRequest & { readonly respond: (response: ReplayResponse) => void })
   | null {
   const { DSYS_REPLAY: text } = process.env;
   if (!text) return null;
-  const { file, ...order } = JSON.parse(text) as ReplayRequest & { readonly file: string };
-  return { ...order, answer: (answer) => writeFileSync(file, JSON.stringify(answer)) };
+  const { file, ...request } = JSON.parse(text) as ReplayRequest & { readonly file: string };
+  return { ...request, respond: (response) => writeFileSync(file, JSON.stringify(response)) };
 }
 
 const outputLines = 15;
@@ -83,18 +84,18 @@ interface Launch {
 }
 
 export async function replayInTest(
-  order: ReplayRequest,
+  request: ReplayRequest,
   { command, directory, signal }: Launch,
-): Promise<Replayed> {
+): Promise<RecordedResult> {
   const folder = mkdtempSync(join(tmpdir(), 'dsys-replay-'));
-  const file = join(folder, 'answer.json');
-  const words = command.length > 0 ? command : [process.execPath, ...order.caller.args];
+  const file = join(folder, 'response.json');
+  const words = command.length > 0 ? command : [process.execPath, ...request.caller.args];
   const { NODE_TEST_CONTEXT, ...env } = process.env;
   const child = spawn(words[0] ?? '', words.slice(1), {
     cwd: command.length === 0 && existsSync(directory) ? directory : '.',
-    env: { ...env, DSYS_REPLAY: JSON.stringify({ ...order, file }) },
+    env: { ...env, DSYS_REPLAY: JSON.stringify({ ...request, file }) },
     // The address for the debugger is on stderr.
-    stdio: ['ignore', 'pipe', order.port === null ? 'pipe' : 'inherit'],
+    stdio: ['ignore', 'pipe', request.port === null ? 'pipe' : 'inherit'],
     signal,
   });
   let output = '';
@@ -103,11 +104,11 @@ export async function replayInTest(
   };
   for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
   await once(child, 'close').catch(hear);
-  const answer = readJsonObjectIfAny(file) as ReplayResponse | null;
+  const response = readJsonObjectIfAny(file) as ReplayResponse | null;
   rmSync(folder, { recursive: true, force: true });
   if (signal.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
-  if (answer !== null && 'run' in answer) return answer.run;
-  throw new DsysError(answer?.error ?? notReached(order.caller, words, output));
+  if (response !== null && 'run' in response) return response.run;
+  throw new DsysError(response?.error ?? notReached(request.caller, words, output));
 }
 
 function notReached(

@@ -1,175 +1,165 @@
-// The client that a simulated program gets. Each call becomes a step of the story, and a moment for faults.
+// The client that a simulated program gets. Each call becomes a step of the trace, and an injection point.
 
-import { inspect } from 'node:util';
-import type {
-  BatchOperation,
-  Db,
-  Holder,
-  Lock,
-  LockOptions,
-  PutOptions,
-  Transaction,
-} from '../../database/client/api.ts';
+import type { Db, Holder, Lock, LockOptions, Transaction } from '../../database/client/api.ts';
 import { ttlMsDefault } from '../../database/client/operations/leased-locks.ts';
+import type { Call, CallResult, InnerCall } from '../trace/steps.ts';
 
 export interface TracedCall<Result> {
-  readonly method: string;
-  /** For example `put cart "milk"`. That of a transaction grows while it runs. */
-  readonly text: () => string;
-  readonly role: 'read' | 'write';
-  /** Calls `send` before the request that decides the outcome, which a fault may then lose. */
-  readonly work: (send: () => void) => Promise<Result>;
-  readonly shown: (result: Result) => string;
+  /** The call as far as it is known: a transaction grows while it runs. */
+  readonly call: () => Call;
+  /** Calls `onSend` before the request that decides the outcome, which a fault may then lose. */
+  readonly execute: (onSend: () => void) => Promise<Result>;
+  readonly resultOf: (result: Result) => CallResult;
 }
 
-/** `lockMs`: the longest duration of the locks that the client believes to hold; 0: none. */
-type Perform = <Result>(act: TracedCall<Result>, lockMs: number) => Promise<Result>;
+/** `lockMs`: the longest TTL of the locks that the client believes to hold; 0: none. */
+type Intercept = <Result>(call: TracedCall<Result>, lockMs: number) => Promise<Result>;
 
-const ok = (): string => 'ok';
+const ok = (): CallResult => ({ kind: 'ok' });
 
-export function tracedDb(db: Db, perform: Perform): Db {
-  const told = new CallTracer(perform);
+export function tracedDb(db: Db, intercept: Intercept): Db {
+  const tracer = new CallTracer(intercept);
   return {
     ...db,
-    get: (key, how) =>
-      told.call('read', `get ${key}${howOf(how)}`, () => db.get(key, how), foundOf),
-    put: (key, value, how) =>
-      told.call('write', `put ${key} ${shownValue(value)}${howOf(how)}`, () =>
-        db.put(key, value, how),
+    get: (key, options) =>
+      tracer.call(
+        { method: 'get', key, options: { ...options } },
+        () => db.get(key, options),
+        foundOf,
       ),
-    del: (key, how) => told.call('write', `del ${key}${howOf(how)}`, () => db.del(key, how)),
-    incr(key, delta, how) {
-      const text = `incr ${key}${byOf(delta)}${howOf(how)}`;
-      return told.call(
-        'write',
-        text,
-        () => db.incr(key, delta, how),
-        ({ value }) => String(value),
+    put: (key, value, options) =>
+      tracer.call({ method: 'put', key, value: excerpt(value), options: { ...options } }, () =>
+        db.put(key, value, options),
+      ),
+    del: (key, options) =>
+      tracer.call({ method: 'del', key, options: { ...options } }, () => db.del(key, options)),
+    incr: (key, delta, options) =>
+      tracer.call(
+        { method: 'incr', key, delta: delta ?? 1, options: { ...options } },
+        () => db.incr(key, delta, options),
+        ({ value }) => ({ kind: 'number', value }),
+      ),
+    batch(given, options) {
+      const operations = given.map((each) =>
+        'put' in each ? { ...each, value: excerpt(each.value) } : { ...each },
       );
+      return tracer.call({ method: 'batch', operations }, () => db.batch(given, options));
     },
-    batch: (parts, how) =>
-      told.call('write', `batch [${parts.map(partOf).join(', ')}]`, () => db.batch(parts, how)),
-    transaction: (callback, how) => told.act(transactionCall(db, callback, how)),
-    lock: (name, how) => told.lock(`lock ${name}`, how, () => db.lock(name, how)),
-    elect: (name, value, how) => told.lock(`elect ${name}`, how, () => db.elect(name, value, how)),
-    scan: (how) => told.each(`scan ${how?.prefix ?? ''}*`, db.scan(how), entryOf),
-    watch: (how) =>
-      told.each(`watch ${how?.key ?? `${how?.prefix ?? ''}*`}`, db.watch(how), entryOf),
-    observe: (name, how) =>
-      told.each(`observe ${name}`, db.observe(name, how), (holder: Holder | null) =>
-        shownValue(holder?.value ?? null),
-      ),
+    transaction: (callback, options) => tracer.trace(transactionCall(db, callback, options)),
+    lock: (name, options) =>
+      tracer.lock({ method: 'lock', name }, options, () => db.lock(name, options)),
+    elect: (name, value, options) =>
+      tracer.lock({ method: 'elect', name }, options, () => db.elect(name, value, options)),
+    scan: (options) =>
+      tracer.each({ method: 'scan', ...rangeOf(options) }, db.scan(options), entryOf),
+    watch: (options) =>
+      tracer.each({ method: 'watch', ...rangeOf(options) }, db.watch(options), entryOf),
+    observe: (name, options) =>
+      tracer.each({ method: 'observe', name }, db.observe(name, options), holderOf),
   };
 }
 
 class CallTracer {
-  readonly #perform: Perform;
-  /** With their durations. */
+  readonly #intercept: Intercept;
+  /** With their TTLs. */
   readonly #locks = new Map<Lock, number>();
 
-  constructor(perform: Perform) {
-    this.#perform = perform;
+  constructor(intercept: Intercept) {
+    this.#intercept = intercept;
   }
 
-  act<Result>(act: TracedCall<Result>): Promise<Result> {
-    return this.#perform(act, Math.max(0, ...this.#locks.values()));
+  trace<Result>(call: TracedCall<Result>): Promise<Result> {
+    return this.#intercept(call, Math.max(0, ...this.#locks.values()));
   }
 
   call<Result>(
-    role: TracedCall<Result>['role'],
-    text: string,
+    call: Call,
     request: () => Promise<Result>,
-    shown: TracedCall<Result>['shown'] = ok,
+    resultOf: TracedCall<Result>['resultOf'] = ok,
   ): Promise<Result> {
-    const work = (send: () => void): Promise<Result> => {
-      send();
+    const execute = (onSend: () => void): Promise<Result> => {
+      onSend();
       return request();
     };
-    return this.act({ method: text.split(' ')[0] ?? '', text: () => text, role, shown, work });
+    return this.trace({ call: () => call, execute, resultOf });
   }
 
   async lock<Held extends Lock>(
-    text: string,
+    call: Call,
     options: LockOptions | undefined,
     request: () => Promise<Held>,
   ): Promise<Held> {
-    const lock = await this.call('write', text, request, ({ token }) => `token ${token}`);
+    const lock = await this.call(call, request, ({ token }) => ({ kind: 'token', value: token }));
     this.#locks.set(lock, options?.ttlMs ?? ttlMsDefault);
-    const told = (end: () => PromiseLike<void>) => () => {
+    const traced = (end: () => PromiseLike<void>) => () => {
       this.#locks.delete(lock);
-      return this.call('write', `release ${lock.name}`, async () => end.call(lock));
+      return this.call({ method: 'release', name: lock.name }, async () => end.call(lock));
     };
     return Object.assign(lock, {
-      release: told(lock.release),
-      [Symbol.asyncDispose]: told(lock[Symbol.asyncDispose]),
+      release: traced(lock.release),
+      [Symbol.asyncDispose]: traced(lock[Symbol.asyncDispose]),
     });
   }
 
   /** The iterables of the library are their own iterators. */
   each<Item, Items>(
-    text: string,
+    call: Call,
     items: Items & AsyncIterable<Item>,
-    shown: (item: Item) => string,
+    resultOf: (item: Item) => CallResult,
   ): Items {
     const iterator = items[Symbol.asyncIterator]();
     const next = iterator.next.bind(iterator);
     iterator.next = () =>
-      this.call('read', text, next, ({ done, value }) => (done ? 'end' : shown(value)));
+      this.call(call, next, ({ done, value }) => (done ? { kind: 'end' } : resultOf(value)));
     return items;
   }
 }
 
-/** Tells the last attempt, which is the one that counts. */
+/** Traces the last attempt, which is the one that counts. */
 function transactionCall<Result>(
   db: Db,
   callback: (tx: Transaction) => Promise<Result> | Result,
   options: Parameters<Db['transaction']>[1],
 ): TracedCall<Result> {
-  let parts: string[] = [];
-  const work = (send: () => void) =>
+  let calls: InnerCall[] = [];
+  const execute = (onSend: () => void) =>
     db.transaction(async (tx) => {
-      parts = [];
-      const result = await callback(tracedTransaction(tx, parts));
-      send();
+      calls = [];
+      const result = await callback(tracedTransaction(tx, calls));
+      onSend();
       return result;
     }, options);
-  const text = () => `transaction [${parts.join(', ')}]`;
-  return { method: 'transaction', text, role: 'write', work, shown: ok };
+  return { call: () => ({ method: 'transaction', calls: [...calls] }), execute, resultOf: ok };
 }
 
-function tracedTransaction(tx: Transaction, parts: string[]): Transaction {
-  const noted = <Result>(part: string, result: Result): Result => {
-    parts.push(part);
-    return result;
-  };
+function tracedTransaction(tx: Transaction, calls: InnerCall[]): Transaction {
   return {
     get id() {
       return tx.id;
     },
-    get: (key) => tx.get(key).then((found) => noted(`get ${key} → ${foundOf(found)}`, found)),
-    put: (key, value, options) => noted(partOf({ put: key, value }), tx.put(key, value, options)),
-    del: (key) => noted(`del ${key}`, tx.del(key)),
-    incr: (key, delta) => noted(`incr ${key}${byOf(delta)}`, tx.incr(key, delta)),
+    get: (key) =>
+      tx.get(key).then((found) => {
+        calls.push({ call: { method: 'get', key }, result: foundOf(found) });
+        return found;
+      }),
+    put(key, value, options) {
+      tx.put(key, value, options);
+      calls.push({ call: { method: 'put', key, value: excerpt(value) } });
+    },
+    del(key) {
+      tx.del(key);
+      calls.push({ call: { method: 'del', key } });
+    },
+    incr(key, delta) {
+      const result = tx.incr(key, delta);
+      calls.push({ call: { method: 'incr', key, delta: delta ?? 1 } });
+      return result;
+    },
   };
 }
 
-function partOf(operation: BatchOperation): string {
-  if ('put' in operation) return `put ${operation.put} ${shownValue(operation.value)}`;
-  return Object.entries(operation).flat().join(' ');
-}
-
-function howOf({ ifVersion, fence, ttlMs, consistency }: PutOptions = {}): string {
-  const parts = [
-    ifVersion !== undefined && (ifVersion === 0 ? ' if new' : ` if version ${ifVersion}`),
-    fence && ` with token ${fence.token}`,
-    ttlMs && ` for ${ttlMs} ms`,
-    consistency && ` at ${consistency}`,
-  ];
-  return parts.filter(Boolean).join('');
-}
-
-function byOf(delta = 1): string {
-  return delta === 1 ? '' : ` by ${delta}`;
+function rangeOf({ key, prefix = '' }: { key?: string; prefix?: string } = {}) {
+  return { key: key ?? prefix, isPrefix: key === undefined };
 }
 
 interface Found {
@@ -177,19 +167,23 @@ interface Found {
   readonly value: Uint8Array | null;
 }
 
-function entryOf(entry: Found & { readonly key: string }): string {
-  return `${entry.key} ${foundOf(entry)}`;
+function foundOf({ text, value }: Found) {
+  const found = text ?? value;
+  return { kind: 'value', value: found === null ? null : excerpt(found) } as const;
 }
 
-function foundOf({ text, value }: Found): string {
-  return shownValue(text ?? value);
+function entryOf(entry: Found & { readonly key: string }): CallResult {
+  return { ...foundOf(entry), key: entry.key };
+}
+
+function holderOf(holder: Holder | null): CallResult {
+  return foundOf({ text: holder?.value ?? null, value: null });
 }
 
 const valueLengthMax = 1000;
 
-function shownValue(value: unknown): string {
-  if (typeof value === 'string') return `"${value.slice(0, valueLengthMax)}"`;
-  if (value instanceof Uint8Array)
-    return `0x${Buffer.from(value.subarray(0, valueLengthMax)).toString('hex')}`;
-  return value === null ? 'nothing' : inspect(value);
+/** A copy of the beginning, because the program may change its bytes later. */
+function excerpt(value: string | Uint8Array): string | Uint8Array {
+  if (typeof value === 'string') return value.slice(0, valueLengthMax);
+  return new Uint8Array(value.subarray(0, valueLengthMax));
 }

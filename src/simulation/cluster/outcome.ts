@@ -59,15 +59,23 @@ export const invariantNames = [
 ] as const;
 export type InvariantName = (typeof invariantNames)[number];
 
+/** The group or the key that a failure is about. Empty: the whole cluster. */
+export interface FailureScope {
+  readonly group?: number | null | undefined;
+  readonly key?: string | undefined;
+}
+
 /** Thrown by a check. Ends the run. */
 export class Violation extends Error {
   override readonly name = 'Violation';
   readonly invariant: InvariantName;
+  readonly scope: FailureScope;
 
   /** `facts`: what was expected and what was found. */
-  constructor(invariant: InvariantName, facts: string) {
+  constructor(invariant: InvariantName, facts: string, scope: FailureScope = {}) {
     super(facts);
     this.invariant = invariant;
+    this.scope = scope;
   }
 }
 
@@ -87,6 +95,7 @@ export interface Outcome {
   /** Including the recovery phase. */
   readonly ticks: number;
   readonly failure: Failure | null;
+  readonly failureScope: FailureScope;
   readonly coverage: Coverage;
   /** 16 hexadecimal digits over the whole trace. */
   readonly traceHash: string;

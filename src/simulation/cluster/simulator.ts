@@ -11,7 +11,7 @@ import { type LastLevel, Workload } from './clients/workload.ts';
 import { Environment } from './environment.ts';
 import type { Observer } from './observers/observers.ts';
 import { Trace } from './observers/trace.ts';
-import { type Failure, type Outcome, Violation } from './outcome.ts';
+import { type Failure, type FailureScope, type Outcome, Violation } from './outcome.ts';
 import type { Plan } from './plans/plan.ts';
 import { playTick } from './tick.ts';
 
@@ -71,6 +71,7 @@ function outcomeOf(parts: {
     seed: plan.seed,
     ticks: run.now,
     failure,
+    failureScope: run.failureScope,
     coverage: { ...checks.coverage(), ...environment.clients.usage.toCoverage() },
     traceHash: trace.hash,
     history: workload.history(),
@@ -99,6 +100,7 @@ interface RunOptions {
 }
 
 export class Run {
+  failureScope: FailureScope = {};
   readonly #environment: Environment;
   readonly #options: RunOptions;
   #now = 0;
@@ -133,6 +135,7 @@ export class Run {
       await this.#recovery();
       return null;
     } catch (error) {
+      if (error instanceof Violation) this.failureScope = error.scope;
       return failureOf(error, this.#now);
     }
   }
@@ -170,7 +173,8 @@ export class Run {
       const { length } = workload.openOperations();
       if (length < operations) progressAt = this.#now;
       operations = length;
-      if (this.#now >= progressAt + recoveryMax) throw new Violation('progress', open);
+      if (this.#now >= progressAt + recoveryMax)
+        throw new Violation('progress', open, this.#stalled());
       for (let i = 0; i < checkTicks; i++) await this.#tick();
       const work = this.#openChanges() ?? checks.openWork(this.#context);
       const running = this.#openOperations();
@@ -189,6 +193,12 @@ export class Run {
   get #context(): CheckContext {
     const machines = this.#environment.machines.all;
     return { machines, workload: this.#options.workload };
+  }
+
+  /** Where work is left when there is no progress. */
+  #stalled(): FailureScope {
+    const { workload, checks } = this.#options;
+    return { key: workload.firstOpenKey(), group: checks.firstLateGroup?.(this.#context) };
   }
 
   /** Changes of the cluster that are not complete; null: none. */

@@ -1,15 +1,38 @@
-// The file with which `dsys replay` repeats a failure of a user's program, and what a replay finds.
+// The files with which `dsys replay` repeats a failure. One reader opens all three kinds: the plan of
+// `dsys sim`, the faults of a user's program, and the scenario of a failed `check()`.
 
 import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { runInThisContext } from 'node:vm';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { jsonObjectIn, writeFileWhole } from '../../foundation/atomic-files.ts';
+import { jsonObjectIn, readGivenFile, writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
+import { refuseStrayInJson } from '../../foundation/input/text-file.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
-import { type Attempt, hashOf, type Played, type WorldPlan } from './search.ts';
+import { parseScenario, type Scenario } from '../../verification/scenarios/scenario.ts';
+import { type PlanFile, parsePlanFile } from '../cluster/plans/plan-file.ts';
+import { type Attempt, hashOf, type RunResult } from './search.ts';
+import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
+
+export type ReplayFile = ClusterReplay | ProgramReplay | ScenarioReplay;
+
+export interface ClusterReplay extends PlanFile {
+  readonly kind: 'cluster';
+}
+
+export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'story'> {
+  readonly kind: 'program';
+  readonly directory: string;
+  /** null: the plan is that of `dsys test`, and names its program. */
+  readonly caller: TestCall | null;
+  readonly traceHash: string;
+  readonly plan: FaultPlan;
+}
+
+export interface ScenarioReplay {
+  readonly kind: 'scenario';
+  readonly scenario: Scenario;
+}
 
 /** A call of `simulate`, and how to get there again. */
 export interface TestCall {
@@ -21,29 +44,50 @@ export interface TestCall {
   readonly call: number;
 }
 
-export interface Case extends Pick<Played, 'why' | 'symptom' | 'story'> {
-  readonly schema: 1;
-  readonly directory: string;
-  /** null: the plan is that of `dsys test`, and names its program. */
-  readonly caller: TestCall | null;
-  readonly traceHash: string;
-  readonly plan: WorldPlan;
-}
-
-export interface Replayed extends Played {
+/** A run with its events for the page. */
+export interface RecordedResult extends RunResult {
   readonly events: readonly TimelineEvent[];
 }
 
+type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> & {
+  readonly schema: 1;
+  readonly plan: StoredPlan;
+};
+
+/** Rejects with `config-invalid`, which names what is wrong in the file. */
+export async function readReplayFile(path: string): Promise<ReplayFile> {
+  const text = readGivenFile(path, 'the file of a failed seed');
+  if (/\.ya?ml$/i.test(path))
+    return { kind: 'scenario', scenario: await parseScenario(text, path) };
+  refuseStrayInJson(text, path);
+  if (jsonObjectIn(text)?.caller !== undefined) return parseProgramReplay(text, path);
+  return { kind: 'cluster', ...parsePlanFile(text, path) };
+}
+
+/** Only what dsys has written is accepted, which the checksum shows. */
+function parseProgramReplay(text: string, path: string): ProgramReplay {
+  const root = parseJsonFile(text, { path, schema: 1, hint: 'run the test again for a new file' });
+  root.at('checksum').text('a checksum', () => true);
+  assertIntact(root);
+  const stored = root.value as StoredProgramReplay;
+  return { ...stored, kind: 'program', plan: decodePlan(stored.plan) };
+}
+
 /** Returns the path. */
-export function saveCase(
-  { plan, run }: Attempt<WorldPlan, Played>,
+export function saveProgramReplay(
+  { plan, run }: Attempt<FaultPlan, RunResult>,
   caller: TestCall | null,
   folder?: string,
 ): string {
   const { why, symptom, story } = run;
-  const facts = { directory: process.cwd(), caller, traceHash: hashOf(run), plan };
-  const text = formatCheckedFile({ schema: 1, why, symptom, story, ...facts } satisfies Case);
-  return saveReplay(text, 'json', folder);
+  const facts = {
+    directory: process.cwd(),
+    caller,
+    traceHash: hashOf(run),
+    plan: encodePlan(plan),
+  };
+  const stored: StoredProgramReplay = { schema: 1, why, symptom, story, ...facts };
+  return saveReplay(formatCheckedFile(stored), 'json', folder);
 }
 
 /** Returns the path. The same text gets the same one. */
@@ -57,23 +101,4 @@ export function saveReplay(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileWhole(path, text);
   return path;
-}
-
-/** null: it is a file of another kind. Only what dsys has written is accepted, which the checksum shows. */
-export function parseCase(text: string, path: string): Case | null {
-  if (jsonObjectIn(text)?.caller === undefined) return null;
-  const root = parseJsonFile(text, { path, schema: 1, hint: 'run the test again for a new file' });
-  root.at('checksum').text('a checksum', () => true);
-  assertIntact(root);
-  return root.value as Case;
-}
-
-/** Blocks until a debugger has attached. Node.js prints where it can. */
-export function awaitDebugger(port: number): void {
-  // Some builds of Node.js lack this module.
-  const inspector: typeof import('node:inspector') = createRequire(import.meta.url)(
-    'node:inspector',
-  );
-  inspector.open(port, '127.0.0.1', true);
-  runInThisContext('debugger; // Set your breakpoints, then continue.', 'dsys-replay.js');
 }

@@ -20,6 +20,8 @@ export interface ScenarioHeader {
 
 export interface Scenario extends ScenarioHeader {
   readonly steps: readonly Step[];
+  /** For `dsys replay`: the seed with which it has failed, and the deliberate bug of the nodes. */
+  readonly replay?: { readonly seed: string; readonly bug: string | undefined };
 }
 
 export interface Step {
@@ -159,8 +161,13 @@ export async function parseScenario(text: string, file: string): Promise<Scenari
     hint: 'see templates/scenarios for examples',
     proseKeys,
   });
-  root.expectKeys([...headingKeys, 'steps'], 'a scenario with `steps`');
-  return { ...headingOf(root, file), steps: new StepReader().steps(root.at('steps')) };
+  root.expectKeys([...headingKeys, 'steps', 'replay'], 'a scenario with `steps`');
+  const scenario = { ...headingOf(root, file), steps: new StepReader().steps(root.at('steps')) };
+  const replay = root.maybe('replay');
+  if (replay === null) return scenario;
+  replay.expectKeys(['seed', 'bug'], 'a mapping such as `{ seed: 7 }`');
+  const seed = String(replay.maybe('seed')?.parsed(whole) ?? 1);
+  return { ...scenario, replay: { seed, bug: replay.maybe('bug')?.text() } };
 }
 
 export const proseKeys = ['name', 'about', 'say', 'why'];

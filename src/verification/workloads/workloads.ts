@@ -6,11 +6,8 @@ import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Json } from '../checkers/history/json.ts';
 import type { HistoryFormat } from '../checkers/history/write-history.ts';
-import {
-  type FaultCounts,
-  injectRandomFaults,
-  type RandomFaultKind,
-} from '../faults/generate-faults.ts';
+import type { FaultCounts } from '../faults/inject-fault.ts';
+import { injectRandomFaults, type RandomFaultKind } from '../faults/random-faults.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../system-under-test.ts';
 import type { Invocation, Recorder } from './recorder.ts';
 

@@ -34,6 +34,10 @@ test('a stale read gets a seed, which fails with the bug and passes without it',
     stderr: expect.stringMatching(/not linearizable.*stale read/),
   });
   expect(await lab.run(words)).toMatchObject({ code: 0 });
+  expect(await lab.json(['replay', details.scenario])).toMatchObject({
+    code: 1,
+    json: { seed: String(details.seed), verdict: 'fails' },
+  });
 });
 
 test('a violation that the cluster has not caused gets a scenario, but no seed', async () => {
@@ -53,4 +57,8 @@ test('a violation that the cluster has not caused gets a scenario, but no seed',
   const { code, stderr } = await lab.run(['sim', '--seed', '1', '--scenario', details.scenario]);
   expect(stderr).toMatch(/slow node.*cut-power node.*get a: "b", \{c\} #ü.*check: ok/s);
   expect(code).toBe(0);
+  expect(await lab.json(['replay', details.scenario])).toMatchObject({
+    json: { verdict: 'passes' },
+  });
+  expect(await lab.run(['replay', details.scenario, '--ui'])).toMatchObject({ code: 64 });
 });

@@ -48,7 +48,7 @@ test('a payment that is repeated in the first transaction is found', async () =>
     await heal();
     assert.equal((await db.get('p')).text, '1', 'paid twice');
   });
-  expect(message).toMatch(/paid twice.*the answer of `transaction \[incr p\]` is lost/s);
+  expect(message).toMatch(/paid twice.*the response to `transaction \[incr p\]` is lost/s);
 });
 
 test('a call that only an error handler makes gets faults, and its seed fails alone too', async () => {

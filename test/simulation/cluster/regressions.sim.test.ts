@@ -3,7 +3,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { parseReplayFile } from '../../../src/simulation/cluster/plans/plan-file.ts';
+import { parsePlanFile } from '../../../src/simulation/cluster/plans/plan-file.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
 const folder = new URL('regressions/', import.meta.url);
@@ -17,7 +17,7 @@ describe('plans that found a bug', () => {
   });
 
   it.each(files)('%s does not fail again', async (name) => {
-    const { plan, story, failure } = parseReplayFile(
+    const { plan, story, failure } = parsePlanFile(
       readFileSync(new URL(name, folder), 'utf8'),
       name,
     );

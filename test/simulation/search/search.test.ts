@@ -1,28 +1,30 @@
 // The search for a failing seed, on a program that is only a function of its faults.
 
 import { expect, test } from 'vitest';
-import { type Played, search, type WorldPlan } from '../../../src/simulation/search/search.ts';
-import { type Step, storyOf } from '../../../src/simulation/search/trace.ts';
+import { type RunResult, type SearchPlan, search } from '../../../src/simulation/search/search.ts';
 import { noEvidence } from '../../../src/verification/checkers/evidence.ts';
 
 /** Seed N has the faults 0 to N - 1. */
-function searched(outcome: (faults: readonly unknown[]) => Partial<Played>, lanes = 1) {
-  const passed = { verdict: 'valid', why: '', symptom: '', story: [], cues: {} } as const;
-  const draw = (seed: string): WorldPlan => ({ seed, faults: [...Array(Number(seed)).keys()] });
-  const play = async ({ faults }: WorldPlan) => ({
+function searched(outcome: (faults: readonly unknown[]) => Partial<RunResult>, concurrency = 1) {
+  const passed = { verdict: 'valid', why: '', symptom: '', story: [], points: {} } as const;
+  const generate = (seed: string): SearchPlan => ({
+    seed,
+    faults: [...Array(Number(seed)).keys()],
+  });
+  const run = async ({ faults }: SearchPlan) => ({
     ...passed,
     trace: String(faults),
     evidence: noEvidence,
     ...outcome(faults),
   });
   return search(
-    { lanes, draw, play },
+    { concurrency, generate, run },
     Array.from({ length: 20 }, (_, at) => String(at + 1)),
   );
 }
 
-test('the first failure keeps only the faults that its symptom needs, with any number of lanes', async () => {
-  const outcome = (faults: readonly unknown[]): Partial<Played> =>
+test('the first failure keeps only the faults that its symptom needs, with any concurrency', async () => {
+  const outcome = (faults: readonly unknown[]): Partial<RunResult> =>
     faults.includes(6) ? { verdict: 'invalid', symptom: String(faults.includes(2)) } : {};
   const found = await searched(outcome);
   expect(found).toMatchObject({ seeds: 7, plan: { seed: '7', faults: [2, 6] } });
@@ -62,18 +64,4 @@ test('the faults and operations of runs without a verdict are no evidence', asyn
   );
   expect(evidence).toMatchObject({ operations: 20, checked: 5, omitted: [{ operations: 15 }] });
   expect(evidence.warnings).toEqual([expect.stringMatching(/^none of the requested faults/)]);
-});
-
-test('a long story keeps its fault, what follows it, and its end', () => {
-  const roles: Record<number, Step['role']> = { 300: 'fault', 999: 'failure' };
-  const story = storyOf(
-    Array.from({ length: 1000 }, (_, t) => ({
-      t,
-      who: 'a',
-      text: `#${t}\n\x1b`,
-      role: roles[t] ?? 'write',
-    })),
-  );
-  expect(story.length).toBeLessThanOrEqual(20);
-  expect(story.join('\n')).toMatch(/more\n.*! a {2}#300\n.*#301\n.*more\n.*✖ a {2}#999$/s);
 });

@@ -6,7 +6,7 @@ import { nodeId } from '../../../src/core/model/ids.ts';
 import { onSimulatedSystem, planOf } from '../../../src/simulation/cluster/simulated-system.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import { formatHistory } from '../../../src/verification/checkers/history/write-history.ts';
-import { randomFaultKinds } from '../../../src/verification/faults/generate-faults.ts';
+import { randomFaultKinds } from '../../../src/verification/faults/random-faults.ts';
 import type { StoreUnderTest } from '../../../src/verification/system-under-test.ts';
 import { Recorder } from '../../../src/verification/workloads/recorder.ts';
 import {

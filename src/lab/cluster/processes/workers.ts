@@ -10,15 +10,6 @@ import { DsysError, exitCodes } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { type LineProcess, startLineProcess } from './child-process.ts';
 
-interface WorkersOptions {
-  /** Arguments of `dsys` in each worker. */
-  readonly args: readonly string[];
-  readonly workers: number;
-  readonly jobs: readonly string[];
-  /** Called in the order in which jobs finish. */
-  readonly onAnswer: (answer: unknown, job: string) => void;
-}
-
 export function defaultWorkerCount(): number {
   return availableParallelism();
 }
@@ -47,18 +38,43 @@ export function workerInput(): WorkerInput {
   return input;
 }
 
-/** Resolves when every job is done. If a worker dies, stops the others and rejects. */
-export async function runWorkers(options: WorkersOptions): Promise<void> {
-  const waiting = [...options.jobs].reverse();
-  const workers: LineProcess[] = [];
-  const count = Math.min(options.workers, options.jobs.length);
-  try {
-    for (let worker = 0; worker < count; worker++) workers.push(await startWorker(options.args));
-    await Promise.all(workers.map((worker) => serve(worker, waiting, options)));
-  } finally {
-    for (const worker of workers) worker.kill();
-    await Promise.all(workers.map(({ ended }) => ended));
+export class ProcessPool {
+  readonly #workers: LineProcess[] = [];
+  readonly #idle: Worker[] = [];
+  readonly #waiting: ((worker: Worker) => void)[] = [];
+
+  /** `args`: the arguments of `dsys` in each worker. */
+  async start(args: readonly string[], size: number): Promise<void> {
+    while (this.#workers.length < size) {
+      const child = await startWorker(args);
+      this.#workers.push(child);
+      this.#idle.push({ child, results: child.lines[Symbol.asyncIterator]() });
+    }
   }
+
+  /** Waits for an idle worker. Rejects if that one dies, which then gets no further job. */
+  async run(job: string): Promise<unknown> {
+    const worker =
+      this.#idle.pop() ?? (await new Promise<Worker>((resolve) => this.#waiting.push(resolve)));
+    worker.child.send(job);
+    const { value, done } = await worker.results.next();
+    if (done === true) throw await died(worker.child, job);
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#idle.push(worker);
+    else next(worker);
+    return JSON.parse(value);
+  }
+
+  async close(): Promise<void> {
+    this.#waiting.length = 0;
+    for (const worker of this.#workers) worker.kill();
+    await Promise.all(this.#workers.map(({ ended }) => ended));
+  }
+}
+
+interface Worker {
+  readonly child: LineProcess;
+  readonly results: AsyncIterator<string>;
 }
 
 function startWorker(args: readonly string[]): Promise<LineProcess> {
@@ -79,20 +95,6 @@ export async function runDsys(
     exitCode: exitCode ?? exitCodes.bug,
     json: output === '' ? stderrTail : JSON.parse(output),
   };
-}
-
-async function serve(
-  worker: LineProcess,
-  waiting: string[],
-  { onAnswer }: WorkersOptions,
-): Promise<void> {
-  const answers = worker.lines[Symbol.asyncIterator]();
-  for (let job = waiting.pop(); job !== undefined; job = waiting.pop()) {
-    worker.send(job);
-    const { value, done } = await answers.next();
-    if (done === true) throw await died(worker, job);
-    onAnswer(JSON.parse(value) as unknown, job);
-  }
 }
 
 async function died(worker: LineProcess, job: string): Promise<DsysError> {

@@ -1,55 +1,46 @@
-// The faults of a simulated test of a program. Some come at random times. Others wait until a node begins to
-// send a type of message that it has not sent for a while: without knowing the protocol, that finds the
-// moments in which a node has just become a candidate or a leader.
+// Chooses the faults of one run of `dsys test --simulate`, by one of three strategies: at random times, timed
+// to split a vote, or aimed at each node that takes up a role.
 
 import { type NodeId, tick } from '../../../core/model/ids.ts';
 import { pick, type Random, seededRandom, shuffled } from '../../../core/model/random.ts';
 import { effectOf } from '../../../database/faults/fault.ts';
-import { DefaultMap } from '../../../simulation/cluster/observers/observers.ts';
-import type { Scheduler } from '../../../simulation/runtime/scheduler.ts';
-import type { FaultEffect, Nemesis } from '../../../simulation/search/nemesis.ts';
-import type { Cues, WorldPlan } from '../../../simulation/search/search.ts';
-import {
-  generateFault,
-  type RandomFaultKind,
-} from '../../../verification/faults/generate-faults.ts';
+import type { FaultPlan } from '../../../simulation/search/stored-plan.ts';
+import { generateFault } from '../../../verification/faults/generate-faults.ts';
+import type { ClusterEffect, PlannedFault } from '../../../verification/faults/planned-fault.ts';
+import type { RandomFaultKind } from '../../../verification/faults/random-faults.ts';
 import { nodeNames } from '../program-system.ts';
-import { isClient, type Message } from '../protocol.ts';
 import type { TestPlan } from '../test-run.ts';
+import type { MessageWeights } from './message-types.ts';
 
-export interface Ambush {
-  /** A type of message, whose sender replaces the first node in the effect. null: the workload's start. */
-  readonly cue: string | null;
-  /** True: after its cue, it also waits until a client is told of a success. */
-  readonly awaitsSuccess?: boolean;
-  readonly afterMs: number;
-  /** One with a cue also ends when the next one begins. */
-  readonly forMs: number;
-  /** null: the clients send nothing, so that all nodes catch up. */
-  readonly effect: FaultEffect | null;
+export interface SimulatedTestPlan extends FaultPlan {
+  readonly test: TestPlan;
 }
 
-export interface AmbushPlan extends WorldPlan {
-  readonly trial: TestPlan;
-  readonly faults: readonly Ambush[];
-}
-
-/** `cues`: for each type of message, how much it looks like the mark of a role. */
-export function generateAmbushes(seed: string, cues: Cues | null, wanted: TestPlan): AmbushPlan {
+/** `weights`: from the run without faults; null for that run itself. */
+export function generatePlan(
+  seed: string,
+  weights: MessageWeights | null,
+  wanted: TestPlan,
+): SimulatedTestPlan {
+  // Another name of the random stream would give every seed other faults.
   const random = seededRandom(`${seed}/ambushes`);
   // With a single node, there are no links.
   const possible = wanted.faults.filter((kind) => wanted.nodes > 1 || ofOneNode.includes(kind));
-  const trial = { ...wanted, seed, ...generatePace(cues === null ? null : random, wanted) };
-  if (cues === null || possible.length === 0) return { seed, trial, faults: [] };
+  const test = { ...wanted, seed, ...generatePace(weights === null ? null : random, wanted) };
+  if (weights === null || possible.length === 0) return { seed, test, faults: [] };
   const maySplitVote =
     wanted.nodes > 2 && possible.includes('partition') && possible.includes('pause');
-  const mayTargetLeader = wanted.nodes > 1 && Object.keys(cues).length > 0;
-  const draw = pick(random, [
+  const mayTargetLeader = wanted.nodes > 1 && Object.keys(weights).length > 0;
+  const strategy = pick(random, [
     generateRandom,
     maySplitVote ? generateSplitVotes : generateRandom,
     ...(mayTargetLeader ? [generateLeaderTargeted, generateLeaderTargeted] : []),
   ]);
-  return { seed, trial, faults: draw(random, { ...trial, faults: possible }, cues) };
+  return { seed, test, faults: strategy(random, { ...test, faults: possible }, weights) };
+}
+
+function timed(afterMs: number, effect: PlannedFault['effect'], durationMs: number): PlannedFault {
+  return { trigger: { kind: 'time', afterMs }, effect, durationMs };
 }
 
 const ofOneNode: readonly RandomFaultKind[] = ['kill', 'restart', 'pause', 'clients'];
@@ -59,99 +50,91 @@ function generatePace(
   random: Random | null,
   { latency, rate, faults, clients }: TestPlan,
 ): Pick<TestPlan, 'latency' | 'rate' | 'clients'> {
-  const drawn = <Item>(items: readonly [Item, ...Item[]]) =>
+  const oneOf = <Item>(items: readonly [Item, ...Item[]]) =>
     random === null ? items[0] : pick(random, items);
   const distribution = faults.includes('reorder')
-    ? drawn(['constant', 'uniform', 'exponential'] as const)
+    ? oneOf(['constant', 'uniform', 'exponential'] as const)
     : latency.distribution;
   return {
-    latency: latency.meanMs > 0 ? latency : { meanMs: drawn([1, 3, 10, 30]), distribution },
-    rate: Math.ceil(rate / drawn([1, 3, 10])),
+    latency: latency.meanMs > 0 ? latency : { meanMs: oneOf([1, 3, 10, 30]), distribution },
+    rate: Math.ceil(rate / oneOf([1, 3, 10])),
     // A few clients soon all wait for a node that is cut off. More of them leave it with unfinished work.
-    clients: clients * drawn([1, 4, 4]),
+    clients: clients * oneOf([1, 4, 4]),
   };
 }
 
-function generateRandom(random: Random, trial: TestPlan): readonly Ambush[] {
-  const { nodes, timeMs, faults } = trial;
-  // Worlds with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
+function generateRandom(random: Random, test: TestPlan): readonly PlannedFault[] {
+  const { nodes, timeMs, faults } = test;
+  // Runs with few kinds of faults reach states that a mix of all prevents (swarm testing, Groce et al.
   // 2012).
   const kinds = shuffled(random, faults).slice(0, random.between(1, 3));
-  const members = nodeNames(trial);
+  const members = nodeNames(test);
   const everyMs = pick(random, [400, 800, 2000]);
-  const storm: Ambush[] = [];
+  const planned: PlannedFault[] = [];
   for (
     let afterMs = random.below(everyMs);
     afterMs < timeMs;
     afterMs += random.between(1, 2 * everyMs)
   ) {
     const kind = pick(random, kinds);
-    const forMs = random.between(everyMs / 4, 2 * everyMs);
+    const durationMs = random.between(everyMs / 4, 2 * everyMs);
     const hit = shuffled(random, members).slice(
       0,
       ofOneNode.includes(kind) ? random.between(1, nodes) : 1,
     );
     for (const node of hit) {
       const victims = ofOneNode.includes(kind) ? [node] : undefined;
-      storm.push({
-        cue: null,
-        afterMs,
-        forMs,
-        effect: generateEffect(random, kind, members, victims),
-      });
+      planned.push(timed(afterMs, generateEffect(random, kind, members, victims), durationMs));
     }
   }
-  return storm;
+  return planned;
 }
 
 /**
  * Two nodes that know as much as all others wake up with expired timers. Both reach the others, but not each
  * other.
  */
-function generateSplitVotes(random: Random, trial: TestPlan): readonly Ambush[] {
-  const { timeMs, latency } = trial;
+function generateSplitVotes(random: Random, test: TestPlan): readonly PlannedFault[] {
+  const { timeMs, latency } = test;
   const sleepMs = pick(random, [400, 400, 700, 2000]);
   const tripMs = 2 * latency.meanMs;
-  const duels: Ambush[] = [];
+  const planned: PlannedFault[] = [];
   for (let startMs = 2 * sleepMs; startMs < timeMs; startMs += 4 * sleepMs) {
-    const members = shuffled(random, nodeNames(trial));
+    const members = shuffled(random, nodeNames(test));
     const rivals = members.slice(0, 2);
     const groups = rivals.map((rival) => members.filter((node) => node !== rival).sort());
     const lateMs = pick(random, [0, random.between(0, 3 * tripMs)]);
     const afterMs = startMs + sleepMs / 2;
-    duels.push(
-      { cue: null, afterMs: startMs, forMs: 1.5 * sleepMs + 4 * tripMs, effect: null },
-      {
-        cue: null,
-        afterMs,
-        forMs: 2.5 * sleepMs,
-        effect: { kind: 'partition', groups, oneWay: false, breaks: false },
-      },
-      ...rivals.map(
-        (node, at): Ambush => ({
-          cue: null,
-          afterMs,
-          forMs: sleepMs + at * lateMs,
-          effect: { kind: 'pause', node },
-        }),
-      ),
+    planned.push(
+      timed(startMs, { kind: 'idle' }, 1.5 * sleepMs + 4 * tripMs),
+      timed(afterMs, { kind: 'partition', groups, oneWay: false, breaks: false }, 2.5 * sleepMs),
+      ...rivals.map((node, at) => timed(afterMs, { kind: 'pause', node }, sleepMs + at * lateMs)),
     );
   }
-  return duels;
+  return planned;
 }
 
 /** Hits one node after the other as soon as it takes up a role. */
-function generateLeaderTargeted(random: Random, trial: TestPlan, cues: Cues): readonly Ambush[] {
-  const members = nodeNames(trial);
-  const types = Object.entries(cues).flatMap(([type, weight]) => Array<string>(weight).fill(type));
-  const cue = pick(random, types);
-  const cuts = trial.faults.filter((kind) => ['partition', 'isolate', 'kill'].includes(kind));
-  const kind = pick(random, cuts.length > 0 && random.chance(0.8) ? cuts : trial.faults);
-  return Array.from({ length: Math.ceil(trial.timeMs / 300) }, () => ({
-    cue,
-    awaitsSuccess: random.chance(0.5),
-    afterMs: random.chance(0.8) ? 0 : random.between(1, 300),
-    forMs: random.between(1000, 3000),
+function generateLeaderTargeted(
+  random: Random,
+  test: TestPlan,
+  weights: MessageWeights,
+): readonly PlannedFault[] {
+  const members = nodeNames(test);
+  const types = Object.entries(weights).flatMap(([type, weight]) =>
+    Array<string>(weight).fill(type),
+  );
+  const type = pick(random, types);
+  const cuts = test.faults.filter((kind) => ['partition', 'isolate', 'kill'].includes(kind));
+  const kind = pick(random, cuts.length > 0 && random.chance(0.8) ? cuts : test.faults);
+  return Array.from({ length: Math.ceil(test.timeMs / 300) }, () => ({
+    trigger: {
+      kind: 'message',
+      type,
+      awaitsSuccess: random.chance(0.5),
+      afterMs: random.chance(0.8) ? 0 : random.between(1, 300),
+    },
+    durationMs: random.between(1000, 3000),
     effect: generateEffect(random, kind, members, members.slice(0, 1)),
   }));
 }
@@ -161,7 +144,7 @@ function generateEffect(
   kind: RandomFaultKind,
   members: readonly NodeId[],
   victims: readonly NodeId[] | undefined,
-): FaultEffect {
+): ClusterEffect {
   const effect = effectOf(
     generateFault(random, { kind, at: tick(0), members, ...(victims && { victims }) }),
   );
@@ -172,91 +155,5 @@ function generateEffect(
       breaks: false,
     };
   // Programs have no connections that could break.
-  return ('breaks' in effect ? { ...effect, breaks: false } : effect) as FaultEffect;
-}
-
-/** A node that has not sent a type of message for so long has given up the role. */
-const silenceMs = 200;
-
-export class Ambusher {
-  readonly #scheduler: Scheduler;
-  readonly #nemesis: Nemesis;
-  readonly #types = new DefaultMap(() => ({ count: 0, sentAt: new Map<string, number>() }));
-  /** Springs the ambush that has had its cue. */
-  #onSuccess: (() => void) | null = null;
-  #waiting: Ambush[] = [];
-  #endLast = (): void => undefined;
-  #quietUntil = 0;
-  #firstNode = '';
-  #isOver = false;
-
-  constructor(scheduler: Scheduler, nemesis: Nemesis) {
-    this.#scheduler = scheduler;
-    this.#nemesis = nemesis;
-  }
-
-  /** How long clients must wait. */
-  get quietMs(): number {
-    return Math.max(0, this.#quietUntil - this.#scheduler.nowMs);
-  }
-
-  /** What few nodes send, and send often, is the mark of a role. */
-  get cues(): Cues {
-    const weights = [...this.#types].map(([type, { count, sentAt }]) => [
-      type,
-      Math.ceil(Math.sqrt(count) / sentAt.size ** 2),
-    ]);
-    return Object.fromEntries(weights);
-  }
-
-  /** Resolves when the time of the workload is over, and everything is healed. */
-  async play({ faults, trial }: AmbushPlan): Promise<void> {
-    this.#firstNode = nodeNames(trial)[0] ?? '';
-    this.#waiting = faults.filter(({ cue }) => cue !== null);
-    for (const { afterMs, effect, forMs } of faults.filter(({ cue }) => cue === null))
-      this.#scheduler.after(afterMs, () => {
-        if (effect === null) this.#quietUntil = this.#scheduler.nowMs + forMs;
-        else if (!this.#isOver) this.#nemesis.start(effect, forMs);
-      });
-    await this.#scheduler.sleep(trial.timeMs);
-    this.#isOver = true;
-    await this.#nemesis.heal();
-  }
-
-  onMessage(node: string, { dest, body: { type } }: Message): void {
-    if (typeof type !== 'string') return;
-    if (isClient(dest)) {
-      if (type.endsWith('_ok')) this.#onSuccess?.();
-      return;
-    }
-    const { nowMs } = this.#scheduler;
-    const known = this.#types.get(type);
-    const isNew = nowMs - (known.sentAt.get(node) ?? -silenceMs) >= silenceMs;
-    known.count += 1;
-    known.sentAt.set(node, nowMs);
-    const ambush = isNew && this.#waiting[0]?.cue === type ? this.#waiting.shift() : undefined;
-    if (ambush?.awaitsSuccess) this.#onSuccess = () => this.#spring(ambush, node, nowMs);
-    else if (ambush !== undefined) this.#spring(ambush, node, nowMs);
-  }
-
-  #spring({ cue, afterMs, effect, forMs }: Ambush, node: string, cueMs: number): void {
-    this.#onSuccess = null;
-    this.#scheduler.after(afterMs, () => this.#endLast());
-    this.#scheduler.after(afterMs, () => {
-      if (this.#isOver || effect === null) return;
-      const sinceMs = this.#scheduler.nowMs - cueMs;
-      const moment = sinceMs === 0 ? `as ${node} begins` : `${sinceMs} ms after ${node} began`;
-      this.#endLast = this.#nemesis.start(
-        withNodesSwapped(effect, this.#firstNode, node),
-        forMs,
-        `, ${moment} to send ${cue}`,
-      );
-    });
-  }
-}
-
-function withNodesSwapped(effect: FaultEffect, one: string, other: string): FaultEffect {
-  const swapped = (_: string, value: unknown) =>
-    value === one ? other : value === other ? one : value;
-  return JSON.parse(JSON.stringify(effect), swapped);
+  return ('breaks' in effect ? { ...effect, breaks: false } : effect) as ClusterEffect;
 }

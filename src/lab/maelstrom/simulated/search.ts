@@ -4,18 +4,18 @@
 import { rmSync } from 'node:fs';
 import {
   type Attempt,
-  type Finding,
-  type Subject,
+  type SearchResult,
+  type SearchTarget,
   search,
 } from '../../../simulation/search/search.ts';
 import { createRun, programTests, type Run } from '../../runs/runs.ts';
 import type { TestPlan } from '../test-run.ts';
-import { type AmbushPlan, generateAmbushes } from './generate-faults.ts';
+import { generatePlan, type SimulatedTestPlan } from './generate-faults.ts';
 import { scriptIn } from './script.ts';
 import type { SimulatedTestResult } from './test-run.ts';
 import { type OnSlowRun, WorkerPool } from './worker-pool.ts';
 
-export type TestSearchResult = Finding<AmbushPlan, SimulatedTestResult>;
+export type TestSearchResult = SearchResult<SimulatedTestPlan, SimulatedTestResult>;
 
 export async function searchTestRuns(
   wanted: TestPlan,
@@ -23,25 +23,25 @@ export async function searchTestRuns(
   signal: AbortSignal,
   { onSeed, onSlowRun }: { onSeed: (played: SimulatedTestResult) => void; onSlowRun: OnSlowRun },
 ): Promise<TestSearchResult> {
-  const trial = { ...wanted, command: scriptIn(wanted.command) };
+  const test = { ...wanted, command: scriptIn(wanted.command) };
   const threads = new WorkerPool(signal, onSlowRun);
-  const subject: Subject<AmbushPlan, SimulatedTestResult> = {
-    lanes: threads.lanes,
-    draw: (seed, cues) => generateAmbushes(seed, cues, trial),
-    play: (plan) => threads.play({ plan, run: null, port: null }),
+  const target: SearchTarget<SimulatedTestPlan, SimulatedTestResult> = {
+    concurrency: threads.size,
+    generate: (seed, points) => generatePlan(seed, points, test),
+    run: (plan) => threads.play({ plan, run: null, port: null }),
     simpler: shorter,
   };
-  return search(subject, seeds, onSeed).finally(() => threads.close());
+  return search(target, seeds, onSeed).finally(() => threads.close());
 }
 
 /** `port`: for a debugger. */
 export async function recordPlan(
-  plan: AmbushPlan,
+  plan: SimulatedTestPlan,
   signal: AbortSignal,
   port: number | null,
 ): Promise<{ readonly run: Run; readonly played: SimulatedTestResult }> {
   const threads = new WorkerPool(signal);
-  const run = createRun(programTests(), plan.trial.workload);
+  const run = createRun(programTests(), plan.test.workload);
   try {
     return { run, played: await threads.play({ plan, run, port }) };
   } catch (error) {
@@ -54,15 +54,20 @@ export async function recordPlan(
 
 const timeMsMin = 100;
 
-function shorter({ plan, run }: Attempt<AmbushPlan, SimulatedTestResult>): readonly AmbushPlan[] {
-  const { trial } = plan;
-  return [trial.timeMs / 8, trial.timeMs / 2, run.provedMs + 1, run.provedMs + trial.timeoutMs]
+function shorter({
+  plan,
+  run,
+}: Attempt<SimulatedTestPlan, SimulatedTestResult>): readonly SimulatedTestPlan[] {
+  const { test } = plan;
+  return [test.timeMs / 8, test.timeMs / 2, run.provedMs + 1, run.provedMs + test.timeoutMs]
     .map(Math.ceil)
-    .filter((timeMs) => timeMs >= timeMsMin && timeMs < trial.timeMs)
+    .filter((timeMs) => timeMs >= timeMsMin && timeMs < test.timeMs)
     .sort((a, b) => a - b)
     .map((timeMs) => ({
       ...plan,
-      trial: { ...trial, timeMs },
-      faults: plan.faults.filter(({ afterMs }) => afterMs < timeMs),
+      test: { ...test, timeMs },
+      faults: plan.faults.filter(
+        ({ trigger }) => trigger.kind === 'call' || trigger.afterMs < timeMs,
+      ),
     }));
 }

@@ -9,17 +9,18 @@ import { Directory } from '../../../simulation/runtime/directory.ts';
 import type { Globals } from '../../../simulation/runtime/globals.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
-import { Nemesis } from '../../../simulation/search/nemesis.ts';
-import type { Played } from '../../../simulation/search/search.ts';
-import { type Step, storyOf } from '../../../simulation/search/trace.ts';
+import type { RunResult } from '../../../simulation/search/search.ts';
+import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
+import type { Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
-import { showOperation } from '../../../verification/checkers/report.ts';
+import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
+import { Nemesis } from '../../../verification/faults/nemesis.ts';
 import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
 import { LineSplitter, type NodeProcess, type ProcessListener } from '../program-process.ts';
 import type { ProgramHost } from '../program-system.ts';
-import type { Message } from '../protocol.ts';
+import { isClient, type Message } from '../protocol.ts';
 import {
   type CheckedRun,
   commandOf,
@@ -29,9 +30,11 @@ import {
   TestRun,
 } from '../test-run.ts';
 import { TimelineWriter } from '../timeline-writer.ts';
-import { Ambusher, type AmbushPlan } from './generate-faults.ts';
+import type { SimulatedTestPlan } from './generate-faults.ts';
+import { MessageTypes, type MessageWeights } from './message-types.ts';
 
-export interface SimulatedTestResult extends Played {
+export interface SimulatedTestResult extends RunResult {
+  readonly points: MessageWeights;
   readonly checkedRun: Omit<CheckedRun, 'history'>;
   /** When the last operation that proves the failure began. */
   readonly provedMs: number;
@@ -53,13 +56,13 @@ const printedMax = 256 << 20;
 const logLengthMax = 4 << 20;
 
 export class SimulatedTestRun implements ProgramHost {
-  readonly #plan: AmbushPlan;
+  readonly #plan: SimulatedTestPlan;
   readonly #context: RunContext;
   readonly #scheduler = new Scheduler();
   readonly #refused = new AbortController();
-  readonly #trial: TestRun;
+  readonly #test: TestRun;
   readonly #nemesis: Nemesis;
-  readonly #ambusher: Ambusher;
+  readonly #messageTypes = new MessageTypes();
   readonly #nodes = new Map<
     string,
     { readonly directory: Directory; starts: number; log: string }
@@ -70,7 +73,7 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #types = new Map<string, number>();
   #printed = 0;
 
-  constructor(plan: AmbushPlan, context: RunContext) {
+  constructor(plan: SimulatedTestPlan, context: RunContext) {
     const { run } = context;
     const timeline =
       run &&
@@ -79,35 +82,33 @@ export class SimulatedTestRun implements ProgramHost {
         cluster: run.name,
         epochMs: null,
       });
-    const nemesis = () => this.#ambusher.play(plan).then(() => this.#nemesis.counts);
     this.#plan = plan;
     this.#context = context;
-    this.#trial = new TestRun(plan.trial, {
+    this.#test = new TestRun(plan.test, {
       host: this,
       timeline,
       signal: this.#refused.signal,
-      nemesis,
+      nemesis: () => this.#playFaults(),
       onCheck: () => context.onTurn(null),
     });
-    this.#nemesis = new Nemesis(this.#trial.system, this.#scheduler, (text) =>
-      this.#steps.push({ t: this.monotonicMs(), who: '', role: 'fault', text }),
+    this.#nemesis = new Nemesis(this.#test.system, this.#scheduler, (event) =>
+      this.#steps.push({ t: this.monotonicMs(), who: '', event }),
     );
-    this.#ambusher = new Ambusher(this.#scheduler, this.#nemesis);
   }
 
   async play(): Promise<SimulatedTestResult> {
     const { run } = this.#context;
     const whole = await this.#scheduler
-      .run(this.#trial.play(noProgress))
+      .run(this.#test.play(noProgress))
       .finally(() => this.#refused.signal.throwIfAborted());
     if (run !== null) {
-      recordTestRun(this.#plan.trial, run, whole);
+      recordTestRun(this.#plan.test, run, whole);
       for (const [node, { log }] of this.#nodes) writeFileSync(logOf(run, node), log);
     }
     const { history, ...checkedRun } = whole;
     const { verdict, why = '', anomalies = [], evidence } = checkedRun.checked;
     const proof = this.#proofOf(whole);
-    const provedMs = proof.at(-1)?.t ?? this.#plan.trial.timeMs;
+    const provedMs = proof.at(-1)?.t ?? this.#plan.test.timeMs;
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
@@ -115,14 +116,14 @@ export class SimulatedTestRun implements ProgramHost {
       ...{ verdict, why, checkedRun, provedMs, evidence },
       isUnresponsive: checkedRun.isUnresponsive,
       symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? verdict,
-      story: storyOf(steps),
+      story: counterexampleOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
-      cues: this.#ambusher.cues,
+      points: this.#messageTypes.weights,
     };
   }
 
-  get quietMs(): number {
-    return this.#ambusher.quietMs;
+  get idleMs(): number {
+    return this.#nemesis.idleMs;
   }
 
   monotonicMs(): number {
@@ -138,7 +139,11 @@ export class SimulatedTestRun implements ProgramHost {
     const type = String(message.body.type);
     this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
     this.#context.onMessage();
-    this.#ambusher.onMessage(node, message);
+    if (typeof message.body.type !== 'string') return;
+    if (isClient(message.dest)) {
+      if (type.endsWith('_ok')) this.#nemesis.onSuccess();
+    } else if (this.#messageTypes.add(node, type, this.monotonicMs()))
+      this.#nemesis.onNewMessageType(node, type);
   }
 
   start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
@@ -147,7 +152,7 @@ export class SimulatedTestRun implements ProgramHost {
       starts: 0,
       log: '',
     };
-    const { command, env } = commandOf(node, this.#plan.trial, state.directory.path);
+    const { command, env } = commandOf(node, this.#plan.test, state.directory.path);
     const stdoutLines = new LineSplitter(onLine);
     this.#nodes.set(node, state);
     const script = new ScriptProcess({
@@ -177,6 +182,14 @@ export class SimulatedTestRun implements ProgramHost {
     };
   }
 
+  /** Resolves when the time of the workload is over, and everything is healed. */
+  async #playFaults(): Promise<FaultCounts> {
+    this.#nemesis.arm(this.#plan.faults);
+    await this.#scheduler.sleep(this.#plan.test.timeMs);
+    await this.#nemesis.heal();
+    return this.#nemesis.counts;
+  }
+
   #mayPrint(text: string): boolean {
     this.#printed += text.length;
     if (this.#refused.signal.aborted) return false;
@@ -195,28 +208,20 @@ export class SimulatedTestRun implements ProgramHost {
 
   /** The operations that contradict each other, or the protocol violation. */
   #proofOf({ checked, protocolViolation, history }: CheckedRun): readonly Step[] {
-    if (protocolViolation !== null)
-      return [
-        {
-          t: protocolViolation.atMs,
-          who: protocolViolation.node,
-          role: 'failure',
-          text: protocolViolation.what,
-        },
-      ];
+    if (protocolViolation !== null) {
+      const { atMs, node, what } = protocolViolation;
+      return [{ t: atMs, who: node, event: { kind: 'failure', message: what } }];
+    }
     const lines = checked.witness === undefined ? [] : history.split('\n');
     const steps = (checked.witness ?? []).map((operation): Step => {
       const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
-      const key = operation.key === null ? '' : `key ${operation.key}: `;
-      const doubt = operation.outcome === 'unknown' ? ', outcome unknown' : '';
-      const who = nodeOfClient(Number(operation.client), this.#plan.trial);
+      const who = nodeOfClient(Number(operation.client), this.#plan.test);
       return {
         t: Math.floor(time / 1000),
         who,
-        role: 'failure',
-        text: `${key}${showOperation(operation)}${doubt}`,
+        event: { kind: 'witness', operation },
         // The explanation below the trace refers to the lines of the history.
-        place: `line ${operation.line}`,
+        location: `line ${operation.line}`,
       };
     });
     return steps.sort((a, b) => a.t - b.t);

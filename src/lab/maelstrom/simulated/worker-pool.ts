@@ -9,11 +9,11 @@ import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts'
 import { packageRoot } from '../../../foundation/package.ts';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import type { Run } from '../../runs/runs.ts';
-import type { AmbushPlan } from './generate-faults.ts';
+import type { SimulatedTestPlan } from './generate-faults.ts';
 import type { SimulatedTestResult } from './test-run.ts';
 
 export interface Job {
-  readonly plan: AmbushPlan;
+  readonly plan: SimulatedTestPlan;
   /** Where it is recorded; null: nowhere. */
   readonly run: Run | null;
   /** For a debugger; null: none. */
@@ -39,47 +39,47 @@ export const noNode = -1;
 export type OnSlowRun = (seed: string, messages: number) => void;
 
 const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve', '--no-warnings'];
-const lanesMax = 8;
+const threadsMax = 8;
 /** Node.js frees some modules only with their thread. */
 const jobsPerThread = 120;
 const heartbeatMs = 250;
 const slowRunMs = 5000;
 
 export class WorkerPool {
-  readonly lanes = Math.min(lanesMax, availableParallelism());
+  readonly size = Math.min(threadsMax, availableParallelism());
   readonly #closed = new AbortController();
   readonly #signal: AbortSignal;
-  readonly #all: readonly Lane[];
-  readonly #idle: Lane[];
-  readonly #waiting: ((lane: Lane) => void)[] = [];
+  readonly #all: readonly Thread[];
+  readonly #idle: Thread[];
+  readonly #waiting: ((thread: Thread) => void)[] = [];
 
   constructor(signal: AbortSignal, onSlowRun: OnSlowRun = () => undefined) {
-    this.#all = Array.from({ length: this.lanes }, () => new Lane(onSlowRun));
+    this.#all = Array.from({ length: this.size }, () => new Thread(onSlowRun));
     this.#idle = [...this.#all];
     this.#signal = AbortSignal.any([signal, this.#closed.signal]);
   }
 
   async play(job: Job): Promise<SimulatedTestResult> {
-    const lane =
-      this.#idle.pop() ?? (await new Promise<Lane>((resolve) => this.#waiting.push(resolve)));
+    const thread =
+      this.#idle.pop() ?? (await new Promise<Thread>((resolve) => this.#waiting.push(resolve)));
     try {
-      return await lane.play(job, this.#signal);
+      return await thread.play(job, this.#signal);
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#idle.push(lane);
-      else next(lane);
+      if (next === undefined) this.#idle.push(thread);
+      else next(thread);
     }
   }
 
   async close(): Promise<void> {
     this.#closed.abort();
-    await Promise.all(this.#all.map((lane) => lane.close()));
+    await Promise.all(this.#all.map((thread) => thread.close()));
   }
 }
 
 const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
 
-class Lane {
+class Thread {
   readonly #heartbeat: Heartbeat = {
     turns: sharedNumber(),
     node: sharedNumber(),
@@ -123,7 +123,7 @@ class Lane {
   }
 
   /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
-  #watch({ seed, trial }: AmbushPlan, stuck: AbortController): NodeJS.Timeout {
+  #watch({ seed, test }: SimulatedTestPlan, stuck: AbortController): NodeJS.Timeout {
     let [seen, stillMs, runMs] = [0, 0, 0];
     Atomics.store(this.#heartbeat.node, 0, noNode);
     Atomics.store(this.#heartbeat.messages, 0, 0);
@@ -135,7 +135,7 @@ class Lane {
         Atomics.load(this.#heartbeat.node, 0),
       ];
       [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + heartbeatMs : 0];
-      if (stillMs < trial.startMs) return;
+      if (stillMs < test.startMs) return;
       const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';
       stuck.abort(

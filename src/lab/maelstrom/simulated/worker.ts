@@ -2,9 +2,9 @@
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { DsysError } from '../../../foundation/errors.ts';
+import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
 import { Globals } from '../../../simulation/runtime/globals.ts';
 import { inRuntime } from '../../../simulation/runtime/runtime.ts';
-import { awaitDebugger } from '../../../simulation/search/replay-file.ts';
 import { SimulatedTestRun } from './test-run.ts';
 import { type Heartbeat, type Job, noNode, type WorkerReply } from './worker-pool.ts';
 

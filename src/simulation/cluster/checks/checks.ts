@@ -66,6 +66,8 @@ export interface Checks {
   readonly observers: readonly Observer[];
   /** What the cluster still has to do, apart from operations of clients; null: nothing. */
   openWork(context: CheckContext): string | null;
+  /** A group whose replicas still have something to apply or merge. */
+  firstLateGroup?(context: CheckContext): GroupId | undefined;
   /** The checks at the end. Throws a Violation. */
   checkEnd(context: CheckContext): void;
   coverage(): Coverage;
@@ -91,6 +93,10 @@ export function createChecks(plan: Plan): Checks {
         (clock === undefined ? null : references.overdueAt(clock.wallMs - expiryMsMax))
       );
     },
+    firstLateGroup: ({ machines }) =>
+      [...byGroup(reachableMachines({ machines, partitions }), partitions)].find(
+        ([group, held]) => openWorkIn(group, held) !== null,
+      )?.[0],
     checkEnd(context) {
       checkAtEnd(context, { partitions, invariants });
       const { decided, undecided } = checkKeys(context.workload.history());
@@ -221,7 +227,7 @@ function checkPartition(
   const found = missing === undefined ? 'in the wrong order, or twice' : `without ${missing}`;
   const range = `from ${from.index} to ${to.index}`;
   const facts = `group ${group}: a watch of ${prefix}* got the changes ${range} ${found}`;
-  throw new Violation('watch', facts);
+  throw new Violation('watch', facts, { group });
 }
 
 /** How many of the changes are before the position. */
@@ -321,7 +327,7 @@ export function checkLastReads(
   if (failed === undefined) return;
   const { key, consistency, failure } = failed;
   const why = `the last read of ${key} at ${consistency} failed (${failure}), although all members run`;
-  throw new Violation('progress', why);
+  throw new Violation('progress', why, { key });
 }
 
 /**
@@ -348,6 +354,7 @@ function checkMerged(
         'durability',
         `group ${group}: ${owner} acknowledged ${dotName(dot)} of ${key} at \`one\`, ` +
           `but ${name} has not merged it at the end`,
+        { group },
       );
     }
   }
@@ -367,12 +374,12 @@ export function checkFailed(
     const index = the.exactlyOnce.indexOf(group, session);
     if (index !== undefined) {
       const facts = `${session} (${f} ${key}) failed (${failure}), but is at index ${index}`;
-      throw new Violation('failed-without-effect', facts);
+      throw new Violation('failed-without-effect', facts, { key });
     }
     if (consistency !== 'one' || f !== 'write') continue;
     if (!the.mergedOnce.wasAccepted(valueText(bytesOf(String(input))))) continue;
     const facts = `${session} (${f} ${key} at \`one\`) failed (${failure}), but is in a journal`;
-    throw new Violation('failed-without-effect', facts);
+    throw new Violation('failed-without-effect', facts, { key });
   }
 }
 

@@ -50,7 +50,7 @@ export function checkKeys(history: readonly Operation[]): HistoryResult {
     });
     if (result.verdict === 'invalid') {
       const story = [result.why ?? '', ...(result.story ?? [])].join('; ');
-      throw new Violation('linearizability', `${key} is not linearizable: ${story}`);
+      throw new Violation('linearizability', `${key} is not linearizable: ${story}`, { key });
     }
     if (result.verdict === 'unknown') undecided.push(`${key}: ${result.why ?? ''}`);
     else decided += 1;
@@ -97,6 +97,7 @@ export function checkCounters(recorded: readonly Recorded[], mayLose = false): v
     throw new Violation(
       'counter',
       `${key} is ${last} at the end, but ${acknowledged} was acknowledged, and ${unknown} more is unknown`,
+      { key },
     );
   }
 }
@@ -124,7 +125,7 @@ export function checkCarts(recorded: readonly Recorded[]): void {
       continue;
     const found = values.join(', ') || 'nothing';
     const facts = `${key} has ${found} at the end, but not ${value}, which nobody replaced`;
-    throw new Violation('siblings', facts);
+    throw new Violation('siblings', facts, { key });
   }
 }
 
@@ -141,11 +142,11 @@ export function checkWeakReads(recorded: readonly Recorded[]): void {
     const write = writes.get(`${key} ${String(output)}`);
     if (write === undefined || write.call > (end ?? 0)) {
       const facts = `a read of ${key} at \`one\` returned ${String(output)}, which was never written`;
-      throw new Violation('linearizability', facts);
+      throw new Violation('linearizability', facts, { key });
     }
     if (write.outcome === 'fail') {
       const facts = `a read of ${key} at \`one\` returned ${String(output)}, whose write had failed`;
-      throw new Violation('failed-without-effect', facts);
+      throw new Violation('failed-without-effect', facts, { key });
     }
   }
 }

@@ -93,8 +93,11 @@ export class Workload {
 
   /** For the message of a run that never comes to rest. */
   openOperations(): readonly string[] {
-    const clients = this.#reader === null ? this.#clients : [...this.#clients, this.#reader];
-    return clients.flatMap((client) => client.open.map(nameOf));
+    return this.#open.map(nameOf);
+  }
+
+  firstOpenKey(): string | undefined {
+    return this.#open[0]?.key;
   }
 
   recorded(): readonly Recorded[] {
@@ -107,6 +110,11 @@ export class Workload {
 
   get recorder(): Pick<ClientRecorder, 'transactions' | 'watches' | 'holds'> {
     return this.#recorder;
+  }
+
+  get #open(): readonly PlannedOperation[] {
+    const clients = this.#reader === null ? this.#clients : [...this.#clients, this.#reader];
+    return clients.flatMap((client) => client.open);
   }
 
   get #isPlanDone(): boolean {

@@ -88,6 +88,7 @@ function otherEntry(machine: MachineView, { group, entry, by }: Committed, term:
     'state-machine-safety',
     `group ${group}: ${machine.name} committed index ${entry.index} of term ${term}, ` +
       `where ${by} had committed an entry of term ${entry.term}`,
+    { group },
   );
 }
 

@@ -158,18 +158,18 @@ export class ConfigurationChanges implements Invariant {
     const who = `group ${group}: ${name} wrote the configuration ${words(after)} at ${index}`;
     if (before.index > this.#commits.of(group).last) {
       const facts = `${who}, while the one at ${before.index} was not committed yet`;
-      throw new Violation('configuration-change', facts);
+      throw new Violation('configuration-change', facts, { group });
     }
     // Otherwise a configuration that an earlier leader left uncommitted could still be committed,
     // and its majorities need not overlap with those of this one (Ongaro's correction of 2015).
     const committed = logIndex(Math.min(view.commitIndex, index - 1));
     if (raft.termAt(committed) !== term) {
       const facts = `${who}, before it had committed anything in term ${term}`;
-      throw new Violation('configuration-change', facts);
+      throw new Violation('configuration-change', facts, { group });
     }
     if (!overlaps(before.configuration, after)) {
       const facts = `${who} after ${words(before.configuration)}: their majorities may not overlap`;
-      throw new Violation('configuration-change', facts);
+      throw new Violation('configuration-change', facts, { group });
     }
     this.#lookAtPromotions(who, { group, raft, before, after });
   }
@@ -188,13 +188,17 @@ export class ConfigurationChanges implements Invariant {
     for (const node of after.voters) {
       if (voters.includes(node) || votersOutgoing.includes(node)) continue;
       if (!learners.includes(node)) {
-        throw new Violation('learner-before-voter', `${who}: the new voter ${node} was no learner`);
+        throw new Violation(
+          'learner-before-voter',
+          `${who}: the new voter ${node} was no learner`,
+          { group },
+        );
       }
       const { start, last } = this.#disks.replica(node, group);
       const held = Math.max(start.index, last);
       if (held >= this.#learnerSince(node, { group, raft, from: before })) continue;
       const facts = `${who}: the new voter ${node} has the log only up to ${held}`;
-      throw new Violation('learner-before-voter', facts);
+      throw new Violation('learner-before-voter', facts, { group });
     }
   }
 

@@ -67,7 +67,7 @@ export class DurableBeforeSent implements Invariant {
       const why = this.#whatIsMissing({ name, group, to, message: message.message, node });
       if (why === null) continue;
       const facts = `group ${group}: ${name} sent ${message.message.kind} to ${to} before ${why} was durable`;
-      throw new Violation('durable-before-sent', facts);
+      throw new Violation('durable-before-sent', facts, { group });
     }
   }
 
@@ -123,6 +123,7 @@ export class DurableBeforeSent implements Invariant {
       'durable-before-sent',
       `group ${group}: ${by} committed index ${entry.index} of term ${entry.term}, which was durable ` +
         `only on ${held.join(', ') || 'no node'} of ${set.join(', ')}`,
+      { group },
     );
   }
 
@@ -241,7 +242,7 @@ export class RecoveryAfterCrash implements Invariant {
       if (agrees()) return;
     }
     const facts = `group ${group}: ${name} has lost durable data in a restart: ${why}`;
-    throw new Violation('durability', facts);
+    throw new Violation('durability', facts, { group });
   }
 }
 

@@ -63,6 +63,7 @@ export class GrantedVotes implements Invariant {
         'granted-vote',
         `group ${group}: ${machine.name} granted ${to} its ${kindOf(message)} for term ` +
           `${message.term}, although ${objection ?? 'it was not asked for it'}`,
+        { group },
       );
     }
   }
@@ -149,6 +150,7 @@ export class VoteRequests implements Invariant {
         'vote-request',
         `group ${group}: ${machine.name} asked for a ${kindOf(message)} for term ${message.term}, ` +
           `although ${objection ?? `it was no candidate with ${log}`}`,
+        { group },
       );
     }
   }

@@ -41,7 +41,7 @@ export class ElectionSafety implements Invariant {
     if (known === undefined) leaders.set(term, { name, storageId });
     else if (known.storageId !== storageId) {
       const facts = `group ${group}: both ${known.name} and ${name} led term ${term}`;
-      throw new Violation('election-safety', facts);
+      throw new Violation('election-safety', facts, { group });
     }
   }
 }
@@ -67,7 +67,7 @@ export class OneVotePerTerm implements Invariant {
     const facts =
       `group ${group}: ${name} changed its vote in term ${now.term} from ${before.votedFor} ` +
       `to ${now.votedFor ?? 'none'}`;
-    throw new Violation('one-vote-per-term', facts);
+    throw new Violation('one-vote-per-term', facts, { group });
   }
 
   onReady(machine: MachineView, { messages }: Ready): void {
@@ -93,7 +93,7 @@ export class OneVotePerTerm implements Invariant {
     if (known === undefined) this.#votes.set(key, candidate);
     else if (known !== candidate) {
       const facts = `group ${group}: ${voter} voted for both ${known} and ${candidate} in term ${term}`;
-      throw new Violation('one-vote-per-term', facts);
+      throw new Violation('one-vote-per-term', facts, { group });
     }
   }
 }
@@ -143,7 +143,7 @@ export class ElectedByVoters implements Invariant {
     );
     if (why.includes(null)) return;
     const facts = `group ${group}: ${name} leads term ${now.term}, but ${why[0]}`;
-    throw new Violation('elected-by-voters', facts);
+    throw new Violation('elected-by-voters', facts, { group });
   }
 
   #missingVotes(
@@ -235,6 +235,7 @@ export class UndisruptedLeader implements Invariant {
         'undisturbed-leader',
         `group ${message.group}: ${name} would vote for ${to} in term ${term}, although it has ` +
           `just heard from its leader ${leader}`,
+        { group: message.group },
       );
     }
     if (refused.size > 0) refused.clear();
@@ -341,6 +342,7 @@ export class CheckQuorum implements Invariant {
         'check-quorum',
         `group ${group}: ${name} still leads term ${leadership.term}, although only ` +
           `${heard.join(', ')} of ${set.join(', ')} sent anything to it for ${silenceTicksMax} ticks`,
+        { group },
       );
     }
   }

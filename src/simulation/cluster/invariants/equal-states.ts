@@ -119,6 +119,7 @@ export class StateEquality implements Invariant {
         'state-machine-safety',
         `group ${group}: ${other.node} and ${node} applied the log up to ${index}, but their ` +
           `states differ: ${other.hash} and ${hash}`,
+        { group },
       );
     }
   }
@@ -286,6 +287,7 @@ export class TombstonePurges implements Invariant {
     throw new Violation(
       'tombstone-purge',
       `group ${group}: ${name} purged the tombstone of ${row.key} at index ${index}, although ${why}`,
+      { group },
     );
   }
 }
@@ -352,6 +354,7 @@ export class Watermarks implements Invariant {
     throw new Violation(
       'tombstone-purge',
       `group ${group}: ${machine.name} announced the watermark ${announced}, and ${what} of index ${at}`,
+      { group },
     );
   }
 }

@@ -25,20 +25,20 @@ export class MonotonicIndexes implements Invariant {
     const who = `group ${group}: ${name}`;
     if (now.appliedIndex > now.commitIndex) {
       const facts = `${who} applied ${now.appliedIndex}, but committed only ${now.commitIndex}`;
-      throw new Violation('commit-monotonic', facts);
+      throw new Violation('commit-monotonic', facts, { group });
     }
     if (before === null) return;
     if (now.term < before.term) {
       const facts = `${who} went back from term ${before.term} to ${now.term}`;
-      throw new Violation('term-monotonic', facts);
+      throw new Violation('term-monotonic', facts, { group });
     }
     if (now.commitIndex < before.commitIndex) {
       const facts = `${who} decreased its commit index from ${before.commitIndex} to ${now.commitIndex}`;
-      throw new Violation('commit-monotonic', facts);
+      throw new Violation('commit-monotonic', facts, { group });
     }
     if (now.appliedIndex < before.appliedIndex) {
       const facts = `${who} decreased its applied index from ${before.appliedIndex} to ${now.appliedIndex}`;
-      throw new Violation('commit-monotonic', facts);
+      throw new Violation('commit-monotonic', facts, { group });
     }
   }
 }
@@ -86,6 +86,7 @@ export class LeaderAppendOnly implements Invariant {
       'leader-append-only',
       `group ${group}: ${node}, leader of term ${tail.leaderTerm}, had an entry of term ` +
         `${tail.term} at index ${tail.index}, and now has ${found ?? 'none'}; its log ends at ${lastIndex}`,
+      { group },
     );
   }
 }
@@ -138,6 +139,7 @@ export class LogMatching implements Invariant {
       'log-matching',
       `group ${group}, index ${entry.index}, term ${entry.term}: ${known.by} wrote ` +
         `${known.content} after term ${known.termBefore}, ${by} wrote ${content} after term ${termBefore}`,
+      { group },
     );
   }
 }
@@ -172,6 +174,7 @@ export class LeaderCompleteness implements Invariant {
         `group ${replica.group}: ${machine.name} leads term ${now.term} with ` +
           `${found === undefined ? 'nothing' : `an entry of term ${found}`} at index ${index}, ` +
           `where an entry of term ${term} was committed`,
+        { group: replica.group },
       );
     }
   }
@@ -196,6 +199,7 @@ export class CommitsInOwnTerm implements Invariant {
       'commit-in-own-term',
       `group ${group}: ${name}, leader of term ${now.term}, committed up to index ` +
         `${now.commitIndex}, which is of term ${term}`,
+      { group },
     );
   }
 }
@@ -234,6 +238,7 @@ export class ProposedOnce implements Invariant {
       throw new Violation(
         'proposed-once',
         `group ${group}: ${name} proposed "${what}" again at index ${index}, ${facts}`,
+        { group },
       );
     }
     for (const [what, index] of indexes) if (index <= now.appliedIndex) indexes.delete(what);

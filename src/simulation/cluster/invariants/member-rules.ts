@@ -87,6 +87,7 @@ export class Removals implements Invariant {
       'early-release',
       `group ${group}: according to ${name}, ${node} is released, but it is in the last committed ` +
         `configuration: ${membersOf(configuration).join(' ')}`,
+      { group },
     );
   }
 }
@@ -135,6 +136,7 @@ export class ReleaseReports implements Invariant {
         'early-release',
         `group ${group}: ${machine.name} reports that ${node} is released, but no configuration ` +
           `without it was committed since it began to leave (epoch ${departure.epoch})`,
+        { group },
       );
     }
   }
@@ -180,7 +182,7 @@ export class ReplicaDrops implements Invariant {
       if (view === undefined || view.lastIndex > 0 || view.configuration.voters.length === 0)
         continue;
       const facts = `group ${group}: ${name} dropped its replica, and starts a new one with voters`;
-      throw new Violation('early-release', facts);
+      throw new Violation('early-release', facts, { group });
     }
   }
 
@@ -210,6 +212,7 @@ export class ReplicaDrops implements Invariant {
       'early-release',
       `group ${group}: ${name} drops its replica, although no configuration without it was ` +
         `committed at ${from} or after`,
+      { group },
     );
   }
 }
@@ -269,6 +272,7 @@ function checkLeader(
     'elected-by-voters',
     `group ${group}: ${name} still leads term ${raft.term}, although it knows that its voter ${other} ` +
       'has another disk now',
+    { group },
   );
 }
 
@@ -320,7 +324,7 @@ export class ForeignFrames implements Invariant {
     const { message, group } = input.message;
     if (message.term < foreignTermMin) return;
     const facts = `group ${group}: ${name} accepted ${message.kind} of another cluster from ${input.from}`;
-    throw new Violation('foreign-frame', facts);
+    throw new Violation('foreign-frame', facts, { group });
   }
 
   /** A process that has died is never heard after its successor. */
@@ -340,6 +344,6 @@ export class ForeignFrames implements Invariant {
   onView({ name }: MachineView, { group }: ReplicaView, { now }: ReplicaChange): void {
     if (now.term < foreignTermMin) return;
     const facts = `group ${group}: ${name} is in term ${now.term}, which must be from another cluster`;
-    throw new Violation('foreign-frame', facts);
+    throw new Violation('foreign-frame', facts, { group });
   }
 }

@@ -113,6 +113,7 @@ export class MergedOnce implements Invariant {
         'merged-once',
         `group ${replica.group}: ${name} has applied the log up to ${now.appliedIndex}, but does ` +
           `not know ${dotName(dot)}, which was merged at index ${index}`,
+        { group: replica.group },
       );
     }
   }
@@ -124,7 +125,9 @@ export class MergedOnce implements Invariant {
       if (write.storageId !== storageId || write.group !== group) continue;
       if (merged.has(dotName(write.dot))) continue;
       const facts = `although its write ${dotName(write.dot)} of ${write.key} at \`one\` is not merged`;
-      throw new Violation('durability', `group ${group}: ${name} drops its replica, ${facts}`);
+      throw new Violation('durability', `group ${group}: ${name} drops its replica, ${facts}`, {
+        group,
+      });
     }
   }
 
@@ -149,7 +152,7 @@ export class MergedOnce implements Invariant {
     }
     if (this.#moments.has(moment)) return;
     const facts = `${name} acknowledged a write of ${key} at \`one\` that is in no journal`;
-    throw new Violation('durability', facts);
+    throw new Violation('durability', facts, { key });
   }
 
   #checkName(node: NodeId, group: GroupId, write: TentativeWrite): void {
@@ -160,7 +163,7 @@ export class MergedOnce implements Invariant {
     if (known === undefined) this.#writes.set(name, text);
     else if (known !== text) {
       const facts = `group ${group}: the dot ${dotName(dot)} names ${known}, but ${text} on ${node}`;
-      throw new Violation('merged-once', facts);
+      throw new Violation('merged-once', facts, { group });
     }
   }
 }
@@ -210,7 +213,9 @@ function checkSiblings(applied: Applied, write: TentativeWrite, isFirst: boolean
   const found = versionsOf(partition.read(write.key)).map(dotName).sort().join(', ');
   if (found === expected) return;
   const facts = `group ${group}: ${write.key} has the values ${found || 'none'} after the merge at`;
-  throw new Violation('siblings', `${facts} index ${index}, expected ${expected || 'none'}`);
+  throw new Violation('siblings', `${facts} index ${index}, expected ${expected || 'none'}`, {
+    group,
+  });
 }
 
 function checkWinner({ group, index, partition }: Applied, write: TentativeWrite): void {
@@ -220,7 +225,7 @@ function checkWinner({ group, index, partition }: Applied, write: TentativeWrite
   if (covers(vector, write.dot) || compareTimestamps(hlc, write.hlc) >= 0) return;
   const facts = `group ${group}: ${dotName(write.dot)} of ${write.key} was merged at index ${index}`;
   const remains = `but the older value of index ${row.version.index} remains`;
-  throw new Violation('conflict-log', `${facts}, ${remains}`);
+  throw new Violation('conflict-log', `${facts}, ${remains}`, { group });
 }
 
 function checkLoser(applied: Applied, write: TentativeWrite): void {
@@ -233,7 +238,7 @@ function checkLoser(applied: Applied, write: TentativeWrite): void {
   if (partition.conflictRows().some((row) => row.index >= index)) return;
   const facts = `group ${group}: ${dotName(write.dot)} of ${write.key} was merged at ${index}`;
   const lost = 'into a value that had not seen it, but the losing value is not in the conflict log';
-  throw new Violation('conflict-log', `${facts} ${lost}`);
+  throw new Violation('conflict-log', `${facts} ${lost}`, { group });
 }
 
 /** The dots of a row and its siblings. A tombstone is not a value. */

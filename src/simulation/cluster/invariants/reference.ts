@@ -242,6 +242,7 @@ export class RepeatedWrites {
       throw new Violation(
         invariant,
         `${facts}, although it was already executed at index ${first}`,
+        { group },
       );
     });
     commits.onCommitted(({ group, entry: { index, payload } }) => {

@@ -29,7 +29,7 @@ function forbidden(
   objection: string,
 ): Violation {
   const facts = `group ${group}: ${name} sent ${kind} of term ${term} to ${to}, although ${objection}`;
-  return new Violation(invariant, facts);
+  return new Violation(invariant, facts, { group });
 }
 
 interface Leadership {
@@ -155,6 +155,7 @@ export class LeaderMessages implements Invariant {
       'leader-message',
       `group ${group}: ${name} sent not-a-member to ${to}, although no configuration without it ` +
         `is committed at index ${index}`,
+      { group },
     );
   }
 }

@@ -12,7 +12,7 @@ import { DurableReplica, recoveredReplica } from './disks.ts';
 import type { Invariant, ReplicaChange, ReplicaView } from './observations.ts';
 
 function skipped({ name }: MachineView, group: GroupId, step: string): Violation {
-  return new Violation('skipped-step', `group ${group}: ${name} has not ${step}`);
+  return new Violation('skipped-step', `group ${group}: ${name} has not ${step}`, { group });
 }
 
 interface Writes {

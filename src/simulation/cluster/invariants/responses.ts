@@ -116,7 +116,7 @@ export class ExactlyOnce implements Invariant {
     if (isIt) return;
     const found = committed === undefined ? 'nothing committed' : 'another entry';
     const facts = `${via} acknowledged ${name} at index ${index} of group ${group}, but found ${found}`;
-    throw new Violation('durability', facts);
+    throw new Violation('durability', facts, { group });
   }
 }
 
@@ -157,6 +157,7 @@ export class FreshReads implements Invariant {
       'stale-read',
       `group ${group}: ${machine.name} answered a read from its state at ${applied}, although ` +
         `${committed} was committed when it received the request`,
+      { group },
     );
   }
 }
@@ -195,6 +196,7 @@ export class ReadYourWrites implements Invariant {
         'read-your-writes',
         `group ${group}: ${machine.name} answered a read of ${key} at \`one\` without the write ` +
           `${dotName(dot)}, which it had accepted`,
+        { group },
       );
     }
   }
@@ -251,6 +253,7 @@ export class AppliedEverywhere implements Invariant {
         'acknowledged-at-all',
         `group ${group}: ${name} answered at \`all\` for index ${index}, but ${node} has applied only ` +
           `${found}`,
+        { group },
       );
     }
   }
@@ -287,7 +290,7 @@ export class AcknowledgedReplicas implements Invariant {
     const voters = this.#voters.get(`${name} ${group}`) ?? 0;
     if (request.consistency === 'all' && acks.length < voters) {
       const facts = `${what}, but there are ${voters} voters`;
-      throw new Violation('acknowledged-replicas', facts);
+      throw new Violation('acknowledged-replicas', facts, { group });
     }
     for (const node of acks) {
       const { start, last } = this.#disks.replica(node, group);
@@ -295,6 +298,7 @@ export class AcknowledgedReplicas implements Invariant {
       throw new Violation(
         'acknowledged-replicas',
         `${what}, but the disk of ${node} ends at ${last}`,
+        { group },
       );
     }
   }
@@ -409,6 +413,8 @@ export class ConfirmedReads implements Invariant {
     );
     if (isConfirmed) return;
     const facts = `group ${group}: ${machine.name} answered a ${request.operation.kind}`;
-    throw new Violation('confirmed-reads', `${facts} without a majority of every voting set`);
+    throw new Violation('confirmed-reads', `${facts} without a majority of every voting set`, {
+      group,
+    });
   }
 }

@@ -70,7 +70,7 @@ export class TransactionOutcomes implements Invariant {
     this.#checkDropped(txn);
     if (known === undefined || known === result.outcome) return;
     const facts = `group ${group}: ${txn} was ${known}, and is ${result.outcome} at index ${index}`;
-    throw new Violation('transaction-outcome', facts);
+    throw new Violation('transaction-outcome', facts, { group });
   }
 
   #checkDropped(txn: string): void {
@@ -79,6 +79,7 @@ export class TransactionOutcomes implements Invariant {
     throw new Violation(
       'transaction-outcome',
       `${txn} is committed, but group ${group} dropped it`,
+      { group },
     );
   }
 
@@ -90,10 +91,10 @@ export class TransactionOutcomes implements Invariant {
       this.#written.set(`${group} ${txn}`, first);
       if (first !== index) {
         const facts = `${where}, although it was already written at index ${first}`;
-        throw new Violation('transaction-outcome', facts);
+        throw new Violation('transaction-outcome', facts, { group });
       }
       if (this.#outcomes.get(txn) === 'committed') continue;
-      throw new Violation('transaction-outcome', `${where}, but it is not committed`);
+      throw new Violation('transaction-outcome', `${where}, but it is not committed`, { group });
     }
   }
 
@@ -103,7 +104,7 @@ export class TransactionOutcomes implements Invariant {
       const waiting = this.#references.isPrepared(txn);
       if (waiting === null) continue;
       const facts = `group ${group} forgot ${txn} at index ${index}, but group ${waiting} still waits`;
-      throw new Violation('transaction-outcome', facts);
+      throw new Violation('transaction-outcome', facts, { group });
     }
   }
 }
@@ -116,7 +117,7 @@ export function checkLockedKeys(references: References): void {
       if (other === undefined) continue;
       const what = `${command.kind} at index ${index} changed ${key}`;
       const facts = `group ${group}: ${what}, which ${other} had locked`;
-      throw new Violation('transaction-locks', facts);
+      throw new Violation('transaction-locks', facts, { group });
     }
   });
 }
@@ -132,7 +133,7 @@ export function checkMarks(references: References): void {
       marks.set(where, now);
       if (now >= before) continue;
       const facts = `group ${group}: the mark of ${name} fell from ${before} to ${now} at ${index}`;
-      throw new Violation('fencing', facts);
+      throw new Violation('fencing', facts, { group });
     }
   });
 }
@@ -143,7 +144,7 @@ export function checkExpirations(references: References): void {
     if (command.kind !== 'expire' || changes.length === 0) return;
     if (before?.value && before.version.index === command.version) return;
     const facts = `group ${group}: ${command.key} expired at index ${index}, but had another value`;
-    throw new Violation('expiry', facts);
+    throw new Violation('expiry', facts, { group });
   });
 }
 
@@ -155,7 +156,9 @@ export function checkLogTime(references: References): void {
     times.set(group, hlc);
     if (compareTimestamps(hlc, before) >= 0) return;
     const facts = `${before.wallMs}.${before.logical} to ${hlc.wallMs}.${hlc.logical}`;
-    throw new Violation('log-time', `group ${group}: the log time fell from ${facts} at ${index}`);
+    throw new Violation('log-time', `group ${group}: the log time fell from ${facts} at ${index}`, {
+      group,
+    });
   });
 }
 
@@ -255,7 +258,7 @@ export class EqualChanges implements Invariant {
     });
     if (isSame && changes.length === expected.length) return;
     const found = `${changes.length} changes after ${after} instead of ${expected.length}`;
-    throw new Violation('watch', `group ${group}: ${name} has ${found}, or others`);
+    throw new Violation('watch', `group ${group}: ${name} has ${found}, or others`, { group });
   }
 }
 

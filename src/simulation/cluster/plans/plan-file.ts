@@ -28,7 +28,7 @@ import type {
   ScheduledFault,
 } from './plan.ts';
 
-export interface ReplayFile {
+export interface PlanFile {
   readonly schema: 1;
   /** Description for people. */
   readonly story: string;
@@ -43,7 +43,7 @@ const hint = advice`see docs/internals/simulation.md for the format, or write a 
 const kinds: readonly Failure['kind'][] = ['correctness', 'liveness', 'crash'];
 
 /** Throws `config-invalid` with the path, the field, and what is wrong with it. */
-export function parseReplayFile(text: string, path: string): ReplayFile {
+export function parsePlanFile(text: string, path: string): PlanFile {
   const root = parseJsonFile(text, { path, hint, schema: 1 });
   root.only(['schema', 'story', 'failure', 'plan']);
   return {
@@ -54,7 +54,7 @@ export function parseReplayFile(text: string, path: string): ReplayFile {
   };
 }
 
-export function formatReplayFile(file: ReplayFile): string {
+export function formatPlanFile(file: PlanFile): string {
   return formatJsonFile(file);
 }
 

@@ -10,15 +10,15 @@ import {
   generateAnyPlan,
 } from '../../../simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
-import { formatReplayFile } from '../../../simulation/cluster/plans/plan-file.ts';
+import { formatPlanFile } from '../../../simulation/cluster/plans/plan-file.ts';
 import {
   isAlike,
   type PlanSize,
-  type Shrunk,
-  shrink,
+  shrinkPlan,
   sizeOf,
 } from '../../../simulation/cluster/plans/shrink-plan.ts';
 import { type RunReport, reportOf, totalsOf } from '../../../simulation/cluster/run-totals.ts';
+import type { Shrunk } from '../../../simulation/search/shrink.ts';
 import type { FailureFacts } from '../../terminal/simulation-view.ts';
 import { count } from '../../terminal/text.ts';
 import type { Output } from '../output.ts';
@@ -83,7 +83,8 @@ export async function runWithEventLog(
   const eventLog = new EventLog(plan);
   const outcome = await runPlan(plan, { ...options, observers: [eventLog.observer] });
   const { failure, traceHash } = outcome;
-  const story = failure === null ? [] : [...eventLog.tell(failure), lastLine(failure)];
+  const story =
+    failure === null ? [] : [...eventLog.linesFor(outcome.failureScope), lastLine(failure)];
   const { ticks, simulatedMs } = totalsOf([reportOf(plan, outcome)]);
   return { failure, story, ticks, simulatedMs, traceHash };
 }
@@ -110,13 +111,13 @@ async function shrunkOf(
   plan: Plan,
   failure: Failure,
   { request, output }: Context,
-): Promise<Shrunk> {
+): Promise<Shrunk<Plan>> {
   const phases = await output.phases();
   const tell = (smaller: Plan, runs: number): void =>
     phases.begin(`seed ${plan.seed}: reduced to ${sizeWords(sizeOf(smaller))} after ${runs} runs`);
   tell(plan, 0);
   try {
-    return await shrink(plan, {
+    return await shrinkPlan(plan, {
       fails: async (smaller) => isAlike(failure, (await runPlan(smaller)).failure),
       runsMax: request.shrinkRuns,
       onSmaller: tell,
@@ -132,7 +133,7 @@ function keep(plan: Plan, failure: Failure, { request, output }: Context): strin
   const path = planPath(request.out, plan.seed);
   const story = `${kind}: ${invariant} is violated with ${sizeWords(sizeOf(plan))}`;
   try {
-    const text = formatReplayFile({
+    const text = formatPlanFile({
       schema: 1,
       story,
       failure: { kind, invariant, message },
@@ -168,7 +169,7 @@ function lastLine({ tick, invariant, message }: Failure): string {
   return `${String(tick).padStart(7)}  ✖ ${invariant}: ${message.split('\n')[0] ?? ''}`;
 }
 
-function shrunkWords(from: PlanSize, to: PlanSize, { runs, isMinimal }: Shrunk): string {
+function shrunkWords(from: PlanSize, to: PlanSize, { runs, isMinimal }: Shrunk<Plan>): string {
   const end = isMinimal ? '' : '; more runs (--shrink) may reduce it further';
   return `${sizeWords(from)} → ${sizeWords(to)} (${runs} runs${end})`;
 }

@@ -3,7 +3,7 @@
 
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { runnable } from '../../../foundation/invocation.ts';
-import type { AmbushPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
+import type { SimulatedTestPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
 import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
 import {
   recordPlan,
@@ -15,8 +15,13 @@ import { historyOf } from '../../../lab/runs/history-file.ts';
 import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
 import type { Run } from '../../../lab/runs/runs.ts';
 import { replayInTest } from '../../../simulation/api/test-runner.ts';
-import { type Case, type Replayed, saveCase } from '../../../simulation/search/replay-file.ts';
+import {
+  type ProgramReplay,
+  type RecordedResult,
+  saveProgramReplay,
+} from '../../../simulation/search/replay-file.ts';
 import { hashOf } from '../../../simulation/search/search.ts';
+import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { folded, terminalWidth } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
@@ -53,16 +58,14 @@ export async function shownSearch(
 function shownFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Shown {
   const { plan, seeds, undecided, traceHash } = found;
   const { verdict, why, story, checkedRun } = found.run;
-  const { json, failure, ...live } = shownResult(
-    plan.trial,
-    testResult(checkedRun, run),
-    undefined,
-  );
+  const { json, failure, ...live } = shownResult(plan.test, testResult(checkedRun, run), undefined);
   const evidence = { ...found.evidence, run: run.name };
   const failures =
-    verdict === 'invalid' ? [{ seed: plan.seed, story, replay: saveCase(found, null) }] : [];
+    verdict === 'invalid'
+      ? [{ seed: plan.seed, story, replay: saveProgramReplay(found, null) }]
+      : [];
   const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
-  const { nodes, clients, latency, rate } = plan.trial;
+  const { nodes, clients, latency, rate } = plan.test;
   const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
   const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
   const text = () => [
@@ -95,16 +98,16 @@ function shownFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Show
  * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
  * debugger.
  */
-export async function replayCase(
-  { caller, plan, directory }: Case,
+export async function replayProgram(
+  { caller, plan, directory }: ProgramReplay,
   command: readonly string[],
   port: number | null,
-): Promise<Replayed> {
+): Promise<RecordedResult> {
   return interruptible(async (signal) => {
     if (caller !== null)
-      return replayInTest({ caller, plan, port }, { command, directory, signal });
+      return replayInTest({ caller, plan: encodePlan(plan), port }, { command, directory, signal });
     const { run, played } = await recordPlan(
-      withCommand(plan as AmbushPlan, command),
+      withCommand(plan as SimulatedTestPlan, command),
       signal,
       port,
     );
@@ -112,12 +115,16 @@ export async function replayCase(
   });
 }
 
-function withCommand(plan: AmbushPlan, given: readonly string[]): AmbushPlan {
-  const command = scriptIn(given.length > 0 ? given : ['node', ...plan.trial.command]);
-  return { ...plan, trial: { ...plan.trial, command } };
+function withCommand(plan: SimulatedTestPlan, given: readonly string[]): SimulatedTestPlan {
+  const command = scriptIn(given.length > 0 ? given : ['node', ...plan.test.command]);
+  return { ...plan, test: { ...plan.test, command } };
 }
 
-export function shownCase(file: string, before: Case, run: Replayed): Shown {
+export function shownProgramReplay(
+  file: string,
+  before: ProgramReplay,
+  run: RecordedResult,
+): Shown {
   const { why, story, symptom, evidence } = run;
   const { seed } = before.plan;
   const traceHash = hashOf(run);
@@ -149,7 +156,7 @@ export function shownCase(file: string, before: Case, run: Replayed): Shown {
   };
 }
 
-function eventsOf(run: Run): Replayed['events'] {
+function eventsOf(run: Run): RecordedResult['events'] {
   return recordedTimeline(historyOf(run)).events;
 }
 

@@ -11,6 +11,7 @@ import type {
   MemberMode,
 } from '../../../simulation/cluster/plans/generate-plan.ts';
 import { isSeed, ticksRange } from '../../../simulation/cluster/plans/plan-file.ts';
+import { consecutiveSeeds } from '../../../simulation/search/run-seeds.ts';
 
 export interface SimFlags {
   readonly seed?: string | undefined;
@@ -100,7 +101,7 @@ export function seedsFrom(first: string, count: number): readonly string[] {
   if (!/^\d+$/.test(first) || !Number.isSafeInteger(start + count)) {
     throw wrongSeed(`a whole number with --seeds ${count}`, first);
   }
-  return Array.from({ length: count }, (_, at) => String(start + at));
+  return [...consecutiveSeeds(start, count)];
 }
 
 function wrongSize(nodes: number): DsysError {

@@ -2,7 +2,7 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import { LineFile } from '../../../lab/cluster/processes/logs.ts';
-import { limitInlining, runWorkers, workerInput } from '../../../lab/cluster/processes/workers.ts';
+import { limitInlining, ProcessPool, workerInput } from '../../../lab/cluster/processes/workers.ts';
 import { yieldToEventLoop } from '../../../lab/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
@@ -13,6 +13,7 @@ import {
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import { type RunReport, reportOf, summaryOf } from '../../../simulation/cluster/run-totals.ts';
 import { simulate } from '../../../simulation/cluster/simulator.ts';
+import { runSeeds } from '../../../simulation/search/run-seeds.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { planLines } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
@@ -40,7 +41,10 @@ class Cancelled extends Error {
 }
 
 /** Reports are in the order of the seeds. */
-export async function runSeeds(request: SimRequest, output: Output): Promise<readonly RunReport[]> {
+export async function simulateSeeds(
+  request: SimRequest,
+  output: Output,
+): Promise<readonly RunReport[]> {
   limitInlining();
   const { seeds, isFresh } = request;
   if (seeds.length === 1) return [await runAlone(request, output)];
@@ -84,23 +88,28 @@ async function runAlone(
   return runSeed(seed, { generator, trace });
 }
 
+/** Runs differ in length by a factor of fifty, and a long one must not leave the other workers idle. */
+const seedsAheadPerWorker = 64;
+
 async function runMany(
   { seeds, generator, workers }: SimRequest,
   onReport: (report: RunReport) => void,
 ): Promise<readonly RunReport[]> {
-  const reports = new Map<string, RunReport>();
-  const take = (report: RunReport): void => {
-    reports.set(report.seed, report);
-    onReport(report);
+  const pool = workers > 1 ? new ProcessPool() : null;
+  const run = async (seed: string): Promise<RunReport> => {
+    const report = await (pool?.run(seed) ?? runSeed(seed, { generator, trace: null }));
+    onReport(report as RunReport);
+    return report as RunReport;
   };
-  if (workers === 1) {
-    for (const seed of seeds) take(await runSeed(seed, { generator, trace: null }));
-  } else {
-    const args = ['sim', '--as-worker', ...generatorFlags(generator)];
-    const onAnswer = (answer: unknown): void => take(answer as RunReport);
-    await runWorkers({ args, workers, jobs: seeds, onAnswer });
+  const reports: RunReport[] = [];
+  try {
+    await pool?.start(['sim', '--as-worker', ...generatorFlags(generator)], workers);
+    const window = pool === null ? 1 : workers * seedsAheadPerWorker;
+    for await (const report of runSeeds(seeds, run, window)) reports.push(report);
+  } finally {
+    await pool?.close();
   }
-  return seeds.flatMap((seed) => reports.get(seed) ?? []);
+  return reports;
 }
 
 async function runSeed(

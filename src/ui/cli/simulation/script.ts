@@ -11,7 +11,9 @@ import {
   scriptOf,
   simulateScript,
 } from '../../../simulation/cluster/simulated-system.ts';
-import { readScenario } from '../../../verification/scenarios/scenario.ts';
+import { runSeeds } from '../../../simulation/search/run-seeds.ts';
+import { readScenario, type Scenario } from '../../../verification/scenarios/scenario.ts';
+import { folded, terminalWidth } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { Output, Shown } from '../output.ts';
@@ -34,15 +36,45 @@ export async function readScript(flags: {
   readonly bug: string | undefined;
 }): Promise<GivenScript | null> {
   const { scenario, lesson: word, bug: name } = flags;
-  if (scenario !== undefined) {
-    const steps = await readScenario(scenario);
-    const bug = name && { name, simulate: simulatorWith(name).bind(null, steps) };
-    return { ...scriptOf(steps), kind: 'scenario', word: scenario, ...(bug && { bug }) };
-  }
+  if (scenario !== undefined) return scenarioScript(await readScenario(scenario), scenario, name);
   if (word === undefined) return null;
   const lesson = await readLesson(word);
   const play: Script['play'] = (system, emit) => teach(lesson, system, scriptedLearner(emit));
   return { ...lesson, play, kind: 'lesson', word };
+}
+
+function scenarioScript(scenario: Scenario, word: string, name: string | undefined): GivenScript {
+  const bug = name && { name, simulate: simulatorWith(name).bind(null, scenario) };
+  return { ...scriptOf(scenario), kind: 'scenario', word, ...(bug && { bug }) };
+}
+
+function simulateOnce(script: GivenScript, seed: string, emit: PassageListener): Promise<Outcome> {
+  return script.bug?.simulate(seed, emit) ?? simulateScript(script, seed, emit);
+}
+
+/** `dsys replay` of a scenario, with the seed and the bug that the file names. */
+export async function replayScenario(
+  file: string,
+  scenario: Scenario,
+  output: Output,
+): Promise<Shown> {
+  const { seed = '1', bug } = scenario.replay ?? {};
+  const emit = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
+  const script = scenarioScript(scenario, file, bug);
+  const { failure, ticks, traceHash } = await simulateOnce(script, seed, emit);
+  const verdict = failure === null ? 'passes' : 'fails';
+  const failed = failure && { seed, ...failure, story: [failure.message] };
+  const result =
+    failure === null ? `PASSED  seed ${seed} passes` : `FAILED  seed ${seed}: ${failure.message}`;
+  return {
+    json: { file, seed, verdict, failure: failed, before: null, ticks, traceHash },
+    text: () => [
+      folded(result.split(' '), { width: terminalWidth(), indent: '  ' }),
+      `trace ${traceHash}`,
+    ],
+    names: [verdict],
+    exitCode: failure === null ? 0 : 1,
+  };
 }
 
 /** Once for each seed. */
@@ -55,9 +87,8 @@ export async function shownScript(
   const words = bug === undefined ? word : [word, '--bug', bug.name];
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);
   const emit = passagePrinter(note, paletteFor(process.stderr));
-  for (const seed of seeds) {
-    const { failure, traceHash } = await (bug?.simulate(seed, emit) ??
-      simulateScript(script, seed, emit));
+  const outcomes = runSeeds(seeds, (seed) => simulateOnce(script, seed, emit));
+  for await (const { seed, failure, traceHash } of outcomes) {
     if (failure !== null)
       throw new DsysError({
         code: 'not-as-expected',

@@ -2,17 +2,18 @@
 
 import { beforeAll, describe, expect, it } from 'vitest';
 import { EventLog } from '../../../../src/simulation/cluster/observers/event-log.ts';
-import type { Failure } from '../../../../src/simulation/cluster/outcome.ts';
+import type { Failure, FailureScope } from '../../../../src/simulation/cluster/outcome.ts';
 import { simulate } from '../../../../src/simulation/cluster/simulator.ts';
 import { hopeless } from '../hopeless.ts';
 
 const eventLog = new EventLog(hopeless);
 let failure: Failure | null;
+let failureScope: FailureScope;
 let story: readonly string[];
 
 beforeAll(async () => {
-  ({ failure } = await simulate(hopeless, { observers: [eventLog.observer] }));
-  story = failure === null ? [] : eventLog.tell(failure);
+  ({ failure, failureScope } = await simulate(hopeless, { observers: [eventLog.observer] }));
+  story = eventLog.linesFor({});
 });
 
 const has = (words: string): number => story.findIndex((line) => line.includes(words));
@@ -20,6 +21,7 @@ const has = (words: string): number => story.findIndex((line) => line.includes(w
 describe('the event log of a failure', () => {
   it('belongs to a run without progress', () => {
     expect(failure).toMatchObject({ kind: 'liveness', invariant: 'progress' });
+    expect(hopeless.operations.map(({ key }) => key)).toContain(failureScope.key);
   });
 
   it('has a line for each fault, end and refused start, in order', () => {
@@ -51,14 +53,11 @@ describe('the event log of a failure', () => {
   });
 
   it('has only the groups that the failure names', () => {
-    const about = (message: string): string =>
-      eventLog
-        .tell({ kind: 'correctness', invariant: 'log-matching', tick: 9, message })
-        .join('\n');
-    expect(about('group 1: entries differ')).toContain('leads group 1');
-    expect(about('group 1: entries differ')).not.toContain('leads group 2');
-    expect(about('group 1: entries differ')).not.toContain('put r1');
-    expect(about('r1 is not linearizable')).toContain('put r1');
-    expect(about('r1 is not linearizable')).not.toContain('leads group 1');
+    const about = (scope: FailureScope): string => eventLog.linesFor(scope).join('\n');
+    expect(about({ group: 1 })).toContain('leads group 1');
+    expect(about({ group: 1 })).not.toContain('leads group 2');
+    expect(about({ group: 1 })).not.toContain('put r1');
+    expect(about({ key: 'r1' })).toContain('put r1');
+    expect(about({ key: 'r1' })).not.toContain('leads group 1');
   });
 });

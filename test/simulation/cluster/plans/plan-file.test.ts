@@ -9,12 +9,12 @@ import {
   smallClockErrors,
 } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import {
-  formatReplayFile,
-  parseReplayFile,
-  type ReplayFile,
+  formatPlanFile,
+  type PlanFile,
+  parsePlanFile,
 } from '../../../../src/simulation/cluster/plans/plan-file.ts';
 
-const file: ReplayFile = {
+const file: PlanFile = {
   schema: 1,
   story: 'a vote was forgotten',
   failure: { kind: 'correctness', invariant: 'one-vote-per-term', message: 'node1 voted twice' },
@@ -30,8 +30,8 @@ describe('a replay file', () => {
         fc.integer({ min: 1, max: 1500 }),
         (seed, nodes, ticks) => {
           const plan = generatePlan(seed, { ...(nodes === undefined ? {} : { nodes }), ticks });
-          const written = formatReplayFile({ ...file, plan });
-          expect(parseReplayFile(written, 'f.json')).toEqual({ ...file, plan });
+          const written = formatPlanFile({ ...file, plan });
+          expect(parsePlanFile(written, 'f.json')).toEqual({ ...file, plan });
         },
       ),
       { numRuns: 40 },
@@ -41,18 +41,18 @@ describe('a replay file', () => {
   it('may lack the clocks, like older files', () => {
     const { clocks: _, ...plan } = file.plan;
     const written = JSON.stringify({ ...file, plan });
-    expect(parseReplayFile(written, 'f.json').plan.clocks).toEqual(smallClockErrors);
+    expect(parsePlanFile(written, 'f.json').plan.clocks).toEqual(smallClockErrors);
   });
 
   it('may have a plan that never failed', () => {
     const green = { ...file, failure: null };
-    expect(parseReplayFile(formatReplayFile(green), 'f.json')).toEqual(green);
+    expect(parsePlanFile(formatPlanFile(green), 'f.json')).toEqual(green);
   });
 });
 
 function complaint(text: string): string {
   try {
-    parseReplayFile(text, 'f.json');
+    parsePlanFile(text, 'f.json');
   } catch (error) {
     expect(error).toBeInstanceOf(DsysError);
     const { code, exitCode, hint, message } = error as DsysError;
@@ -67,7 +67,7 @@ type Path = readonly (string | number)[];
 
 /** What is said of the file when this one place of it holds something else; undefined: nothing. */
 function changed(path: Path, value: unknown): string {
-  const copy = JSON.parse(formatReplayFile(file)) as Record<string, unknown>;
+  const copy = JSON.parse(formatPlanFile(file)) as Record<string, unknown>;
   let inner = copy;
   for (const name of path.slice(0, -1)) inner = inner[name] as Record<string, unknown>;
   inner[String(path.at(-1))] = value;
@@ -163,12 +163,12 @@ describe('an invalid file', () => {
   });
 
   it('with a random change is read or refused', () => {
-    const text = formatReplayFile({ ...file, plan: { ...file.plan, operations: [], faults: [] } });
+    const text = formatPlanFile({ ...file, plan: { ...file.plan, operations: [], faults: [] } });
     fc.assert(
       fc.property(fc.nat({ max: text.length - 1 }), fc.string({ maxLength: 3 }), (place, junk) => {
         const damaged = text.slice(0, place) + junk + text.slice(place + 1);
         try {
-          expect(parseReplayFile(damaged, 'f.json').schema).toBe(1);
+          expect(parsePlanFile(damaged, 'f.json').schema).toBe(1);
         } catch (error) {
           expect(error).toBeInstanceOf(DsysError);
         }

@@ -1,15 +1,13 @@
 // Shrinking, with a fabricated failure: what it needs is known, so the smallest plan is too.
 
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Failure } from '../../../../src/simulation/cluster/outcome.ts';
 import { generatePlan } from '../../../../src/simulation/cluster/plans/generate-plan.ts';
 import type { Plan } from '../../../../src/simulation/cluster/plans/plan.ts';
 import {
   isAlike,
-  shrink,
+  shrinkPlan,
   sizeOf,
-  smallest,
 } from '../../../../src/simulation/cluster/plans/shrink-plan.ts';
 
 const plan = generatePlan('shrink', { nodes: 5, ticks: 3000 });
@@ -28,7 +26,7 @@ async function fails(smaller: Plan): Promise<boolean> {
 describe('shrinking', () => {
   it('keeps only what the failure needs', async () => {
     // The fault must not name a node that goes.
-    const { plan: small, isMinimal } = await shrink(plan, { fails, runsMax: 1000 });
+    const { plan: small, isMinimal } = await shrinkPlan(plan, { fails, runsMax: 1000 });
     expect(isMinimal).toBe(true);
     expect(small.faults).toHaveLength(1);
     expect(Object.keys(small.mix)).toEqual([fault?.fault.kind]);
@@ -41,7 +39,7 @@ describe('shrinking', () => {
   });
 
   it('removes nodes and everything that names them', async () => {
-    const { plan: small } = await shrink(plan, {
+    const { plan: small } = await shrinkPlan(plan, {
       fails: async ({ operations }) => operations.some(({ id }) => id === first?.id),
       runsMax: 1000,
     });
@@ -56,14 +54,18 @@ describe('shrinking', () => {
       tried += 1;
       return fails(smaller);
     };
-    const { runs, isMinimal, plan: small } = await shrink(plan, { fails: counting, runsMax: 7 });
+    const {
+      runs,
+      isMinimal,
+      plan: small,
+    } = await shrinkPlan(plan, { fails: counting, runsMax: 7 });
     expect([tried, runs, isMinimal]).toEqual([7, 7, false]);
     expect(await fails(small)).toBe(true);
   });
 
   it('keeps a plan that needs all its parts', async () => {
     const told: Plan[] = [];
-    const { plan: same } = await shrink(plan, {
+    const { plan: same } = await shrinkPlan(plan, {
       fails: async () => false,
       runsMax: 5000,
       onSmaller: (smaller) => told.push(smaller),
@@ -93,66 +95,5 @@ describe('failures are alike', () => {
   it('if the same assertion fails, even with other numbers', () => {
     expect(isAlike(failure({}), failure({ message: 'Error: node2 applied 31' }))).toBe(true);
     expect(isAlike(failure({}), failure({ message: 'Error: node1 sent 7' }))).toBe(false);
-  });
-});
-
-// The smallest failing part of a list, against predicates whose response is known.
-
-const upTo = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
-
-describe('the smallest part that fails', () => {
-  it('is empty when nothing is needed', async () => {
-    expect(await smallest(upTo(10), async () => true)).toEqual([]);
-    expect(await smallest([], async () => true)).toEqual([]);
-  });
-
-  it('is the whole list when everything is needed', async () => {
-    const fails = async (items: readonly number[]) => items.length === 7;
-    expect(await smallest(upTo(7), fails)).toEqual(upTo(7));
-  });
-
-  it('has exactly the needed items, in order', async () => {
-    await fc.assert(
-      fc.asyncProperty(
-        fc.integer({ min: 1, max: 120 }).chain((count) =>
-          fc.record({
-            count: fc.constant(count),
-            needed: fc.uniqueArray(fc.nat({ max: count - 1 }), { minLength: 1, maxLength: 8 }),
-          }),
-        ),
-        async ({ count, needed }) => {
-          const fails = async (items: readonly number[]) =>
-            needed.every((item) => items.includes(item));
-          expect(await smallest(upTo(count), fails)).toEqual([...needed].sort((a, b) => a - b));
-        },
-      ),
-    );
-  });
-
-  it('needs each of its items, even when items depend on each other', async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 2, max: 40 }), fc.nat(), async (count, salt) => {
-        // Fails when the sum is a multiple: no part of it is needed for itself.
-        const fails = async (items: readonly number[]) =>
-          items.reduce((sum, item) => sum + item + salt, 0) % 3 === 0 && items.length > 1;
-        const all = upTo(count);
-        if (!(await fails(all))) return;
-        const left = await smallest(all, fails);
-        expect(await fails(left)).toBe(true);
-        for (const item of left) {
-          expect(await fails(left.filter((other) => other !== item))).toBe(false);
-        }
-      }),
-    );
-  });
-
-  it('is found with few runs when little is needed', async () => {
-    let questions = 0;
-    const fails = async (items: readonly number[]) => {
-      questions += 1;
-      return items.includes(123) && items.includes(400);
-    };
-    expect(await smallest(upTo(500), fails)).toEqual([123, 400]);
-    expect(questions).toBeLessThan(60);
   });
 });

@@ -1,0 +1,102 @@
+// The plan of a run of a user's program, and the form that it has in replay files. Files of every release
+// have that form, so its field names are fixed.
+
+import {
+  type CallFault,
+  type ClusterEffect,
+  isClusterEffect,
+  type PlannedFault,
+} from '../../verification/faults/planned-fault.ts';
+
+/** Everything that a run depends on besides the program. */
+export interface FaultPlan {
+  readonly seed: string;
+  /** The settings of `dsys test`; absent for `simulate`, which takes them from the user's test. */
+  readonly test?: unknown;
+  readonly faults: readonly PlannedFault[];
+}
+
+export interface StoredPlan {
+  readonly seed: string;
+  readonly trial?: unknown;
+  readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
+}
+
+interface StoredCallFault {
+  readonly cue: string;
+  readonly call: number;
+  /** With `effect`, it is only a name for people. */
+  readonly kind: string;
+  readonly when: 'before' | 'after';
+  /** The duration; for `skew`, the offset. */
+  readonly ms: number;
+  readonly outlastsLock?: boolean;
+  readonly effect?: ClusterEffect;
+}
+
+interface StoredClusterFault {
+  /** The type of message; null for a time trigger. */
+  readonly cue: string | null;
+  readonly awaitsSuccess?: boolean;
+  readonly afterMs: number;
+  readonly forMs: number;
+  /** null: the clients are idle. */
+  readonly effect: ClusterEffect | null;
+}
+
+export function encodePlan({ seed, test, faults }: FaultPlan): StoredPlan {
+  return { seed, ...(test !== undefined && { trial: test }), faults: faults.map(encodeFault) };
+}
+
+export function decodePlan({ seed, trial, faults }: StoredPlan): FaultPlan {
+  const decoded = faults.map((fault) =>
+    'call' in fault ? decodeCallFault(fault) : decodeClusterFault(fault),
+  );
+  return { seed, ...(trial !== undefined && { test: trial }), faults: decoded };
+}
+
+function encodeFault(fault: PlannedFault): StoredCallFault | StoredClusterFault {
+  const { trigger, effect, durationMs } = fault;
+  if (trigger.kind === 'call') return encodeCallFault({ ...fault, trigger });
+  return {
+    ...(trigger.kind === 'time'
+      ? { cue: null }
+      : { cue: trigger.type, awaitsSuccess: trigger.awaitsSuccess }),
+    afterMs: trigger.afterMs,
+    forMs: durationMs,
+    effect: isClusterEffect(effect) ? effect : null,
+  };
+}
+
+function encodeCallFault({ trigger, effect, durationMs: ms }: CallFault): StoredCallFault {
+  const at = { cue: trigger.point, call: trigger.occurrence };
+  const { when } = trigger;
+  if (effect.kind === 'skew-program') return { ...at, kind: 'skew', when, ms: effect.offsetMs };
+  if (effect.kind === 'pause-program')
+    return { ...at, kind: 'pause', when, ms, ...(effect.outlastsLock && { outlastsLock: true }) };
+  const kind = effect.kind === 'partition' ? 'split' : effect.kind;
+  return { ...at, kind, when, ms, ...(isClusterEffect(effect) && { effect }) };
+}
+
+function decodeCallFault(stored: StoredCallFault): CallFault {
+  const { cue, call, kind, when, ms, outlastsLock = false, effect } = stored;
+  const trigger = { kind: 'call', point: cue, occurrence: call, when } as const;
+  if (effect !== undefined) return { trigger, effect, durationMs: ms };
+  if (kind === 'skew')
+    return { trigger, effect: { kind: 'skew-program', offsetMs: ms }, durationMs: 0 };
+  if (kind === 'pause')
+    return { trigger, effect: { kind: 'pause-program', outlastsLock }, durationMs: ms };
+  return { trigger, effect: { kind: kind as 'lose' | 'delay' | 'crash' }, durationMs: ms };
+}
+
+function decodeClusterFault(stored: StoredClusterFault): PlannedFault {
+  const { cue, awaitsSuccess = false, afterMs, forMs, effect } = stored;
+  return {
+    trigger:
+      cue === null
+        ? { kind: 'time', afterMs }
+        : { kind: 'message', type: cue, awaitsSuccess, afterMs },
+    effect: effect ?? { kind: 'idle' },
+    durationMs: forMs,
+  };
+}

@@ -1,0 +1,243 @@
+// The sentence for each step of a simulated run. Its subject, a program or a node, is printed before it.
+
+import { assertNever } from '../../core/model/assert.ts';
+import type { Operation, Request, Result } from '../../core/model/operation.ts';
+import type { RaftView } from '../../core/raft/contract.ts';
+import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
+import { describeEffect, describeFault, offsetOf, timeOf } from '../../database/faults/fault.ts';
+import { exactDuration } from '../../foundation/home/settings.ts';
+import { showOperation } from '../../verification/checkers/report.ts';
+import type { MessageCause } from '../../verification/faults/nemesis.ts';
+import type { CallFault, ClusterEffect } from '../../verification/faults/planned-fault.ts';
+import type { EndReason } from '../cluster/observers/observers.ts';
+import { textOf } from '../cluster/plans/generate-operations.ts';
+import type { Call, CallResult, ClusterEvent, FaultSite, ProgramEvent, Value } from './steps.ts';
+
+/** `trace`: replay files contain a hash of these lines, so their wording must never change. */
+type Purpose = 'reader' | 'trace';
+
+export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'reader'): string {
+  switch (event.kind) {
+    case 'fault-start':
+      return `${describeEffect(event.effect)}${event.cause ? `, ${formatCause(event.cause)}` : ''}`;
+    case 'fault-end':
+      return formatFaultEnd(event.effect);
+    case 'program-fault':
+      return formatProgramFault(event.fault, formatSite(event.site), purpose);
+    case 'crash':
+      return event.isUnhandledError ? 'crashes, because nothing catches that error' : 'crashes';
+    case 'restart':
+      return 'starts again';
+    case 'return':
+      return 'returns';
+    case 'heal':
+      return 'all faults end';
+    case 'advance':
+      return `the time jumps by ${exactDuration(event.byMs)}`;
+    case 'log':
+      return `logs: ${event.line}`;
+    case 'call':
+      return formatCall(event.call, event.result);
+    case 'pending-call':
+      return `still waits for \`${formatCall(event.call)}\``;
+    case 'failure':
+      // Messages of assertions differ between versions of Node.js.
+      return purpose === 'trace' ? 'fails' : event.message;
+    case 'witness': {
+      const { key, outcome } = event.operation;
+      const doubt = outcome === 'unknown' ? ', outcome unknown' : '';
+      return `${key === null ? '' : `key ${key}: `}${showOperation(event.operation)}${doubt}`;
+    }
+    default:
+      return assertNever(event);
+  }
+}
+
+function formatCause({ node, type, agoMs }: MessageCause): string {
+  return `${agoMs === 0 ? `as ${node} begins` : `${agoMs} ms after ${node} began`} to send ${type}`;
+}
+
+function formatFaultEnd(effect: ClusterEffect): string {
+  if (effect.kind === 'kill') return `start ${effect.node}`;
+  return effect.kind === 'pause' ? `resume ${effect.node}` : `end of ${describeEffect(effect)}`;
+}
+
+function formatSite(site: FaultSite): string {
+  return 'call' in site
+    ? `\`${formatCall(site.call)}\``
+    : `its timer of ${timeOf(site.timerMs)} fires`;
+}
+
+function formatProgramFault(fault: CallFault, site: string, purpose: Purpose): string {
+  const { trigger, effect, durationMs } = fault;
+  const response = purpose === 'trace' ? 'the answer of' : 'the response to';
+  const frame = `${trigger.when === 'after' ? response : 'the request'} ${site}`;
+  const moment = `${trigger.when} ${site}`;
+  switch (effect.kind) {
+    case 'lose':
+      return `${frame} is lost`;
+    case 'delay':
+      return `${frame} is delayed by ${timeOf(durationMs)}`;
+    case 'skew-program':
+      return `its clock jumps by ${offsetOf(effect.offsetMs)} ${moment}`;
+    case 'pause-program':
+      return `is paused for ${timeOf(durationMs)} ${moment}`;
+    default:
+      return `crashes ${moment}`;
+  }
+}
+
+function formatCall(call: Call, result?: CallResult): string {
+  return `${call.method} ${formatArguments(call)}${result ? ` → ${formatCallResult(result)}` : ''}`;
+}
+
+function formatArguments(call: Call): string {
+  switch (call.method) {
+    case 'get':
+    case 'del':
+      return `${call.key}${formatOptions(call.options)}`;
+    case 'put':
+      return `${call.key} ${formatValue(call.value)}${formatOptions(call.options)}`;
+    case 'incr':
+      return `${call.key}${call.delta === 1 ? '' : ` by ${call.delta}`}${formatOptions(call.options)}`;
+    case 'batch':
+      return `[${call.operations.map(formatBatchOperation).join(', ')}]`;
+    case 'transaction':
+      return `[${call.calls.map((inner) => formatCall(inner.call, inner.result)).join(', ')}]`;
+    case 'scan':
+    case 'watch':
+      return `${call.key}${call.isPrefix ? '*' : ''}`;
+    default:
+      return call.name;
+  }
+}
+
+function formatBatchOperation(operation: BatchOperation): string {
+  if ('put' in operation) return `put ${operation.put} ${formatValue(operation.value)}`;
+  return Object.entries(operation).flat().join(' ');
+}
+
+function formatOptions({ ifVersion, fence, ttlMs, consistency }: PutOptions = {}): string {
+  const parts = [
+    ifVersion !== undefined && (ifVersion === 0 ? ' if new' : ` if version ${ifVersion}`),
+    fence && ` with token ${fence.token}`,
+    ttlMs && ` for ${ttlMs} ms`,
+    consistency && ` at ${consistency}`,
+  ];
+  return parts.filter(Boolean).join('');
+}
+
+function formatCallResult(result: CallResult): string {
+  switch (result.kind) {
+    case 'value':
+      return `${result.key === undefined ? '' : `${result.key} `}${formatValue(result.value)}`;
+    case 'number':
+      return String(result.value);
+    case 'token':
+      return `token ${result.value}`;
+    case 'error':
+      return result.code ?? 'throws';
+    default:
+      return result.kind;
+  }
+}
+
+function formatValue(value: Value): string {
+  if (value instanceof Uint8Array) return `0x${Buffer.from(value).toString('hex')}`;
+  return value === null ? 'nothing' : `"${value}"`;
+}
+
+export function formatClusterEvent(event: ClusterEvent): string {
+  switch (event.kind) {
+    case 'scheduled-fault':
+      return `${event.phase === 'start' ? 'fault' : 'over'}: ${describeFault(event.fault)}`;
+    case 'recovery':
+      return 'the faults end: links work again, and all nodes that can start are started';
+    case 'node-start':
+      return event.entries === null
+        ? 'starts for the first time'
+        : `starts again, with ${event.entries} entries`;
+    case 'node-end':
+      return endings[event.reason];
+    case 'start-refused':
+      return `refuses to start: ${event.refusal}`;
+    case 'response':
+      return `answers ${formatRequest(event.request)}: ${formatResult(event.result)}`;
+    case 'replica-created':
+      return `creates a replica of group ${event.group}`;
+    case 'replica-dropped':
+      return `drops its replica of group ${event.group}`;
+    case 'elected':
+    case 'stepped-down':
+    case 'campaign':
+      return `${roleChanges[event.kind]} group ${event.group}, term ${event.term}`;
+    case 'snapshot-installed':
+      return `installs a snapshot of group ${event.group} up to ${event.index}`;
+    case 'reconfigured':
+      return `changes the members of group ${event.group} to ${formatMembers(event.view)}`;
+    case 'log-truncated':
+      return `drops entries ${event.from}–${event.to} of group ${event.group}`;
+    default:
+      return assertNever(event);
+  }
+}
+
+const roleChanges = {
+  elected: 'leads',
+  'stepped-down': 'no longer leads',
+  campaign: 'asks for votes in',
+};
+
+const endings: Readonly<Record<EndReason, string>> = {
+  kill: 'dies',
+  stop: 'stops',
+  fatal: 'stops because its disk failed',
+  removed: 'stops because it was removed from the cluster',
+};
+
+function formatMembers({ configuration, configurationIndex }: RaftView): string {
+  const { voters, votersOutgoing, learners } = configuration;
+  const outgoing = votersOutgoing.length > 0 ? ` (with ${votersOutgoing.join(' ')})` : '';
+  const learning = learners.length > 0 ? `, learners ${learners.join(' ')}` : '';
+  return `${voters.join(' ')}${outgoing}${learning} (${configurationIndex})`;
+}
+
+function formatRequest({ operation, consistency, session }: Request): string {
+  const writer = session === null ? '' : ` of ${session.clientId}/${session.seq}`;
+  return `${formatOperation(operation)} at ${consistency}${writer}`;
+}
+
+function formatOperation(operation: Operation): string {
+  switch (operation.kind) {
+    case 'put': {
+      const { key, value, ifVersion } = operation;
+      const condition = ifVersion === null ? '' : ` if version ${ifVersion}`;
+      return `put ${key} ${textOf(value)}${condition}`;
+    }
+    case 'increment':
+      return `increment ${operation.key} by ${operation.delta}`;
+    case 'scan':
+      return `scan ${operation.prefix}*`;
+    case 'join':
+      return `join ${operation.member.node} ${operation.member.storageId}`;
+    case 'leave':
+      return `leave ${operation.node}, ${operation.how}${operation.force ? ', forced' : ''}`;
+    default:
+      return 'key' in operation ? `${operation.kind} ${operation.key}` : operation.kind;
+  }
+}
+
+function formatResult(result: Result): string {
+  switch (result.kind) {
+    case 'written':
+      return `written at ${result.version.index}${result.number === null ? '' : ` → ${result.number}`}`;
+    case 'read':
+      return result.value === null ? 'absent' : `${textOf(result.value)}`;
+    case 'scanned':
+      return `${result.entries.length} keys`;
+    case 'refused':
+      return `refused, ${result.refusal.reason}, effect ${result.refusal.effect}`;
+    default:
+      return result.kind;
+  }
+}

@@ -1,0 +1,114 @@
+// What happens in a simulated run, as data. Only format-step.ts turns it into sentences.
+
+import type { Request, Result } from '../../core/model/operation.ts';
+import type { RaftView } from '../../core/raft/contract.ts';
+import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
+import type { Fault } from '../../database/faults/fault.ts';
+import type { ErrorCode } from '../../foundation/errors.ts';
+import type { Operation } from '../../verification/checkers/history/history.ts';
+import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
+import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import type { EndReason, MachineView } from '../cluster/observers/observers.ts';
+
+/** A step of a run of a user's program. */
+export interface Step {
+  /** Milliseconds since the program began. */
+  readonly t: number;
+  /** A program or a node; empty for the network and the run itself. */
+  readonly who: string;
+  readonly event: ProgramEvent;
+  /** In the source of the program, or in the history. */
+  readonly location?: string | null;
+}
+
+export type ProgramEvent =
+  | NemesisEvent
+  | { readonly kind: 'program-fault'; readonly fault: CallFault; readonly site: FaultSite }
+  | { readonly kind: 'crash'; readonly isUnhandledError: boolean }
+  | { readonly kind: 'restart' | 'return' | 'heal' }
+  | { readonly kind: 'advance'; readonly byMs: number }
+  | { readonly kind: 'log'; readonly line: string }
+  | { readonly kind: 'call'; readonly call: Call; readonly result: CallResult }
+  | { readonly kind: 'pending-call'; readonly call: Call }
+  | { readonly kind: 'failure'; readonly message: string }
+  /** One of the operations that prove a violation. */
+  | { readonly kind: 'witness'; readonly operation: Operation };
+
+export type FaultSite = { readonly call: Call } | { readonly timerMs: number };
+
+export type Value = string | Uint8Array | null;
+
+/** A call of the client library. */
+export type Call =
+  | { readonly method: 'get' | 'del'; readonly key: string; readonly options?: PutOptions }
+  | {
+      readonly method: 'put';
+      readonly key: string;
+      readonly value: Value;
+      readonly options?: PutOptions;
+    }
+  | {
+      readonly method: 'incr';
+      readonly key: string;
+      readonly delta: number;
+      readonly options?: PutOptions;
+    }
+  | { readonly method: 'batch'; readonly operations: readonly BatchOperation[] }
+  | { readonly method: 'transaction'; readonly calls: readonly InnerCall[] }
+  | { readonly method: 'lock' | 'elect' | 'release' | 'observe'; readonly name: string }
+  | { readonly method: 'scan' | 'watch'; readonly key: string; readonly isPrefix: boolean };
+
+/** In a transaction, only reads have a result. */
+export interface InnerCall {
+  readonly call: Call;
+  readonly result?: CallResult;
+}
+
+export type CallResult =
+  | { readonly kind: 'ok' | 'end' }
+  | { readonly kind: 'value'; readonly value: Value; readonly key?: string }
+  | { readonly kind: 'number' | 'token'; readonly value: number }
+  /** null: the error is not one of dsys. */
+  | { readonly kind: 'error'; readonly code: ErrorCode | null };
+
+/** What the simulator of `dsys sim` has seen of its cluster. */
+export type ClusterEvent =
+  | { readonly kind: 'scheduled-fault'; readonly fault: Fault; readonly phase: 'start' | 'end' }
+  | { readonly kind: 'recovery' }
+  /** `entries`: in its recovered logs; null at its first start. */
+  | { readonly kind: 'node-start'; readonly entries: number | null }
+  | { readonly kind: 'node-end'; readonly reason: EndReason }
+  | { readonly kind: 'start-refused'; readonly refusal: MachineView['refusal'] }
+  | { readonly kind: 'response'; readonly request: Request; readonly result: Result }
+  | (ReplicaEvent & { readonly group: number });
+
+export type ReplicaEvent =
+  | { readonly kind: 'replica-created' | 'replica-dropped' }
+  | { readonly kind: 'elected' | 'stepped-down' | 'campaign'; readonly term: number }
+  | { readonly kind: 'snapshot-installed'; readonly index: number }
+  | { readonly kind: 'reconfigured'; readonly view: RaftView }
+  | { readonly kind: 'log-truncated'; readonly from: number; readonly to: number };
+
+/** Decides how a step is marked, and how likely it is to be shown. */
+export type Role = 'fault' | 'failure' | 'write' | 'read' | 'log';
+
+const reads: readonly Call['method'][] = ['get', 'scan', 'watch', 'observe'];
+
+export function roleOf(event: ProgramEvent): Role {
+  switch (event.kind) {
+    case 'fault-start':
+    case 'fault-end':
+    case 'program-fault':
+    case 'crash':
+      return 'fault';
+    case 'failure':
+    case 'witness':
+      return 'failure';
+    case 'log':
+      return 'log';
+    case 'call':
+      return reads.includes(event.call.method) ? 'read' : 'write';
+    default:
+      return 'write';
+  }
+}

@@ -1,0 +1,136 @@
+// `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
+
+import { writeGivenFile } from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { TimelineObserver } from '../../../simulation/cluster/observers/timeline.ts';
+import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
+import type { ExpectedFailure } from '../../../simulation/cluster/plans/plan-file.ts';
+import { isAlike } from '../../../simulation/cluster/plans/shrink-plan.ts';
+import { summaryOf } from '../../../simulation/cluster/run-totals.ts';
+import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
+import { readReplayFile } from '../../../simulation/search/replay-file.ts';
+import type { Scenario } from '../../../verification/scenarios/scenario.ts';
+import { failureLines, planLines, timeLine } from '../../terminal/simulation-view.ts';
+import { paletteFor } from '../../terminal/text.ts';
+import type { Output, Shown } from '../output.ts';
+import { type PageFlags, withPage } from '../viewer.ts';
+import { type ExplainedRun, runWithEventLog } from './explain.ts';
+import { replayProgram, shownProgramReplay } from './program.ts';
+import { runPlan } from './run.ts';
+import { replayScenario } from './script.ts';
+
+interface ReplayOptions {
+  /** Replaces the command in the file of a program. */
+  readonly command: readonly string[];
+  /** For a debugger; null: none. */
+  readonly port: number | null;
+  readonly flags: PageFlags & { readonly trace: string | undefined };
+}
+
+export async function replay(
+  file: string,
+  { command, port, flags }: ReplayOptions,
+  output: Output,
+): Promise<Shown> {
+  const saved = await readReplayFile(file);
+  if (saved.kind === 'program') {
+    const run = await replayProgram(saved, command, port);
+    if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
+    return withPage(shownProgramReplay(file, saved, run), () => run.events, flags, output);
+  }
+  const message = `${file} takes no command`;
+  if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });
+  if (saved.kind === 'scenario') refuseViews(file, saved.scenario, flags);
+  if (port !== null) awaitDebugger(port);
+  if (saved.kind === 'scenario') return replayScenario(file, saved.scenario, output);
+  const { plan, failure: before, story: about } = saved;
+  const startedAt = performance.now();
+  const run = await runWithEventLog(plan, { trace: flags.trace ?? null });
+  const elapsedMs = performance.now() - startedAt;
+  const shown = shownReplay({ file, about, before, plan, run, elapsedMs });
+  return withPage(shown, () => eventsOf(plan), flags, output);
+}
+
+function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['flags']): void {
+  if (!flags.ui && flags.html === undefined && flags.trace === undefined) return;
+  const watch = dsys`sim --ui --seed ${replay?.seed ?? 1} --scenario ${file}`;
+  throw new DsysError({
+    code: 'usage',
+    message: '--ui, --html and --trace do not work with the replay of a scenario',
+    hint: advice`watch it on nodes without a deliberate bug: ${watch}`,
+  });
+}
+
+async function eventsOf(plan: Plan): Promise<TimelineObserver['events']> {
+  const timeline = new TimelineObserver(plan);
+  await runPlan(plan, { observers: [timeline] });
+  return timeline.events;
+}
+
+interface ReplayResult {
+  readonly file: string;
+  /** Description in the file. */
+  readonly about: string;
+  /** The failure at the time when the file was written. */
+  readonly before: ExpectedFailure | null;
+  readonly plan: Plan;
+  readonly run: ExplainedRun;
+  readonly elapsedMs: number;
+}
+
+type Verdict = 'passes' | 'fails' | 'fails-as-before' | 'fails-otherwise';
+
+function shownReplay(result: ReplayResult): Shown {
+  const { file, plan, before, run } = result;
+  const { ticks, traceHash, failure, story } = run;
+  const verdict = verdictOf(result);
+  return {
+    json: {
+      file,
+      seed: plan.seed,
+      verdict,
+      failure: failure && { seed: plan.seed, ...failure, story },
+      before,
+      ticks,
+      traceHash,
+    },
+    text: () => textOf(result, verdict),
+    names: [verdict],
+    exitCode: failure === null ? 0 : 1,
+  };
+}
+
+function verdictOf({ before, run: { failure } }: ReplayResult): Verdict {
+  if (failure === null) return 'passes';
+  if (before === null) return 'fails';
+  return isAlike(before, failure) ? 'fails-as-before' : 'fails-otherwise';
+}
+
+function textOf(result: ReplayResult, verdict: Verdict): readonly string[] {
+  const { plan, run, elapsedMs, about } = result;
+  const { failure, story, ticks, simulatedMs, traceHash } = run;
+  const palette = paletteFor(process.stdout);
+  const facts = { seed: plan.seed, story, shrunk: null, commands: [] };
+  return [
+    ...planLines(summaryOf(plan), palette),
+    ...(about === '' ? [] : [`${palette.bold('ABOUT')} ${about}`]),
+    '',
+    ...(failure === null ? [] : [...failureLines({ ...failure, ...facts }, palette), '']),
+    verdictLine(result, verdict),
+    timeLine({ ticks, simulatedMs, elapsedMs }),
+    `trace ${traceHash}`,
+  ];
+}
+
+function verdictLine({ before, file }: ReplayResult, verdict: Verdict): string {
+  const { bold, green, red } = paletteFor(process.stdout);
+  const then =
+    before === null ? '' : `; it previously failed with ${before.kind}, ${before.invariant}`;
+  const words = {
+    passes: `${bold(green('PASSED'))}  ${file} passes${then}`,
+    fails: `${bold(red('FAILED'))}  ${file} fails`,
+    'fails-as-before': `${bold(red('FAILED'))}  ${file} still fails in the same way`,
+    'fails-otherwise': `${bold(red('FAILED'))}  ${file} fails differently${then}`,
+  };
+  return words[verdict];
+}

@@ -1,0 +1,168 @@
+// Plays planned faults: waits for the trigger of each, injects its effect, and ends it after its duration.
+// Faults may overlap. The run reports what can trigger one: calls, new types of messages, and successes.
+
+import type { SystemUnderTest } from '../system-under-test.ts';
+import { countFaults, type FaultCounts, injectFault } from './inject-fault.ts';
+import {
+  type CallFault,
+  type ClusterEffect,
+  isClusterEffect,
+  isProcessEffect,
+  type MessageTrigger,
+  type PlannedFault,
+} from './planned-fault.ts';
+
+export type NemesisEvent =
+  | { readonly kind: 'fault-start'; readonly effect: ClusterEffect; readonly cause?: MessageCause }
+  | { readonly kind: 'fault-end'; readonly effect: ClusterEffect };
+
+/** `node` began to send messages of this type `agoMs` before the fault. */
+export interface MessageCause {
+  readonly node: string;
+  readonly type: string;
+  readonly agoMs: number;
+}
+
+interface Clock {
+  readonly nowMs: number;
+  after(ms: number, callback: () => void): unknown;
+}
+
+type MessageFault = PlannedFault & { readonly trigger: MessageTrigger };
+
+export class Nemesis {
+  readonly #system: SystemUnderTest;
+  readonly #clock: Clock;
+  readonly #onEvent: (event: NemesisEvent) => void;
+  readonly #started: ClusterEffect[] = [];
+  /** Nodes that are killed, paused or starting. Further faults of these kinds skip them. */
+  readonly #down = new Set<string>();
+  /** For each active fault: what ends it, and the promise of its end. */
+  readonly #active = new Map<() => void, Promise<void>>();
+  #atCalls: readonly CallFault[] = [];
+  #atMessages: MessageFault[] = [];
+  #onSuccess: (() => void) | null = null;
+  #endMessageFault = (): void => undefined;
+  #idleUntilMs = 0;
+  #isDisarmed = false;
+
+  constructor(system: SystemUnderTest, clock: Clock, onEvent: (event: NemesisEvent) => void) {
+    this.#system = system;
+    this.#clock = clock;
+    this.#onEvent = onEvent;
+  }
+
+  get counts(): FaultCounts {
+    return countFaults(this.#system, this.#started);
+  }
+
+  /** How long clients must still wait before their next request. */
+  get idleMs(): number {
+    return Math.max(0, this.#idleUntilMs - this.#clock.nowMs);
+  }
+
+  get isDisarmed(): boolean {
+    return this.#isDisarmed;
+  }
+
+  /** Time triggers count from now. */
+  arm(faults: readonly PlannedFault[]): void {
+    this.#atCalls = faults.filter((fault): fault is CallFault => fault.trigger.kind === 'call');
+    this.#atMessages = faults.filter(
+      (fault): fault is MessageFault => fault.trigger.kind === 'message',
+    );
+    for (const fault of faults)
+      if (fault.trigger.kind === 'time')
+        this.#clock.after(fault.trigger.afterMs, () => this.#fire(fault));
+  }
+
+  /** No trigger fires after this. */
+  disarm(): void {
+    this.#isDisarmed = true;
+  }
+
+  /** Ends all active faults. */
+  async heal(): Promise<void> {
+    this.disarm();
+    for (const end of this.#active.keys()) end();
+    await Promise.all(this.#active.values());
+  }
+
+  /** The faults of this call. The program starts them, because only it knows when the call is sent. */
+  faultsAt(point: string, occurrence: number): readonly CallFault[] {
+    return this.#atCalls.filter(
+      ({ trigger }) => trigger.point === point && trigger.occurrence === occurrence,
+    );
+  }
+
+  /** The node sends a type of message that it has not sent for a while. */
+  onNewMessageType(node: string, type: string): void {
+    const [fault] = this.#atMessages;
+    if (fault?.trigger.type !== type) return;
+    this.#atMessages.shift();
+    const sinceMs = this.#clock.nowMs;
+    const fire = (): void => this.#fireAtSender(fault, node, sinceMs);
+    if (fault.trigger.awaitsSuccess) this.#onSuccess = fire;
+    else fire();
+  }
+
+  /** A request of a client has succeeded. */
+  onSuccess(): void {
+    this.#onSuccess?.();
+  }
+
+  /** Starts a fault now. Returns what ends it early. */
+  start(effect: ClusterEffect, durationMs: number, cause?: MessageCause): () => void {
+    let end = (): void => undefined;
+    if (isProcessEffect(effect) && this.#down.has(effect.node)) return end;
+    const over = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#clock.after(durationMs, end);
+    this.#started.push(effect);
+    this.#onEvent({ kind: 'fault-start', effect, ...(cause && { cause }) });
+    this.#active.set(
+      end,
+      this.#hold(effect, over).finally(() => this.#active.delete(end)),
+    );
+    return end;
+  }
+
+  #fire({ effect, durationMs }: PlannedFault): void {
+    if (effect.kind === 'idle') this.#idleUntilMs = this.#clock.nowMs + durationMs;
+    else if (isClusterEffect(effect) && !this.#isDisarmed) this.start(effect, durationMs);
+  }
+
+  #fireAtSender(
+    { trigger, effect, durationMs }: MessageFault,
+    node: string,
+    sinceMs: number,
+  ): void {
+    this.#onSuccess = null;
+    // Two events, so that the previous fault has ended when this one starts.
+    this.#clock.after(trigger.afterMs, () => this.#endMessageFault());
+    this.#clock.after(trigger.afterMs, () => {
+      if (this.#isDisarmed || !isClusterEffect(effect)) return;
+      const aimed = withNodesSwapped(effect, this.#system.nodes[0] ?? '', node);
+      const cause = { node, type: trigger.type, agoMs: this.#clock.nowMs - sinceMs };
+      this.#endMessageFault = this.start(aimed, durationMs, cause);
+    });
+  }
+
+  async #hold(effect: ClusterEffect, over: Promise<void>): Promise<void> {
+    if (isProcessEffect(effect)) this.#down.add(effect.node);
+    const end = await injectFault(this.#system, effect);
+    if (effect.kind !== 'restart') {
+      await over;
+      this.#onEvent({ kind: 'fault-end', effect });
+      await end();
+    }
+    if (isProcessEffect(effect)) this.#down.delete(effect.node);
+  }
+}
+
+function withNodesSwapped(effect: ClusterEffect, one: string, other: string): ClusterEffect {
+  const swapped = (_: string, value: unknown) =>
+    value === one ? other : value === other ? one : value;
+  return JSON.parse(JSON.stringify(effect), swapped);
+}

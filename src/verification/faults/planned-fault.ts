@@ -1,0 +1,82 @@
+// A fault as a search plans it: when it starts, what it does, and how long it lasts. The generators of
+// `simulate` and `dsys test --simulate` produce these, and nemesis.ts plays them.
+
+import type { Effect, LiveEffect } from '../../database/faults/fault.ts';
+
+export interface PlannedFault {
+  readonly trigger: Trigger;
+  readonly effect: ClusterEffect | ProgramEffect | IdleClients;
+  readonly durationMs: number;
+}
+
+export type Trigger = TimeTrigger | MessageTrigger | CallTrigger;
+
+export interface TimeTrigger {
+  readonly kind: 'time';
+  /** Since the workload began. */
+  readonly afterMs: number;
+}
+
+/**
+ * Fires when a node begins to send a type of message, which often means that it has taken up a role. That
+ * node replaces the first node in the effect. Such faults fire in the order of the plan, and each one ends
+ * the one before.
+ */
+export interface MessageTrigger {
+  readonly kind: 'message';
+  readonly type: string;
+  /** True: it then also waits until a request of a client succeeds. */
+  readonly awaitsSuccess: boolean;
+  readonly afterMs: number;
+}
+
+/** Fires at a call that a program makes, or at one of its timers. */
+export interface CallTrigger {
+  readonly kind: 'call';
+  /** The name of the injection point. */
+  readonly point: string;
+  /** The first, second, … time that the program reaches it. */
+  readonly occurrence: number;
+  /** Before or after the call takes effect. */
+  readonly when: 'before' | 'after';
+}
+
+export type CallFault = PlannedFault & { readonly trigger: CallTrigger };
+
+/** Hits nodes or the links between them. */
+export type ClusterEffect = LiveEffect | ProcessEffect;
+export type ProcessEffect = Extract<Effect, { kind: 'kill' | 'pause' | 'restart' }>;
+
+/** Hits the program that has reached the trigger. `lose` hits the request, or `after` it the response. */
+export type ProgramEffect =
+  | { readonly kind: 'lose' | 'delay' | 'crash' }
+  /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
+  | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
+  | { readonly kind: 'skew-program'; readonly offsetMs: number };
+
+/** The clients send nothing, so that all nodes catch up. */
+export interface IdleClients {
+  readonly kind: 'idle';
+}
+
+type AnyEffect = PlannedFault['effect'];
+
+const programKinds: readonly AnyEffect['kind'][] = [
+  'lose',
+  'delay',
+  'crash',
+  'pause-program',
+  'skew-program',
+];
+
+function isProgramEffect(effect: AnyEffect): effect is ProgramEffect {
+  return programKinds.includes(effect.kind);
+}
+
+export function isProcessEffect(effect: AnyEffect): effect is ProcessEffect {
+  return effect.kind === 'kill' || effect.kind === 'pause' || effect.kind === 'restart';
+}
+
+export function isClusterEffect(effect: AnyEffect): effect is ClusterEffect {
+  return effect.kind !== 'idle' && !isProgramEffect(effect);
+}

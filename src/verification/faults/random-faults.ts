@@ -1,0 +1,178 @@
+// The faults of a workload: one after the other, at random, until the workload is over. Unlike a plan, each
+// is chosen when it starts, because half of them aim at the leader of that moment.
+
+import { quorumOf } from '../../core/model/configuration.ts';
+import { type NodeId, nodeId, tick } from '../../core/model/ids.ts';
+import { pick, type Random, shuffled } from '../../core/model/random.ts';
+import { effectOf } from '../../database/faults/fault.ts';
+import { didYouMean } from '../../foundation/did-you-mean.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { faultName } from '../checkers/evidence.ts';
+import { leaderOf, type SystemUnderTest } from '../system-under-test.ts';
+import { type BasicFaultKind, generateFault } from './generate-faults.ts';
+import {
+  countFaults,
+  type EndFault,
+  type FaultCounts,
+  type InjectedEffect,
+  injectFault,
+} from './inject-fault.ts';
+import type { ClusterEffect } from './planned-fault.ts';
+
+/** The faults that a workload can have, on every system under test. */
+export const randomFaultKinds = [
+  'kill',
+  'power-cut',
+  'pause',
+  'restart',
+  'partition',
+  'isolate',
+  'slow',
+  'flaky',
+  'dup',
+  'reorder',
+  'skew',
+  'disk-slow',
+  'disk-full',
+  'clients',
+] as const satisfies readonly BasicFaultKind[];
+export type RandomFaultKind = (typeof randomFaultKinds)[number];
+
+/** `text`: the value of --faults. */
+export function parseFaultKinds(text: string | undefined): readonly RandomFaultKind[] {
+  if (text === undefined) return [];
+  if (text === 'all') return randomFaultKinds;
+  return text.split(',').map((word) => {
+    const kind = randomFaultKinds.find(
+      (each) => each === word.trim().replace(/^split$/, 'partition'),
+    );
+    if (kind !== undefined) return kind;
+    const names = randomFaultKinds.map(faultName);
+    const similar = didYouMean(word, names);
+    throw new DsysError({
+      code: 'usage',
+      message: `unknown fault ${JSON.stringify(word)}`,
+      hint: similar === null ? `use all, or ${names.join(', ')}` : `did you mean ${similar}?`,
+    });
+  });
+}
+
+/** They occur together with others, because some bugs need both. */
+const noises: readonly RandomFaultKind[] = ['slow', 'flaky', 'dup', 'reorder'];
+
+const lastsMs = [500, 3000] as const;
+/** If nobody ends a fault, it ends by itself. */
+const lastsMsMax = 2 * lastsMs[1];
+const restMs = [200, 1500] as const;
+/** Before a power cut, most of the disks are busy, so that they have something to lose. */
+const busyMs = 200;
+
+/** Resolves when `isOver` is true and the last fault has ended. */
+export async function injectRandomFaults(options: {
+  readonly system: SystemUnderTest;
+  readonly random: Random;
+  readonly kinds: readonly RandomFaultKind[];
+  /** Set for faults as in Jepsen: they last, and pause, this long on average, and splits have its shapes. */
+  readonly intervalMs?: number | undefined;
+  readonly isOver: () => boolean;
+}): Promise<FaultCounts> {
+  const { system, random, kinds, intervalMs, isOver } = options;
+  const lengthMs = ([min, max]: readonly [number, number]): number =>
+    intervalMs === undefined
+      ? random.between(min, max)
+      : random.between(0, Math.ceil(2 * intervalMs));
+  const injected: InjectedEffect[] = [];
+  while (!isOver() && kinds.length > 0) {
+    const kind = pick(random, kinds);
+    const noise = noises.filter((each) => each !== kind && kinds.includes(each));
+    const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
+    const started: StartedFault[] = [];
+    for (const each of companion === undefined ? [kind] : [companion, kind]) {
+      const isSymmetric = each === 'partition' && intervalMs !== undefined;
+      started.push(
+        await (isSymmetric ? beginSymmetricSplit(system, random) : begin(system, random, each)),
+      );
+    }
+    injected.push(...started.map(({ effect }) => effect));
+    await sleepUntil(system, lengthMs(lastsMs), isOver);
+    for (const { end } of started) await end();
+    await sleepUntil(system, lengthMs(restMs), isOver);
+  }
+  return countFaults(system, injected);
+}
+
+interface StartedFault {
+  readonly end: EndFault;
+  readonly effect: InjectedEffect;
+}
+
+async function begin(
+  system: SystemUnderTest,
+  random: Random,
+  kind: RandomFaultKind,
+): Promise<StartedFault> {
+  const victims = await generateVictims(system, random);
+  const members = system.nodes.map(nodeId);
+  const fault = generateFault(random, { kind, at: tick(0), members, victims });
+  if (fault.kind === 'power-cut') {
+    const busy = members.filter((node) => node !== fault.node);
+    return { end: await cutPower(system, busy), effect: { kind: 'power-cut' } };
+  }
+  const effect = effectOf(fault) as ClusterEffect;
+  return { end: await injectFault(system, effect, lastsMsMax), effect };
+}
+
+/**
+ * Cuts off one node, less than a third, or half of them; or arranges them in a ring, in which each reaches
+ * a different majority.
+ */
+async function beginSymmetricSplit(system: SystemUnderTest, random: Random): Promise<StartedFault> {
+  const nodes = shuffled(random, system.nodes.map(nodeId));
+  const { length } = nodes;
+  const reach = Math.ceil(Math.floor(length / 2) / 2);
+  const ring = nodes.map((_, at) => [...nodes, ...nodes].slice(at, at + reach + 1));
+  const sizes = [1, Math.max(1, Math.floor((length - 1) / 3)), Math.max(1, Math.floor(length / 2))];
+  const halves = sizes.map((size) => [nodes.slice(0, size).sort(), nodes.slice(size).sort()]);
+  const groups = pick(random, length > 3 ? [...halves, ring] : halves).filter(
+    (each) => each.length > 0,
+  );
+  const effect = { kind: 'partition', groups, oneWay: false, breaks: false } as const;
+  return { end: await injectFault(system, effect), effect };
+}
+
+/** Of all nodes at once: only synced data survives. */
+async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promise<EndFault> {
+  const ends: (() => Promise<void>)[] = [];
+  for (const node of busy)
+    ends.push(await system.inject({ kind: 'disk-slow', node, delayMs: 50 }, lastsMsMax));
+  await system.sleep(busyMs);
+  await system.act('cut-power', 'all');
+  return async () => {
+    for (const end of ends) await end();
+    await system.act('start', 'all');
+  };
+}
+
+/** A minority. It often has the leader, whose faults matter most. */
+async function generateVictims(
+  system: SystemUnderTest,
+  random: Random,
+): Promise<readonly NodeId[]> {
+  const { nodes, consensus } = system;
+  const leader = random.chance(0.5) ? await leaderOf(system) : null;
+  const others = shuffled(
+    random,
+    nodes.filter((node) => node !== leader),
+  );
+  const minority = Math.max(1, nodes.length - quorumOf(consensus, nodes.length));
+  return [...(leader === null ? [] : [leader]), ...others].slice(0, minority).map(nodeId);
+}
+
+async function sleepUntil(
+  system: SystemUnderTest,
+  ms: number,
+  isOver: () => boolean,
+): Promise<void> {
+  const endMs = system.nowMs() + ms;
+  while (!isOver() && system.nowMs() < endMs) await system.sleep(20);
+}

@@ -1,0 +1,40 @@
+// Replay files that earlier releases wrote for the sample bugs still open, and repeat their failure.
+
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, expect, test } from 'vitest';
+import { decodePlan, encodePlan } from '../../src/simulation/search/stored-plan.ts';
+import { Lab } from './lab.ts';
+
+const inProject = (path: string) => new URL(`../../${path}`, import.meta.url).pathname;
+
+const lab = await Lab.open();
+afterAll(() => lab.close());
+await execa('tar', ['-xzf', inProject('test/released/replays.tar.gz'), '-C', lab.home]);
+
+const usersTest = join(lab.home, 'test.mjs');
+writeFileSync(
+  usersTest,
+  `import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+  import * as samples from '${inProject('templates/samples/mistakes.mjs')}';
+  await simulate(...samples[process.argv[2]](false));`,
+);
+
+const files = readdirSync(lab.home).filter((name) => /^\w{7}-.*\.json$/.test(name));
+
+test('all files were unpacked', () => expect(files).toHaveLength(8));
+
+test.each(files)('%s', async (name) => {
+  const path = join(lab.home, name);
+  const stored = JSON.parse(readFileSync(path, 'utf8'));
+  expect(encodePlan(decodePlan(stored.plan))).toEqual(stored.plan);
+  const program = stored.caller ? usersTest : inProject('templates/samples/textbook-raft.cjs');
+  const bug = name.slice(8, -5);
+  const { code, stdout } = await lab.run(['replay', path, '--json', '--', 'node', program, bug]);
+  expect(code).toBe(1);
+  const { verdict, traceHash } = JSON.parse(stdout);
+  expect(verdict).toBe('fails-as-before');
+  // The client and the workloads have changed since the oldest release, and with them the traces.
+  if (!name.startsWith('d06040a')) expect(traceHash).toBe(stored.traceHash);
+});
