@@ -5,7 +5,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { advanceTime } from '../src/lab/cluster/faults/advance.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Advance extends DsysCommand<typeof Advance> {
   static override summary = 'move cluster time forward, so that TTLs and locks expire';
@@ -24,7 +24,7 @@ export default class Advance extends DsysCommand<typeof Advance> {
   };
   static override examples = ['<%= config.bin %> advance 1h'];
 
-  async execute({ args, flags, output }: Input<typeof Advance>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Advance>): Promise<CommandResult> {
     const advanced = await advanceTime(await openCluster(flags.name), args.time, flags.timeout);
     const now = advanced.now.toISOString();
     if (!advanced.settled)

@@ -1,8 +1,8 @@
 // `dsys attach NAME URL`: adds an etcd cluster that runs elsewhere.
 
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { selectCluster } from '../src/ui/cli/selection.ts';
 
 const timeoutMs = 10_000;
@@ -19,7 +19,7 @@ export default class Attach extends DsysCommand<typeof Attach> {
   };
   static override examples = ['<%= config.bin %> attach prod etcd://10.0.0.5:2379'];
 
-  async execute({ args }: Input<typeof Attach>): Promise<Shown> {
+  async execute({ args }: Input<typeof Attach>): Promise<CommandResult> {
     const { attach } = await import('../src/lab/cluster/lifecycle/create.ts');
     const { paths, nodes } = await attach(args.name, args.url, { timeoutMs });
     const selection = await selectCluster(paths.name);
@@ -27,8 +27,8 @@ export default class Attach extends DsysCommand<typeof Attach> {
       json: { cluster: { name: paths.name, nodes: nodes.length }, nodes },
       text: () => [
         `attached ${paths.name}: ${nodes.join(' ')}`,
-        runnable('  try it    dsys status'),
-        runnable(`  copy      dsys copy lab ${paths.name}`),
+        formatAdvice('  try it    dsys status'),
+        formatAdvice(`  copy      dsys copy lab ${paths.name}`),
         ...selection,
       ],
       names: [paths.name],

@@ -8,7 +8,7 @@ import { withConnection } from '../src/lab/cluster/connection.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { Output, Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { benchLines, levelsChart, levelsLines } from '../src/ui/terminal/bench-view.ts';
 
 export default class Bench extends DsysCommand<typeof Bench> {
@@ -47,7 +47,7 @@ export default class Bench extends DsysCommand<typeof Bench> {
     '<%= config.bin %> bench --levels --svg levels.svg',
   ];
 
-  async execute({ flags, output }: Input<typeof Bench>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Bench>): Promise<CommandResult> {
     const seconds = (flags.duration ?? 10_000) / 1000;
     if (flags.levels) return benchLevels({ ...flags, seconds }, output);
     const { op, clients, consistency, keys, seed } = flags;
@@ -91,7 +91,7 @@ async function benchLevels(
     readonly svg: string | undefined;
   },
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const cluster = await openStore(flags.name);
   const { compareLevels } = await import('../src/lab/bench/consistency-levels.ts');
   const plan = { clients: Math.min(clientsMax, flags.clients), seconds: flags.seconds };

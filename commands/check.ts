@@ -8,7 +8,7 @@ import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts'
 import { invalidHistory, recordedTimeline, violationOf } from '../src/lab/runs/run-timeline.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { type Shown, verdictCodes } from '../src/ui/cli/output.ts';
+import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import { writePage } from '../src/ui/cli/viewer.ts';
 import { verdictText } from '../src/ui/terminal/text.ts';
 import { type CheckOptions, checkText } from '../src/verification/checkers/check.ts';
@@ -64,7 +64,7 @@ export default class Check extends DsysCommand<typeof Check> {
     '<%= config.bin %> check history.jsonl --html report.html',
   ];
 
-  async execute({ flags, args }: Input<typeof Check>): Promise<Shown> {
+  async execute({ flags, args }: Input<typeof Check>): Promise<CommandResult> {
     const startedAt = performance.now();
     const history = await findHistory(args.file ?? null, flags.name);
     const recorded = flags.model === undefined ? history : flags;
@@ -103,7 +103,7 @@ function shown(
     readonly html: string | undefined;
     readonly seconds: number;
   },
-): Shown {
+): CommandResult {
   const {
     html,
     history: { run, isOpen },

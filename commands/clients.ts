@@ -6,7 +6,7 @@ import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const ruleFlags = {
   key: Flags.string({ description: "lose: only for keys with this pattern, such as 'order:*'" }),
@@ -62,7 +62,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
     '<%= config.bin %> clients readonly redis',
   ];
 
-  async execute({ args, flags }: Input<typeof Clients>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Clients>): Promise<CommandResult> {
     const { checkClientFault, clientFaults, lossRule } = await import(
       '../src/lab/cluster/faults/client-faults.ts'
     );

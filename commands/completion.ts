@@ -4,7 +4,7 @@
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { complete } from '../src/ui/cli/completion.ts';
 import { candidateLines, scripts, shells } from '../src/ui/cli/completion-scripts.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Completion extends DsysCommand<typeof Completion> {
   static override summary = 'print a script for Tab completion in bash, zsh or fish';
@@ -30,7 +30,7 @@ export default class Completion extends DsysCommand<typeof Completion> {
     '<%= config.bin %> completion fish > ~/.config/fish/completions/dsys.fish',
   ];
 
-  async execute({ args, flags }: Input<typeof Completion>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Completion>): Promise<CommandResult> {
     const shell = shells.find((each) => each === args.shell) ?? 'bash';
     if (flags.line === undefined) {
       const script = scripts[shell];

@@ -5,7 +5,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
@@ -30,7 +30,7 @@ export default class Configure extends DsysCommand<typeof Configure> {
     '<%= config.bin %> configure --replication 5',
   ];
 
-  async execute({ flags, output }: Input<typeof Configure>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Configure>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { configureCluster } = await import('../src/lab/cluster/membership/configure.ts');
     const { replication, 'dead-node-timeout': deadNodeTimeoutMs, wait } = flags;

@@ -2,9 +2,9 @@
 
 import type { Conflict, ConflictingWrite } from '../src/database/client/api.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { jsonValue, operate } from '../src/ui/cli/data.ts';
+import { jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
@@ -20,10 +20,10 @@ export default class Conflicts extends DsysCommand<typeof Conflicts> {
   };
   static override examples = ['<%= config.bin %> conflicts', '<%= config.bin %> conflicts cart'];
 
-  async execute({ args, flags }: Input<typeof Conflicts>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Conflicts>): Promise<CommandResult> {
     const request = { name: flags.name, timeout: flags.timeout, via: undefined };
     const key = args.key === undefined ? {} : { key: args.key };
-    const { result } = await operate({ ...request, consistency: 'quorum' }, (db, options) =>
+    const { result } = await runOperation({ ...request, consistency: 'quorum' }, (db, options) =>
       db.conflicts({ ...options, ...key }),
     );
     return {

@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
@@ -24,7 +24,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
   static override completions = { from: 'clusters', to: 'clusters' } as const;
   static override examples = ['<%= config.bin %> copy lab prod --prefix user:'];
 
-  async execute({ args, flags }: Input<typeof Copy>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Copy>): Promise<CommandResult> {
     const { copyKeys } = await import('../src/lab/cluster/data/copy.ts');
     const [from, to] = [await openCluster(args.from), await openCluster(args.to)];
     const startedAt = performance.now();

@@ -5,7 +5,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { corruptionWarning, describeCorruption } from '../src/lab/cluster/faults/fault-effects.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Corrupt extends DsysCommand<typeof Corrupt> {
   static override summary = 'make a node send false messages (a Byzantine fault)';
@@ -24,7 +24,7 @@ export default class Corrupt extends DsysCommand<typeof Corrupt> {
     '<%= config.bin %> corrupt node2 --how equivocate --duration 10s',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Corrupt>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Corrupt>): Promise<CommandResult> {
     const shown = await runFault({
       flags,
       words: [[args.node].flat().join(',')],

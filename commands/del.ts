@@ -1,9 +1,9 @@
 // `dsys del KEY`: deletes a key; succeeds even if the key does not exist.
 
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { shownWrite } from '../src/ui/cli/data.ts';
+import { presentWrite } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Del extends DsysCommand<typeof Del> {
   static override summary = 'delete a key';
@@ -12,9 +12,9 @@ export default class Del extends DsysCommand<typeof Del> {
   static override flags = { ...dataFlags, ...ifVersionFlag, ...fenceFlag };
   static override examples = ['<%= config.bin %> del user:1001'];
 
-  async execute({ args, flags }: Input<typeof Del>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Del>): Promise<CommandResult> {
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
-    return shownWrite({ key: args.key, flags }, (db, options) =>
+    return presentWrite({ key: args.key, flags }, (db, options) =>
       db.del(args.key, { ...options, ...condition }),
     );
   }

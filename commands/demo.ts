@@ -1,12 +1,12 @@
 // `dsys demo`: runs a short demonstration on a temporary cluster.
 
 import { advice, dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { DemoStep } from '../src/lab/cluster/lifecycle/demo.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 30_000;
 
@@ -18,7 +18,7 @@ export default class Demo extends DsysCommand<typeof Demo> {
   };
   static override examples = ['<%= config.bin %> demo'];
 
-  async execute({ flags, output }: Input<typeof Demo>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Demo>): Promise<CommandResult> {
     const { runDemo } = await import('../src/lab/cluster/lifecycle/demo.ts');
     const steps: DemoStep[] = [];
     const report = (step: DemoStep): void => {
@@ -31,6 +31,6 @@ export default class Demo extends DsysCommand<typeof Demo> {
       advice`  learn how it works  ${dsys`learn`}`,
       advice`  start your own      ${dsys`up --nodes 3`}`,
     ];
-    return { json: { outcome: 'ok', steps }, text: () => next.map(runnable), names: [] };
+    return { json: { outcome: 'ok', steps }, text: () => next.map(formatAdvice), names: [] };
   }
 }

@@ -2,7 +2,7 @@
 
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Disk extends DsysCommand<typeof Disk> {
   static override summary = 'make the disk of a node slow or full';
@@ -23,7 +23,7 @@ export default class Disk extends DsysCommand<typeof Disk> {
     '<%= config.bin %> disk full node2',
   ];
 
-  async execute({ args, flags }: Input<typeof Disk>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Disk>): Promise<CommandResult> {
     const { words, delayMs } = withDelay([args.node].flat());
     return runFault({
       flags,

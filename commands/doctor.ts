@@ -1,10 +1,10 @@
 // `dsys doctor`: checks this machine and suggests fixes. Exit code 1 if a check fails.
 
 import { adviceText } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { CheckResult } from '../src/lab/cluster/status/doctor.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import type { Palette } from '../src/ui/terminal/text.ts';
 
 export default class Doctor extends DsysCommand<typeof Doctor> {
@@ -12,7 +12,7 @@ export default class Doctor extends DsysCommand<typeof Doctor> {
   static override group = 'more';
   static override examples = ['<%= config.bin %> doctor'];
 
-  async execute(_input: Input<typeof Doctor>): Promise<Shown> {
+  async execute(_input: Input<typeof Doctor>): Promise<CommandResult> {
     const { runDoctor } = await import('../src/lab/cluster/status/doctor.ts');
     const { paletteFor } = await import('../src/ui/terminal/text.ts');
     const checks = await runDoctor();
@@ -32,5 +32,5 @@ export default class Doctor extends DsysCommand<typeof Doctor> {
 function checkLine(check: CheckResult, { green, yellow, red }: Palette): string[] {
   const mark = { ok: green('✔'), warn: yellow('!'), fail: red('✖') }[check.verdict];
   const line = `${mark} ${check.name.padEnd(21)} ${check.found}`;
-  return check.fix === '' ? [line] : [line, `  → ${runnable(check.fix)}`];
+  return check.fix === '' ? [line] : [line, `  → ${formatAdvice(check.fix)}`];
 }

@@ -2,7 +2,7 @@
 
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 10_000;
 
@@ -19,7 +19,7 @@ export default class Down extends DsysCommand<typeof Down> {
   static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> down'];
 
-  async execute({ args, flags, output }: Input<typeof Down>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Down>): Promise<CommandResult> {
     const { openStoppable, stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
     const cluster = await openStoppable(flags.name);
     const { damage } = cluster;

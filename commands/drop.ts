@@ -4,7 +4,7 @@ import { messageKinds } from '../src/database/faults/fault.ts';
 import { linksOf } from '../src/lab/cluster/faults/target.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { expectLink, faultFlags, linkArgument, oneWayFlag, runFault } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Drop extends DsysCommand<typeof Drop> {
   static override summary = 'lose all messages of one kind between nodes';
@@ -19,7 +19,7 @@ export default class Drop extends DsysCommand<typeof Drop> {
   };
   static override examples = ['<%= config.bin %> drop --kind append node1 node3'];
 
-  async execute({ args, flags }: Input<typeof Drop>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Drop>): Promise<CommandResult> {
     const { kind: message } = flags;
     return runFault({
       flags,

@@ -5,9 +5,9 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { hold } from '../src/ui/cli/hold-lock.ts';
+import { holdLock } from '../src/ui/cli/hold-lock.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Elect extends DsysCommand<typeof Elect> {
@@ -32,10 +32,10 @@ export default class Elect extends DsysCommand<typeof Elect> {
   };
   static override examples = ['<%= config.bin %> elect scheduler --candidate "$(hostname)"'];
 
-  async execute({ args: { name }, flags, output }: Input<typeof Elect>): Promise<Shown> {
+  async execute({ args: { name }, flags, output }: Input<typeof Elect>): Promise<CommandResult> {
     const { candidate } = flags;
     if (candidate === undefined) return showWinners(name, flags.name, output);
-    return hold({ lock: name, candidate, command: [], flags, output });
+    return holdLock({ lock: name, candidate, command: [], flags, output });
   }
 }
 
@@ -43,7 +43,7 @@ async function showWinners(
   election: string,
   cluster: string | undefined,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const opened = await openCluster(cluster);
   await interruptible((signal) =>
     withConnection(opened, async (db) => {
@@ -54,5 +54,5 @@ async function showWinners(
       }
     }),
   );
-  return nothing;
+  return noOutput;
 }

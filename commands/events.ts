@@ -8,7 +8,7 @@ import { type ClusterEvent, followEvents, readEvents } from '../src/lab/cluster/
 import { ClusterEvents } from '../src/lab/cluster/status/timelines.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
-import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 
 export default class Events extends DsysCommand<typeof Events> {
   static override summary = 'show the event history';
@@ -21,7 +21,7 @@ export default class Events extends DsysCommand<typeof Events> {
   };
   static override examples = ['<%= config.bin %> events --tail 20', '<%= config.bin %> events -f'];
 
-  async execute({ flags, output }: Input<typeof Events>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Events>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { paths } = cluster;
     const printer = new EventPrinter(cluster);
@@ -42,7 +42,7 @@ export default class Events extends DsysCommand<typeof Events> {
         output.item({ ...event }, lines.join('\n'));
       number += 1;
     }
-    return nothing;
+    return noOutput;
   }
 }
 

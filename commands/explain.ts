@@ -3,8 +3,8 @@
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
-import { folded } from '../src/ui/terminal/columns.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
+import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Explain extends DsysCommand<typeof Explain> {
@@ -30,7 +30,7 @@ export default class Explain extends DsysCommand<typeof Explain> {
     '<%= config.bin %> explain leader',
   ];
 
-  async execute({ args, flags }: Input<typeof Explain>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Explain>): Promise<CommandResult> {
     const { explain, explainTested } = await import('../src/lab/cluster/status/explain.ts');
     const found =
       explainTested(args.subject) ?? (await explain(await openCluster(flags.name), args.subject));
@@ -59,5 +59,5 @@ export default class Explain extends DsysCommand<typeof Explain> {
 function wrapped(sentence: string): string {
   const { isTTY, columns } = process.stdout;
   if (!isTTY) return sentence;
-  return folded(sentence.split(' '), { width: Math.min(columns || 80, 80), indent: '  ' });
+  return wrapWords(sentence.split(' '), { width: Math.min(columns || 80, 80), indent: '  ' });
 }

@@ -4,7 +4,7 @@
 import { assert } from '../src/core/model/assert.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import {
   type Exported,
@@ -18,7 +18,7 @@ import {
 } from '../src/lab/cluster/export.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultNodes = 3;
 
@@ -72,7 +72,7 @@ export default class Export extends DsysCommand<typeof Export> {
     '<%= config.bin %> export prometheus',
   ];
 
-  async execute({ args, flags }: Input<typeof Export>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Export>): Promise<CommandResult> {
     const exported = await formats[args.format]?.(flags);
     assert(exported !== undefined, 'the parser accepts only known formats');
     const paths = writeExported(flags.dir ?? '.', exported);
@@ -82,7 +82,7 @@ export default class Export extends DsysCommand<typeof Export> {
       text: () => [
         `wrote ${paths.join(' ')}`,
         ...steps.map((step) => `  start it  ${step}`),
-        ...(url === null ? [] : [runnable(`  use it    dsys attach prod ${url}`)]),
+        ...(url === null ? [] : [formatAdvice(`  use it    dsys attach prod ${url}`)]),
       ],
       names: paths,
     };

@@ -5,7 +5,7 @@ import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
 import { activeFaults, countedFaultReport } from '../src/lab/cluster/faults/faults.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { faultLine } from '../src/ui/terminal/status-view.ts';
 
 export default class Faults extends DsysCommand<typeof Faults> {
@@ -14,7 +14,7 @@ export default class Faults extends DsysCommand<typeof Faults> {
   static override flags = clusterFlag;
   static override examples = ['<%= config.bin %> faults'];
 
-  async execute({ flags }: Input<typeof Faults>): Promise<Shown> {
+  async execute({ flags }: Input<typeof Faults>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const faults = activeFaults(cluster).map((fault) => countedFaultReport(cluster, fault));
     return {

@@ -3,11 +3,11 @@
 
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { evidence, jsonValue, keyNotFound, operate } from '../src/ui/cli/data.ts';
+import { evidence, jsonValue, keyNotFound, runOperation } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
-import type { Output, Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Get extends DsysCommand<typeof Get> {
@@ -20,14 +20,14 @@ export default class Get extends DsysCommand<typeof Get> {
     '<%= config.bin %> get user:1001 --consistency one --via node3',
   ];
 
-  async execute({ args: { key }, flags, output }: Input<typeof Get>): Promise<Shown> {
-    const { result, durationMs } = await operate(flags, (db, options) => db.get(key, options));
+  async execute({ args: { key }, flags, output }: Input<typeof Get>): Promise<CommandResult> {
+    const { result, durationMs } = await runOperation(flags, (db, options) => db.get(key, options));
     const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
     const { value, text, version, via, siblings } = result;
     if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };
     const evident = `${flags.consistency} ${evidence(durationMs, via)}`;
     output.note(`OK ${printable(key)} version ${version?.index ?? 0} ${evident}`);
-    if (siblings !== undefined) return shownSiblings(key, { json, result, output });
+    if (siblings !== undefined) return presentSiblings(key, { json, result, output });
     const isLine = text !== null && process.stdout.isTTY;
     const data = isLine ? [text.replace(/\n$/, '')] : value;
     return { json, text: () => data, names: data };
@@ -37,7 +37,7 @@ export default class Get extends DsysCommand<typeof Get> {
 function jsonOf(
   { found, value, text, version, via, siblings }: ReadResult,
   facts: { readonly key: string; readonly consistency: string; readonly durationMs: number },
-): Shown['json'] {
+): CommandResult['json'] {
   const { key, consistency, durationMs } = facts;
   const others = siblings?.map((each) => jsonValue(each.value, each.text).value);
   return {
@@ -54,17 +54,21 @@ function jsonOf(
 }
 
 /** One value in each line. */
-function shownSiblings(
+function presentSiblings(
   key: string,
-  options: { readonly json: Shown['json']; readonly result: ReadResult; readonly output: Output },
-): Shown {
+  options: {
+    readonly json: CommandResult['json'];
+    readonly result: ReadResult;
+    readonly output: Output;
+  },
+): CommandResult {
   const { json, result, output } = options;
   const { siblings = [], version } = result;
   const context = JSON.stringify(version?.vector ?? {});
   output.note(
     `${siblings.length} values were written concurrently, the latest first; to replace them:`,
   );
-  output.note(`  ${runnable(dsys`put`)} ${printable(key)} VALUE --context '${context}'`);
+  output.note(`  ${formatAdvice(dsys`put`)} ${printable(key)} VALUE --context '${context}'`);
   const lines = siblings.map(({ value, text }) => text ?? jsonValue(value, null).value ?? '');
   return { json, text: () => lines, names: lines };
 }

@@ -5,7 +5,7 @@ import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
 import { countedFaultReport, endFaults, unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { faultLine } from '../src/ui/terminal/status-view.ts';
 
 export default class Heal extends DsysCommand<typeof Heal> {
@@ -18,7 +18,7 @@ export default class Heal extends DsysCommand<typeof Heal> {
   static override completions = { id: 'faults' } as const;
   static override examples = ['<%= config.bin %> heal', '<%= config.bin %> heal f3'];
 
-  async execute({ args, flags, output }: Input<typeof Heal>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Heal>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     for (const warning of unmatchedRules(cluster, args.id)) output.note(`warning: ${warning}`);
     const warnings = faultWarnings(cluster);

@@ -2,9 +2,9 @@
 
 import { parseWhole } from '../src/foundation/home/settings.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { shownWrite } from '../src/ui/cli/data.ts';
+import { presentWrite } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const bounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
 
@@ -22,9 +22,9 @@ export default class Incr extends DsysCommand<typeof Incr> {
   static override flags = { ...dataFlags, ...fenceFlag };
   static override examples = ['<%= config.bin %> incr visits', '<%= config.bin %> incr stock -5'];
 
-  async execute({ args, flags }: Input<typeof Incr>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Incr>): Promise<CommandResult> {
     const delta = parseWhole(args.delta, bounds);
-    const shown = await shownWrite({ key: args.key, flags }, (db, options) =>
+    const shown = await presentWrite({ key: args.key, flags }, (db, options) =>
       db.incr(args.key, delta, options),
     );
     const { value } = shown.json;
@@ -35,6 +35,6 @@ export default class Incr extends DsysCommand<typeof Incr> {
 }
 
 /** The result on the first line, details on the second. */
-function sumLines(shown: Shown): Shown['text'] {
+function sumLines(shown: CommandResult): CommandResult['text'] {
   return async () => [String(shown.json.value), ...((await shown.text()) as readonly string[])];
 }

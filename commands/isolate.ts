@@ -2,7 +2,7 @@
 
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Isolate extends DsysCommand<typeof Isolate> {
   static override summary = 'cut nodes off from all other nodes';
@@ -17,7 +17,7 @@ export default class Isolate extends DsysCommand<typeof Isolate> {
   };
   static override examples = ['<%= config.bin %> isolate leader --duration 10s'];
 
-  async execute({ args, flags }: Input<typeof Isolate>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Isolate>): Promise<CommandResult> {
     return runFault({
       flags,
       words: [[args.node].flat().join(',')],

@@ -4,7 +4,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
@@ -33,7 +33,7 @@ export default class Join extends DsysCommand<typeof Join> {
     '<%= config.bin %> join node4 --label zone=b',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Join>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Join>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { joinNode } = await import('../src/lab/cluster/membership/join.ts');
     const joined = await withProgress(

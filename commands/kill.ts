@@ -4,7 +4,7 @@ import { signalNames } from '../src/lab/cluster/processes/node-process.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { targetArgument, targetFlags } from '../src/ui/cli/flags.ts';
 import { runAction } from '../src/ui/cli/node-action.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Kill extends DsysCommand<typeof Kill> {
   static override summary = 'kill nodes (SIGKILL)';
@@ -27,7 +27,7 @@ export default class Kill extends DsysCommand<typeof Kill> {
     '<%= config.bin %> kill minority --seed 7',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Kill>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Kill>): Promise<CommandResult> {
     return runAction({
       action: 'kill',
       words: [args.target].flat(),

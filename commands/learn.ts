@@ -2,7 +2,7 @@
 // code 1 if the task is not solved.
 
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 
 const ofPlaying = ['again', 'answers', 'seed', 'ui', 'html'];
@@ -54,15 +54,15 @@ export default class Learn extends DsysCommand<typeof Learn> {
     '<%= config.bin %> learn --check',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Learn>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Learn>): Promise<CommandResult> {
     const course = await import('../src/ui/cli/learn/course.ts');
-    if (flags.check) return course.shownCheck(args.lesson);
-    if (flags.solution) return course.shownSolution(args.lesson);
-    if (flags.quit) return course.shownQuit();
+    if (flags.check) return course.presentCheck(args.lesson);
+    if (flags.solution) return course.presentSolution(args.lesson);
+    if (flags.quit) return course.presentQuit();
     const word =
       args.lesson ?? (ofPlaying.some((flag) => flag in flags) ? course.nextLesson() : null);
-    if (word === null) return course.shownLessons();
-    const { inBrowser, inTerminal } = await import('../src/ui/cli/learn/session.ts');
-    return (flags.ui ? inBrowser : inTerminal)(word, flags, output);
+    if (word === null) return course.presentLessons();
+    const { learnInBrowser, learnInTerminal } = await import('../src/ui/cli/learn/session.ts');
+    return (flags.ui ? learnInBrowser : learnInTerminal)(word, flags, output);
   }
 }

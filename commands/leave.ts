@@ -4,7 +4,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
@@ -25,7 +25,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
   static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> leave node4'];
 
-  async execute({ args, flags, output }: Input<typeof Leave>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Leave>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { leaveCluster } = await import('../src/lab/cluster/membership/leave.ts');
     const { force = false } = flags;

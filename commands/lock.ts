@@ -2,8 +2,8 @@
 
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { hold } from '../src/ui/cli/hold-lock.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import { holdLock } from '../src/ui/cli/hold-lock.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Lock extends DsysCommand<typeof Lock> {
   static override summary = 'hold a lock, for a command or until Ctrl-C';
@@ -30,8 +30,8 @@ export default class Lock extends DsysCommand<typeof Lock> {
   };
   static override examples = ['<%= config.bin %> lock backup --timeout 10s -- ./backup.sh'];
 
-  async execute({ args, flags, output }: Input<typeof Lock>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Lock>): Promise<CommandResult> {
     const command = (args.command ?? []) as unknown as readonly string[];
-    return hold({ lock: args.name, candidate: null, command, flags, output });
+    return holdLock({ lock: args.name, candidate: null, command, flags, output });
   }
 }

@@ -5,7 +5,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Locks extends DsysCommand<typeof Locks> {
   static override summary = 'show locks, elections and their holders';
@@ -13,7 +13,7 @@ export default class Locks extends DsysCommand<typeof Locks> {
   static override flags = clusterFlag;
   static override examples = ['<%= config.bin %> locks'];
 
-  async execute({ flags }: Input<typeof Locks>): Promise<Shown> {
+  async execute({ flags }: Input<typeof Locks>): Promise<CommandResult> {
     const state = await withConnection(await openCluster(flags.name), (db) =>
       db.control({ timeoutMs: 1000 }),
     );

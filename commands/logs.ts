@@ -6,7 +6,7 @@ import { followLogs, readLogs } from '../src/lab/cluster/processes/logs.ts';
 import { gatewayOf } from '../src/lab/cluster/processes/redis-gateway.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
-import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 
 export default class Logs extends DsysCommand<typeof Logs> {
   static override summary = 'show node logs';
@@ -26,7 +26,7 @@ export default class Logs extends DsysCommand<typeof Logs> {
     '<%= config.bin %> logs -f',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Logs>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Logs>): Promise<CommandResult> {
     const { paths, nodes } = await openCluster(flags.name);
     const all = [...nodes, ...gatewayOf(paths)];
     const words = args.node === undefined ? [] : [args.node].flat();
@@ -40,6 +40,6 @@ export default class Logs extends DsysCommand<typeof Logs> {
     for await (const { name, line } of followLogs(paths, names, signal)) {
       output.item({ name, line }, `${name}  ${line}`);
     }
-    return nothing;
+    return noOutput;
   }
 }

@@ -2,10 +2,10 @@
 
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { selectedCluster } from '../src/foundation/home/home.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { ListedCluster } from '../src/lab/cluster/status/probe.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 
 export default class Ls extends DsysCommand<typeof Ls> {
@@ -13,7 +13,7 @@ export default class Ls extends DsysCommand<typeof Ls> {
   static override group = 'cluster';
   static override examples = ['<%= config.bin %> ls'];
 
-  async execute({ output }: Input<typeof Ls>): Promise<Shown> {
+  async execute({ output }: Input<typeof Ls>): Promise<CommandResult> {
     const { clusterList } = await import('../src/lab/cluster/status/probe.ts');
     const { damagedClusters } = await import('../src/lab/cluster/cluster.ts');
     const damaged = damagedClusters().map(({ name, error: { message } }) => ({ name, message }));
@@ -33,7 +33,7 @@ export default class Ls extends DsysCommand<typeof Ls> {
 
 async function clusterLines(clusters: readonly ListedCluster[]): Promise<string[]> {
   if (clusters.length === 0)
-    return [runnable(advice`no clusters; create one: ${dsys`up --nodes 3`}`)];
+    return [formatAdvice(advice`no clusters; create one: ${dsys`up --nodes 3`}`)];
   return columns(clusters, [
     { title: 'CLUSTER', cell: (row) => `${row.name}${row.used ? ' *' : ''}` },
     { title: 'RUNNING', align: 'right', cell: (row) => `${row.running ?? '-'}/${row.nodes}` },

@@ -4,7 +4,7 @@
 import { expectCapability } from '../src/database/client/capabilities.ts';
 import type { PassageListener } from '../src/database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
 import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
@@ -14,7 +14,7 @@ import { withLiveSystem } from '../src/lab/runs/live-system.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import { type Output, type Shown, verdictCodes } from '../src/ui/cli/output.ts';
+import { type CommandResult, type Output, verdictCodes } from '../src/ui/cli/output.ts';
 import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
@@ -51,8 +51,8 @@ export default class Play extends DsysCommand<typeof Play> {
     '<%= config.bin %> play split-and-merge --fresh --step',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Play>): Promise<Shown> {
-    if (args.scenario === undefined) return shownNames(templateNames('scenario'));
+  async execute({ args, flags, output }: Input<typeof Play>): Promise<CommandResult> {
+    if (args.scenario === undefined) return presentNames(templateNames('scenario'));
     if (flags.step && !canAsk()) throw noTerminal();
     const scenario = await readScenario(args.scenario);
     const startedAt = performance.now();
@@ -73,7 +73,7 @@ function shown(
   { name }: Scenario,
   { steps, evidence }: Played,
   { elapsedMs, html, next }: { elapsedMs: number; html: string | undefined; next: string },
-): Shown {
+): CommandResult {
   const verdict = evidence.checked > 0 ? 'valid' : 'unknown';
   const passed = verdict === 'valid' || Object.keys(evidence.faults?.effective ?? {}).length > 0;
   const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
@@ -86,7 +86,7 @@ function shown(
         (line) => `        ${line}`,
       ),
       ...pageLines(html),
-      runnable(advice`TRY     ${dsys`play ${next} --fresh`}`),
+      formatAdvice(advice`TRY     ${dsys`play ${next} --fresh`}`),
     ],
     names: [],
     exitCode: verdictCodes[passed ? 'valid' : 'unknown'],
@@ -147,7 +147,7 @@ function noTerminal(): DsysError {
   });
 }
 
-function shownNames(names: readonly string[]): Shown {
+function presentNames(names: readonly string[]): CommandResult {
   const text = async (): Promise<readonly string[]> => {
     // Scripts get the bare names.
     if (!process.stdout.isTTY) return names;
@@ -158,7 +158,7 @@ function shownNames(names: readonly string[]): Shown {
       { title: 'SCENARIO', cell: ({ name }) => name },
       { title: 'WHAT IT SHOWS', cell: ({ about }) => about, wraps: true },
     ]);
-    return [...table, '', runnable(advice`play one: ${dsys`play lost-leader --fresh --step`}`)];
+    return [...table, '', formatAdvice(advice`play one: ${dsys`play lost-leader --fresh --step`}`)];
   };
   return { json: { scenarios: names }, text, names };
 }

@@ -3,9 +3,9 @@
 import type { VersionVector } from '../src/core/model/ids.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { readValue, shownWrite } from '../src/ui/cli/data.ts';
+import { presentWrite, readValue } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
   static override summary = 'write a value';
@@ -30,12 +30,12 @@ export default class Put extends DsysCommand<typeof Put> {
     'echo Alice | <%= config.bin %> put user:1001',
   ];
 
-  async execute({ args, flags }: Input<typeof Put>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Put>): Promise<CommandResult> {
     const value = await readValue(args.value, args.key);
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
     const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
     const context = flags.context === undefined ? {} : { context: flags.context };
-    return shownWrite({ key: args.key, flags }, (db, options) =>
+    return presentWrite({ key: args.key, flags }, (db, options) =>
       db.put(args.key, value, { ...options, ...condition, ...expiry, ...context }),
     );
   }

@@ -1,11 +1,11 @@
 // `dsys record on|off`: records what people and programs do, for `dsys check`.
 
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openStore } from '../src/lab/cluster/cluster.ts';
 import { endRecording, startRecording } from '../src/lab/runs/recording.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { omissionText, uncheckedEvidence } from '../src/verification/checkers/evidence.ts';
 
 export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
@@ -25,34 +25,36 @@ export default class RecordCalls extends DsysCommand<typeof RecordCalls> {
   static override flags = { ...clusterFlag };
   static override examples = ['<%= config.bin %> record on', '<%= config.bin %> record off'];
 
-  async execute({ args, flags }: Input<typeof RecordCalls>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof RecordCalls>): Promise<CommandResult> {
     const cluster = await openStore(flags.name);
     if (args.state === 'on') {
       const isNew = startRecording(cluster);
       return {
         json: { recording: true },
         text: () => [
-          runnable(`${isNew ? 'recording' : 'already recording'}; end it with: dsys record off`),
+          formatAdvice(
+            `${isNew ? 'recording' : 'already recording'}; end it with: dsys record off`,
+          ),
         ],
         names: [],
       };
     }
-    return shownEnd(endRecording(cluster));
+    return presentEnd(endRecording(cluster));
   }
 }
 
-function shownEnd({
+function presentEnd({
   run,
   operations,
   excluded,
   context,
   answered,
-}: ReturnType<typeof endRecording>): Shown {
+}: ReturnType<typeof endRecording>): CommandResult {
   const evidence = uncheckedEvidence({ operations, answered }, { ...context, run: run.name });
   return {
     json: { recording: false, run: run.name, history: run.history, operations, excluded, evidence },
     text: () => [
-      runnable(`recorded ${operations} operations as run ${run.name}; check it: dsys check`),
+      formatAdvice(`recorded ${operations} operations as run ${run.name}; check it: dsys check`),
       ...(context.omitted ?? []).map((each) => `left out: ${omissionText(each)}`),
     ],
     names: [run.name],

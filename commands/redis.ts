@@ -4,7 +4,7 @@ import { ranges } from '../src/foundation/home/settings.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultPort = 6379;
 
@@ -23,7 +23,7 @@ export default class Redis extends DsysCommand<typeof Redis> {
   };
   static override examples = ['<%= config.bin %> redis', '<%= config.bin %> redis --port 7000'];
 
-  async execute({ flags }: Input<typeof Redis>): Promise<Shown> {
+  async execute({ flags }: Input<typeof Redis>): Promise<CommandResult> {
     const { gatewayPort, startGateway, stopGateway } = await import(
       '../src/lab/cluster/processes/redis-gateway.ts'
     );

@@ -11,7 +11,7 @@ import {
   withShare,
 } from '../src/ui/cli/fault.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const windowMsDefault = 50;
 
@@ -26,7 +26,7 @@ export default class Reorder extends DsysCommand<typeof Reorder> {
   };
   static override examples = ['<%= config.bin %> reorder all 20%'];
 
-  async execute({ args, flags }: Input<typeof Reorder>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Reorder>): Promise<CommandResult> {
     const { words, share } = withShare([args.link].flat());
     return runFault({
       flags,

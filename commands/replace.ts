@@ -4,7 +4,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
@@ -22,7 +22,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
   static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> replace node2'];
 
-  async execute({ args, flags, output }: Input<typeof Replace>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Replace>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { replaceNode } = await import('../src/lab/cluster/membership/leave.ts');
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;

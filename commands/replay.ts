@@ -2,7 +2,7 @@
 
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { replay } from '../src/ui/cli/simulation/replay.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 
@@ -45,7 +45,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
     '<%= config.bin %> replay sim-2.json --ui',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Replay>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Replay>): Promise<CommandResult> {
     const { file, command = [] } = args;
     const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
     return replay(file, { command: [command].flat(), port, flags }, output);

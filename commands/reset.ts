@@ -2,7 +2,7 @@
 
 import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import { deleteAllKeys } from '../src/lab/cluster/data/delete-keys.ts';
@@ -11,7 +11,7 @@ import { liveProcess } from '../src/lab/cluster/processes/node-process.ts';
 import { recordedProcess } from '../src/lab/cluster/processes/processes.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { count } from '../src/ui/terminal/text.ts';
 
@@ -30,14 +30,14 @@ export default class Reset extends DsysCommand<typeof Reset> {
     '<%= config.bin %> reset --name lab --yes',
   ];
 
-  async execute({ flags, output }: Input<typeof Reset>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Reset>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { name } = cluster.paths;
     expectCapability(kindOf(cluster), 'emptying');
     const question = `delete all keys of cluster ${name}?`;
     if (!flags.yes) await confirmOrRefuse(question, dsys`reset --name ${name} --yes`);
     const keys = await withConnection(cluster, deleteAllKeys);
-    for (const warning of warningsOf(cluster)) output.note(runnable(warning));
+    for (const warning of warningsOf(cluster)) output.note(formatAdvice(warning));
     return {
       json: { cluster: { name }, keys },
       text: () => [`deleted ${count(keys, 'key')} of cluster ${name}`],

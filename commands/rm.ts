@@ -4,7 +4,7 @@ import { dsys } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { assertStopped, deleteCluster } from '../src/lab/cluster/lifecycle/down.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
 export default class Rm extends DsysCommand<typeof Rm> {
@@ -19,7 +19,7 @@ export default class Rm extends DsysCommand<typeof Rm> {
   static override completions = { name: 'clusters' } as const;
   static override examples = ['<%= config.bin %> rm lab'];
 
-  async execute({ args, flags }: Input<typeof Rm>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Rm>): Promise<CommandResult> {
     const paths = await resolveCluster(args.name);
     const { name, root } = paths;
     assertStopped(paths);

@@ -5,7 +5,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { askYes, canAsk } from '../src/ui/terminal/prompts.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
@@ -29,7 +29,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
   };
   static override examples = ['<%= config.bin %> rolling-restart --canary 1'];
 
-  async execute({ flags, output }: Input<typeof RollingRestart>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof RollingRestart>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { canary, 'wait-healthy': waitHealthy = false, yes = false } = flags;
     const confirm = canaryQuestion(canary, yes);

@@ -3,7 +3,7 @@
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { selectedCluster } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { Cluster } from '../src/lab/cluster/cluster.ts';
 import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
 import { clientAddress, describeServers } from '../src/lab/servers/server-program.ts';
@@ -11,7 +11,7 @@ import { runServers } from '../src/lab/servers/servers.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 
@@ -55,13 +55,14 @@ export default class Run extends DsysCommand<typeof Run> {
     "<%= config.bin %> run --nodes 5 --name shop --ready 'GET /health' -- node shop.js",
   ];
 
-  async execute({ args, flags, output }: Input<typeof Run>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Run>): Promise<CommandResult> {
     const { name, nodes, ready, 'base-port': basePort, timeout = defaultTimeoutMs } = flags;
     const servers = describeServers([args.server].flat(), ready);
     return withProgress(output, timeout, async (limit, progress) => {
       const options = { servers, basePort, limit, progress };
       await runServers(name, nodes, options, {
-        onReady: async (cluster, elapsedMs) => output.finish(await shownReady(cluster, elapsedMs)),
+        onReady: async (cluster, elapsedMs) =>
+          output.finish(await presentReady(cluster, elapsedMs)),
         onCrash:
           output.json || output.quiet
             ? null
@@ -69,12 +70,12 @@ export default class Run extends DsysCommand<typeof Run> {
       });
       output.note(`cluster ${name} is stopped and deleted`);
       if (limit.signal?.aborted) process.exitCode = exitCodes.interrupted;
-      return nothing;
+      return noOutput;
     });
   }
 }
 
-async function shownReady(cluster: Cluster, elapsedMs: number): Promise<Shown> {
+async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
   const { name } = cluster.paths;
   const nodes = cluster.nodes.map((node) => ({
     name: node,
@@ -87,8 +88,8 @@ async function shownReady(cluster: Cluster, elapsedMs: number): Promise<Shown> {
       `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
       ...nodes.map((node) => `  ${node.name.padEnd(8)}  ${node.address}`),
       'Ctrl-C stops and deletes it. In another terminal:',
-      runnable(advice`  break it  ${dsys`isolate node1 ${here}`}`),
-      runnable(advice`  watch     ${dsys`ui --open ${here}`}`),
+      formatAdvice(advice`  break it  ${dsys`isolate node1 ${here}`}`),
+      formatAdvice(advice`  watch     ${dsys`ui --open ${here}`}`),
     ],
     names: cluster.nodes,
     warnings: faultWarnings(cluster),

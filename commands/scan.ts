@@ -3,9 +3,9 @@
 
 import type { Entry } from '../src/database/client/api.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { type DataFlags, jsonValue, operate } from '../src/ui/cli/data.ts';
+import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { dataFlags, numberFlag } from '../src/ui/cli/flags.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Scan extends DsysCommand<typeof Scan> {
@@ -18,7 +18,7 @@ export default class Scan extends DsysCommand<typeof Scan> {
   };
   static override examples = ['<%= config.bin %> scan --prefix user: --limit 10'];
 
-  async execute({ flags, output }: Input<typeof Scan>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Scan>): Promise<CommandResult> {
     return runScan(flags, output);
   }
 }
@@ -28,14 +28,14 @@ interface ScanFlags extends DataFlags {
   readonly limit: number | undefined;
 }
 
-async function runScan(flags: ScanFlags, output: Output): Promise<Shown> {
+async function runScan(flags: ScanFlags, output: Output): Promise<CommandResult> {
   const entries: object[] = [];
   const collect = ({ key, value, text, version }: Entry): void => {
     entries.push({ key, ...jsonValue(value, text), version });
   };
   const print = (entry: Entry): void => output.line(output.quiet ? entry.key : entryLine(entry));
   const durationMs = await scanAll(flags, output.json ? collect : print);
-  if (!output.json) return nothing;
+  if (!output.json) return noOutput;
   const { consistency } = flags;
   const json = { entries, count: entries.length, consistency, durationMs };
   return { json, text: () => [], names: [] };
@@ -44,7 +44,7 @@ async function runScan(flags: ScanFlags, output: Output): Promise<Shown> {
 async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void): Promise<number> {
   const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
-  const { durationMs } = await operate(flags, async (db, options) => {
+  const { durationMs } = await runOperation(flags, async (db, options) => {
     for await (const entry of db.scan({ ...options, ...prefix, ...limit })) onEntry(entry);
   });
   return durationMs;

@@ -5,7 +5,7 @@ import { assertClusterName, defaultName, nameToStart } from '../src/foundation/h
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import { interruptible, untilAborted } from '../src/ui/cli/interrupt.ts';
-import { nothing, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { serveCommands } from '../src/ui/http-api/server.ts';
 import { newToken } from '../src/ui/viewer/local-server.ts';
 
@@ -23,7 +23,7 @@ export default class Serve extends DsysCommand<typeof Serve> {
     '<%= config.bin %> serve --port 7399 --json',
   ];
 
-  async execute({ flags, output }: Input<typeof Serve>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Serve>): Promise<CommandResult> {
     const cluster = assertClusterName((await nameToStart(flags.name)) ?? defaultName);
     const token = tokenOf(process.env.DSYS_TOKEN);
     const { url, close } = await serveCommands(cluster, token, flags.port ?? null);
@@ -36,7 +36,7 @@ export default class Serve extends DsysCommand<typeof Serve> {
     ];
     output.item({ url, token, openapi, cluster }, (output.quiet ? [url, token] : lines).join('\n'));
     await interruptible((signal) => untilAborted(signal).then(close));
-    return nothing;
+    return noOutput;
   }
 }
 

@@ -15,8 +15,8 @@ import {
 import { planOf, simulateScript } from '../src/simulation/cluster/simulated-system.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
-import { type Explained, explainFailures } from '../src/ui/cli/simulation/explain.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { type ExplainedFailure, explainFailures } from '../src/ui/cli/simulation/explain.ts';
 import {
   generatorOf,
   parseSimulatedTime,
@@ -24,7 +24,7 @@ import {
   type SimRequest,
 } from '../src/ui/cli/simulation/request.ts';
 import { runPlan, serveWorker, simulateSeeds } from '../src/ui/cli/simulation/run.ts';
-import { type GivenScript, readScript, shownScript } from '../src/ui/cli/simulation/script.ts';
+import { type GivenScript, presentScript, readScript } from '../src/ui/cli/simulation/script.ts';
 import {
   finishedSource,
   pageFlag,
@@ -34,9 +34,9 @@ import {
   writePage,
 } from '../src/ui/cli/viewer.ts';
 import {
-  counted,
   coverageLines,
   failureLines,
+  formatCount,
   timeLine,
 } from '../src/ui/terminal/simulation-view.ts';
 import { count, paletteFor } from '../src/ui/terminal/text.ts';
@@ -113,22 +113,22 @@ export default class Sim extends DsysCommand<typeof Sim> {
     '<%= config.bin %> sim --scenario lost-leader --seed 7 --html page.html',
   ];
 
-  async execute({ flags, output }: Input<typeof Sim>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Sim>): Promise<CommandResult> {
     if (flags['as-worker']) {
       await serveWorker(generatorOf(flags), output);
-      return nothing;
+      return noOutput;
     }
     const request = requestOf(flags);
     const script = await readScript(flags);
     if (flags.ui || flags.html !== undefined) return showRun(request, script, flags, output);
-    if (script !== null) return shownScript(script, request.seeds, output);
+    if (script !== null) return presentScript(script, request.seeds, output);
     expectDirectory(request.out, '--out');
     const startedAt = performance.now();
     const reports = await simulateSeeds(request, output);
     const elapsedMs = performance.now() - startedAt;
     const totals = totalsOf(reports);
     const failures = await explainFailures(totals.failed, request, output);
-    return shownSim({ request, totals, elapsedMs, failures });
+    return presentSim({ request, totals, elapsedMs, failures });
   }
 }
 
@@ -139,10 +139,10 @@ interface SimResult {
   readonly request: SimRequest;
   readonly totals: Totals;
   readonly elapsedMs: number;
-  readonly failures: readonly Explained[];
+  readonly failures: readonly ExplainedFailure[];
 }
 
-function shownSim(result: SimResult): Shown {
+function presentSim(result: SimResult): CommandResult {
   const { request, totals, elapsedMs, failures } = result;
   const { seeds, ticks, simulatedMs, traceHash, coverage } = totals;
   return {
@@ -169,7 +169,7 @@ function generatedPlanOf({ seeds: [seed = '', ...others], generator }: SimReques
   return others.length > 0 ? {} : { plan: summaryOf(generateAnyPlan(seed, generator)) };
 }
 
-function failureJson({ commands, sizes, shrunk: _words, ...facts }: Explained): object {
+function failureJson({ commands, sizes, shrunk: _words, ...facts }: ExplainedFailure): object {
   return { ...facts, shrunk: sizes, command: adviceText(commands[0] ?? '') };
 }
 
@@ -199,7 +199,7 @@ function verdictLine(
 ): string {
   const [first] = seeds;
   const which =
-    seeds.length === 1 ? `seed ${first}` : `${counted(seeds.length)} seeds from ${first}`;
+    seeds.length === 1 ? `seed ${first}` : `${formatCount(seeds.length)} seeds from ${first}`;
   if (failures === 0) return `${bold(green('PASSED'))}  ${which}: all guarantees hold`;
   return `${bold(red('FAILED'))}  ${which}: ${failures} failed`;
 }
@@ -210,7 +210,7 @@ async function showRun(
   script: GivenScript | null,
   flags: FlagsOf<typeof Sim>,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const plan = script === null ? generateAnyPlan(seed, generator) : planOf(script, seed);
   const timeline = new TimelineObserver(plan);
   output.note(`simulating seed ${seed}`);

@@ -2,7 +2,7 @@
 
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Skew extends DsysCommand<typeof Skew> {
   static override summary = 'set the clock of a node forward or back';
@@ -17,7 +17,7 @@ export default class Skew extends DsysCommand<typeof Skew> {
     '<%= config.bin %> skew leader 1m --behind',
   ];
 
-  async execute({ args, flags }: Input<typeof Skew>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Skew>): Promise<CommandResult> {
     const { words, delayMs } = withDelay([args.node].flat());
     const ms = flags.behind ? -delayMs : delayMs;
     return runFault({

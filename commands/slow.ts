@@ -11,7 +11,7 @@ import {
   withDelay,
 } from '../src/ui/cli/fault.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Slow extends DsysCommand<typeof Slow> {
   static override summary = 'delay the messages between nodes';
@@ -27,7 +27,7 @@ export default class Slow extends DsysCommand<typeof Slow> {
     '<%= config.bin %> slow node1 node3 2s --one-way --duration 10s',
   ];
 
-  async execute({ args, flags }: Input<typeof Slow>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Slow>): Promise<CommandResult> {
     const { words, delayMs } = withDelay([args.link].flat());
     return runFault({
       flags,

@@ -1,13 +1,13 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openStore } from '../src/lab/cluster/cluster.ts';
 import type { Snapshot } from '../src/lab/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { Output, Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
@@ -48,7 +48,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
     '<%= config.bin %> snapshot restore exercise.jsonl',
   ];
 
-  async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<CommandResult> {
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
@@ -66,7 +66,7 @@ function expectName(action: string, name: string | undefined): string {
   });
 }
 
-async function list(): Promise<Shown> {
+async function list(): Promise<CommandResult> {
   const { listSnapshots } = await import('../src/lab/cluster/data/snapshot.ts');
   const snapshots = await listSnapshots();
   return {
@@ -76,7 +76,7 @@ async function list(): Promise<Shown> {
   };
 }
 
-async function remove(name: string): Promise<Shown> {
+async function remove(name: string): Promise<CommandResult> {
   const { removeSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
   removeSnapshot(name);
   return {
@@ -86,14 +86,14 @@ async function remove(name: string): Promise<Shown> {
   };
 }
 
-async function save(name: string, cluster: string | undefined): Promise<Shown> {
+async function save(name: string, cluster: string | undefined): Promise<CommandResult> {
   const { saveSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
   const snapshot = await saveSnapshot(await openStore(cluster), name);
   return {
     json: { snapshot },
     text: () => [
       `saved ${count(snapshot.keys, 'key')} of cluster ${snapshot.cluster} as ${name}`,
-      runnable(advice`  get them back   ${dsys`down`} && ${dsys`snapshot restore ${name}`}`),
+      formatAdvice(advice`  get them back   ${dsys`down`} && ${dsys`snapshot restore ${name}`}`),
     ],
     names: [name],
   };
@@ -107,7 +107,7 @@ async function restore(
     readonly timeout?: number | undefined;
     readonly output: Output;
   },
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { planRestore, restoreSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
   const { selectCluster } = await import('../src/ui/cli/selection.ts');
   const plan = await planRestore(snapshot, flags.name);
@@ -139,7 +139,7 @@ async function restore(
 
 async function snapshotLines(snapshots: readonly Snapshot[]): Promise<string[]> {
   if (snapshots.length === 0)
-    return [runnable(advice`no snapshots; save one: ${dsys`snapshot save prepared`}`)];
+    return [formatAdvice(advice`no snapshots; save one: ${dsys`snapshot save prepared`}`)];
   return columns(snapshots, [
     { title: 'SNAPSHOT', cell: ({ name }) => name },
     { title: 'CLUSTER', cell: ({ cluster }) => cluster },

@@ -7,12 +7,12 @@ import type { LiveEffect, NetworkEffect } from '../src/database/faults/fault.ts'
 import { linkState } from '../src/database/faults/links.ts';
 import { vocabularyOf } from '../src/database/timeline/cluster-state.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { type Cluster, consensusOf, kindOf } from '../src/lab/cluster/cluster.ts';
 import { partitionOf, shapedSplit, shapeNamed } from '../src/lab/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Split extends DsysCommand<typeof Split> {
   static override summary = 'split the network between nodes; clients still reach them all';
@@ -45,7 +45,7 @@ export default class Split extends DsysCommand<typeof Split> {
     '<%= config.bin %> split bridge',
   ];
 
-  async execute({ args, flags }: Input<typeof Split>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof Split>): Promise<CommandResult> {
     const words = [args.group].flat();
     const shape = shapeNamed(words);
     const how = { oneWay: flags['one-way'], breaks: flags.reset };
@@ -79,7 +79,7 @@ function sideLines(effect: LiveEffect, cluster: Cluster): readonly string[] {
   return [
     ...lines,
     'try both sides:',
-    ...speakers.map((node) => runnable(advice`  ${dsys`put side ${node} --via ${node}`}`)),
+    ...speakers.map((node) => formatAdvice(advice`  ${dsys`put side ${node} --via ${node}`}`)),
   ];
 }
 

@@ -4,8 +4,8 @@ import { can } from '../src/database/client/capabilities.ts';
 import { kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
-import { shownStatus, views, watchStatus } from '../src/ui/cli/status.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
+import { presentStatus, views, watchStatus } from '../src/ui/cli/status.ts';
 import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Status extends DsysCommand<typeof Status> {
@@ -27,7 +27,7 @@ export default class Status extends DsysCommand<typeof Status> {
   static override completions = { node: 'nodes' } as const;
   static override examples = ['<%= config.bin %> status', '<%= config.bin %> status --watch'];
 
-  async execute({ args, flags, output }: Input<typeof Status>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Status>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { node } = args;
     const { view, verbose, 'exit-code': exitCode } = flags;
@@ -39,6 +39,6 @@ export default class Status extends DsysCommand<typeof Status> {
       !verbose;
     if (isTop && process.stdout.isTTY && !output.json) return showTop(cluster, output);
     if (flags.watch) return watchStatus(cluster, { node, view, verbose, output });
-    return shownStatus(cluster, { node, view, verbose, exitCode });
+    return presentStatus(cluster, { node, view, verbose, exitCode });
   }
 }

@@ -4,7 +4,7 @@
 import { didYouMean } from '../src/foundation/did-you-mean.ts';
 import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
 import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
@@ -28,7 +28,7 @@ import {
   usesMaelstromFlags,
   withPlainFlags,
 } from '../src/ui/cli/maelstrom.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 import { faultName } from '../src/verification/checkers/evidence.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
@@ -146,19 +146,24 @@ export default class Test extends DsysCommand<typeof Test> {
     return super.run();
   }
 
-  async execute({ args, flags, output }: Input<typeof Test>): Promise<Shown> {
-    if (flags.new !== undefined) return shownStarter(flags.new);
+  async execute({ args, flags, output }: Input<typeof Test>): Promise<CommandResult> {
+    if (flags.new !== undefined) return presentStarter(flags.new);
     const plan = planOf(targetOf([args.workload ?? []].flat(), flags), flags);
     if (flags.simulate) {
-      const { shownSearch } = await import('../src/ui/cli/simulation/program.ts');
-      return shownSearch(plan, flags.seeds ?? (flags.seed === undefined ? 100 : 1), flags, output);
+      const { presentSearch } = await import('../src/ui/cli/simulation/program.ts');
+      return presentSearch(
+        plan,
+        flags.seeds ?? (flags.seed === undefined ? 100 : 1),
+        flags,
+        output,
+      );
     }
-    const { shownTestRun } = await import('../src/ui/cli/test-run.ts');
-    return shownTestRun(plan, flags, output);
+    const { presentTestRun } = await import('../src/ui/cli/test-run.ts');
+    return presentTestRun(plan, flags, output);
   }
 }
 
-function shownStarter(language: (typeof languages)[number] | 'samples'): Shown {
+function presentStarter(language: (typeof languages)[number] | 'samples'): CommandResult {
   const starter = language === 'samples' ? writeSamples() : writeStarter(language);
   const { files, build, command, sampleOf = 'echo' } = starter;
   return {
@@ -168,7 +173,7 @@ function shownStarter(language: (typeof languages)[number] | 'samples'): Shown {
         ? files.map((file) => `wrote ${file}`)
         : [`wrote ${files.join(' and ')}`]),
       ...(build === null ? [] : [`  build it  ${build}`]),
-      runnable(advice`  test it   ${dsys`test ${sampleOf} -- ${command}`}`),
+      formatAdvice(advice`  test it   ${dsys`test ${sampleOf} -- ${command}`}`),
     ],
     names: files,
   };

@@ -3,7 +3,7 @@
 import { openStore } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Top extends DsysCommand<typeof Top> {
@@ -12,7 +12,7 @@ export default class Top extends DsysCommand<typeof Top> {
   static override flags = clusterFlag;
   static override examples = ['<%= config.bin %> top'];
 
-  async execute({ flags, output }: Input<typeof Top>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Top>): Promise<CommandResult> {
     return showTop(await openStore(flags.name), output);
   }
 }

@@ -8,9 +8,9 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { withConnection } from '../src/lab/cluster/connection.ts';
 import type { ScriptRead, TxnStep } from '../src/lab/cluster/data/txn.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { isFed, jsonValue, readStandardInput } from '../src/ui/cli/data.ts';
+import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/data.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { asDsysError } from '../src/ui/terminal/error-text.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
@@ -41,9 +41,9 @@ export default class Txn extends DsysCommand<typeof Txn> {
     'echo "incr visits" | <%= config.bin %> txn -',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Txn>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Txn>): Promise<CommandResult> {
     const steps: readonly TxnStep[] | null = await readSteps(args.file, flags);
-    return steps === null ? askSteps(flags, output) : shownTransaction(flags, steps);
+    return steps === null ? askSteps(flags, output) : presentTransaction(flags, steps);
   }
 }
 
@@ -76,7 +76,7 @@ async function readSteps(
   const { parseScript } = await import('../src/lab/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
-  if (file === '-' || isFed()) {
+  if (file === '-' || hasPipedInput()) {
     return parseScript(decodeText(await readStandardInput(), 'stdin'));
   }
   const { canAsk } = await import('../src/ui/terminal/prompts.ts');
@@ -87,10 +87,10 @@ async function readSteps(
   );
 }
 
-async function shownTransaction(
+async function presentTransaction(
   flags: TransactionFlags,
   steps: readonly TxnStep[],
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { runScript } = await import('../src/lab/cluster/data/txn.ts');
   try {
     const { reads, txnId } = await withConnection(await openCluster(flags.name), (db) =>
@@ -108,7 +108,7 @@ async function shownTransaction(
 }
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
-async function askSteps(flags: TransactionFlags, output: Output): Promise<Shown> {
+async function askSteps(flags: TransactionFlags, output: Output): Promise<CommandResult> {
   const { parseStep, runStep } = await import('../src/lab/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
@@ -133,7 +133,7 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Shown>
     }, options),
   );
   output.note('OK committed');
-  return nothing;
+  return noOutput;
 }
 
 function optionsOf({ fence, timeout }: TransactionFlags): TransactionOptions {

@@ -5,7 +5,7 @@ import { hasCluster } from '../src/foundation/home/home.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import {
   finishedSource,
   pageFlag,
@@ -33,7 +33,7 @@ export default class Ui extends DsysCommand<typeof Ui> {
   static override completions = { run: 'files' } as const;
   static override examples = ['<%= config.bin %> ui --open', '<%= config.bin %> ui 3-register'];
 
-  async execute({ args, flags, output }: Input<typeof Ui>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Ui>): Promise<CommandResult> {
     const { html, name } = flags;
     const test = name === undefined ? await testOf(args.run) : null;
     if (test?.isLive && html === undefined) return serveViewer(test.source, flags, output);

@@ -10,7 +10,7 @@ import {
   parseZones,
   ranges,
 } from '../src/foundation/home/settings.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { Cluster } from '../src/lab/cluster/cluster.ts';
 import type { UpResult } from '../src/lab/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/lab/cluster/lifecycle/up-plan.ts';
@@ -18,9 +18,9 @@ import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
-import { shownStatus } from '../src/ui/cli/status.ts';
-import { folded } from '../src/ui/terminal/columns.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { presentStatus } from '../src/ui/cli/status.ts';
+import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
@@ -97,7 +97,7 @@ export default class Up extends DsysCommand<typeof Up> {
     '<%= config.bin %> up --foreground',
   ];
 
-  async execute({ flags, output }: Input<typeof Up>): Promise<Shown> {
+  async execute({ flags, output }: Input<typeof Up>): Promise<CommandResult> {
     const { timeout = defaultTimeoutMs, foreground, 'dry-run': dryRun, ...rest } = flags;
     return interruptible((signal) => {
       const options: UpOptions = {
@@ -122,10 +122,10 @@ interface UpRequest {
 const stopLimitMs = 10_000;
 
 /** With --foreground, waits for Ctrl-C. */
-async function runUp(request: UpRequest): Promise<Shown> {
+async function runUp(request: UpRequest): Promise<CommandResult> {
   const { options, output } = request;
   const { planUp } = await import('../src/lab/cluster/lifecycle/up-plan.ts');
-  if (request.dryRun) return shownPlan(await planUp(options));
+  if (request.dryRun) return presentPlan(await planUp(options));
   const { executePlan, withPlan } = await import('../src/lab/cluster/lifecycle/up.ts');
   const { clusterPaths } = await import('../src/foundation/home/home.ts');
   const { readCluster } = await import('../src/lab/cluster/cluster.ts');
@@ -141,9 +141,9 @@ async function runUp(request: UpRequest): Promise<Shown> {
     });
     const cluster = readCluster(clusterPaths(name));
     if (result === null && redis !== null) await startGateway(cluster, redis);
-    if (result === null) return await shownRunning(cluster, request);
+    if (result === null) return await presentRunning(cluster, request);
     const { selectCluster } = await import('../src/ui/cli/selection.ts');
-    const shown = shownResult(result, await selectCluster(name));
+    const shown = presentResult(result, await selectCluster(name));
     return request.foreground ? await stay(cluster, shown, request) : shown;
   } finally {
     phases.stop();
@@ -151,7 +151,11 @@ async function runUp(request: UpRequest): Promise<Shown> {
 }
 
 /** Waits for Ctrl-C and then stops the cluster. */
-async function stay(cluster: Cluster, ready: Shown, { output, signal }: UpRequest): Promise<Shown> {
+async function stay(
+  cluster: Cluster,
+  ready: CommandResult,
+  { output, signal }: UpRequest,
+): Promise<CommandResult> {
   await output.finish(ready);
   output.note('Ctrl-C stops the cluster');
   const alive = setInterval(() => {}, 60_000);
@@ -164,22 +168,22 @@ async function stay(cluster: Cluster, ready: Shown, { output, signal }: UpReques
   await stopNodes(cluster, [], stopLimitMs);
   output.note(`stopped cluster ${cluster.paths.name}; its data is kept`);
   process.exitCode = exitCodes.interrupted;
-  return nothing;
+  return noOutput;
 }
 
 /** All nodes are already running; waits until the cluster is available. */
-async function shownRunning(cluster: Cluster, { options }: UpRequest): Promise<Shown> {
+async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
   const { restartLostProxy } = await import('../src/lab/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
   if (options.wait === 'ready') {
     const { waitUntilAvailable } = await import('../src/lab/cluster/lifecycle/start.ts');
     await waitUntilAvailable(cluster, options.limit);
   }
-  const shown = await shownStatus(cluster, {});
+  const shown = await presentStatus(cluster, {});
   return { ...shown, json: { ...shown.json, created: false, started: [], elapsedMs: 0 } };
 }
 
-function shownPlan(plan: UpPlan): Shown {
+function presentPlan(plan: UpPlan): CommandResult {
   const { name, nodes, basePort, start } = plan;
   const action = plan.create === null ? 'resume' : 'create';
   return {
@@ -192,10 +196,10 @@ function shownPlan(plan: UpPlan): Shown {
   };
 }
 
-function shownResult(
+function presentResult(
   { plan, pids, elapsedMs, removed, report }: UpResult,
   selection: readonly string[],
-): Shown {
+): CommandResult {
   const { name } = plan;
   const start = plan.start.filter((node) => !removed.includes(node));
   const state = report === null ? 'started' : 'ready';
@@ -223,14 +227,14 @@ function shownResult(
 /** Without the default level, if the line would have more than 80 columns. */
 function firstWrite(): string {
   const line = (...level: readonly string[]) =>
-    runnable(advice`  write     ${dsys`put user:1001 '{"name":"Alice"}' ${level}`}`);
+    formatAdvice(advice`  write     ${dsys`put user:1001 '{"name":"Alice"}' ${level}`}`);
   const whole = line('--consistency', 'quorum');
   return whole.length <= 80 ? whole : line();
 }
 
 /** In one line of 80 columns, unless the commands are longer because of npx or --name. */
 function nextSteps(): readonly string[] {
-  const line = runnable(
+  const line = formatAdvice(
     advice`  break it  ${dsys`kill leader`}    watch  ${dsys`status --watch`}    stop  ${dsys`down`}`,
   );
   if (line.length <= 80) return [line];
@@ -238,7 +242,7 @@ function nextSteps(): readonly string[] {
     advice`break it  ${dsys`kill leader`}`,
     advice`watch     ${dsys`status --watch`}`,
     advice`stop      ${dsys`down`}`,
-  ].map((step) => `  ${runnable(step)}`);
+  ].map((step) => `  ${formatAdvice(step)}`);
 }
 
 /** For programs that use etcd. */
@@ -250,8 +254,8 @@ function bugLines(name: string | null): string[] {
   const bug = name === null ? undefined : knownBugs()[name];
   if (bug === undefined) return [];
   return [
-    folded(`  BUG       ${bug.story}`.split(' '), { width: 80, indent: ' '.repeat(12) }),
-    runnable(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}`),
-    runnable(advice`            ${dsys`check`}`),
+    wrapWords(`  BUG       ${bug.story}`.split(' '), { width: 80, indent: ' '.repeat(12) }),
+    formatAdvice(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}`),
+    formatAdvice(advice`            ${dsys`check`}`),
   ];
 }

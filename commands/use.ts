@@ -3,7 +3,7 @@
 import { useCluster } from '../src/foundation/home/home.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Use extends DsysCommand<typeof Use> {
   static override summary = 'set the default cluster';
@@ -14,7 +14,7 @@ export default class Use extends DsysCommand<typeof Use> {
   static override completions = { name: 'clusters' } as const;
   static override examples = ['<%= config.bin %> use lab'];
 
-  async execute({ args }: Input<typeof Use>): Promise<Shown> {
+  async execute({ args }: Input<typeof Use>): Promise<CommandResult> {
     const { name } = (await openCluster(args.name)).paths;
     useCluster(name);
     return { json: { cluster: { name } }, text: () => [`using cluster ${name}`], names: [name] };

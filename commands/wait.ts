@@ -3,7 +3,7 @@
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 10_000;
@@ -24,7 +24,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
     '<%= config.bin %> wait --for converged --timeout 1m',
   ];
 
-  async execute({ flags }: Input<typeof Wait>): Promise<Shown> {
+  async execute({ flags }: Input<typeof Wait>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { waitForGoal } = await import('../src/lab/cluster/status/probe.ts');
     const elapsedMs = await waitForGoal(cluster, flags.for, flags.timeout ?? defaultTimeoutMs);

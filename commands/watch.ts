@@ -8,7 +8,7 @@ import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { jsonValue } from '../src/ui/cli/data.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import { nothing, type Output, type Shown } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Watch extends DsysCommand<typeof Watch> {
@@ -31,7 +31,7 @@ export default class Watch extends DsysCommand<typeof Watch> {
     '<%= config.bin %> watch --prefix user:',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Watch>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Watch>): Promise<CommandResult> {
     const { prefix, from, limit = Number.POSITIVE_INFINITY } = flags;
     const range = { ...(args.key && { key: args.key }), ...(prefix && { prefix }) };
     return follow(flags.name, { ...range, ...(from && { from }), limit }, output);
@@ -49,7 +49,7 @@ async function follow(
   name: string | undefined,
   { limit, ...range }: Followed,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const cluster = await openCluster(name);
   await interruptible((signal) =>
     withConnection(cluster, async (db) => {
@@ -64,7 +64,7 @@ async function follow(
       }
     }),
   );
-  return nothing;
+  return noOutput;
 }
 
 async function* untilInterrupted(changes: Changes, signal: AbortSignal): AsyncGenerator<Change> {

@@ -2,14 +2,14 @@
 // `dsys check`.
 
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
-import { runnable } from '../src/foundation/invocation.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import type { NamedPlan, WorkloadResult } from '../src/lab/runs/workload.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { Shown } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
 import { countsText, faultName } from '../src/verification/checkers/evidence.ts';
 import { parseFaultKinds, randomFaultKinds } from '../src/verification/faults/random-faults.ts';
@@ -49,7 +49,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
     '<%= config.bin %> check',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Workload>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof Workload>): Promise<CommandResult> {
     const plan = {
       workload: workloadNames.find((name) => name === args.workload) ?? 'register',
       rate: flags.rate,
@@ -69,7 +69,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
   }
 }
 
-function shown(plan: NamedPlan, result: WorkloadResult): Shown {
+function shown(plan: NamedPlan, result: WorkloadResult): CommandResult {
   const { run, settled, doubt, ...facts } = result;
   const { silence, ...replicas } = settled;
   const undecided = doubt === null ? exitCodes.done : exitCodes.unknown;
@@ -92,7 +92,7 @@ function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
     `REPLICAS  ${replicasText(settled)}`,
     ...evidence.warnings.map((warning) => `WARNING   ${warning}`),
     ...(doubt === null ? [] : [`UNKNOWN   ${doubt}`]),
-    runnable(advice`RECORDED  ${run.name}; check it: ${dsys`check`}`),
+    formatAdvice(advice`RECORDED  ${run.name}; check it: ${dsys`check`}`),
   ];
 }
 

@@ -16,7 +16,7 @@ import { readManifest } from '../../src/ui/terminal/manifest.ts';
 import { type CommandLoader, commands } from './commands.ts';
 
 /** The parts of `process` that only the entry point uses. */
-export interface World {
+export interface ProcessContext {
   readonly argv: readonly string[];
   once(event: 'beforeExit', listener: () => void): unknown;
   once(event: 'SIGINT' | 'SIGTERM' | 'SIGQUIT' | 'SIGHUP', listener: () => void): unknown;
@@ -30,22 +30,22 @@ export interface World {
 const helpFlags = ['--help', '-h'];
 
 /** Runs one command and sets the exit code. */
-export async function main(world: World): Promise<void> {
+export async function main(host: ProcessContext): Promise<void> {
   settings.enableAutoTranspile = false;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT'] as const) {
-    world.once(signal, () => onInterrupt(world, signal));
+    host.once(signal, () => onInterrupt(host, signal));
   }
   let terminalIsGone = false;
-  world.once('SIGHUP', () => {
+  host.once('SIGHUP', () => {
     terminalIsGone = true;
-    if (!interrupt('SIGHUP')) hangUp(world);
+    if (!interrupt('SIGHUP')) hangUp(host);
   });
-  watchStreams(world);
-  const argv = world.argv.slice(2);
+  watchStreams(host);
+  const argv = host.argv.slice(2);
   const context = { argv, command: {} };
   let settled = false;
   // Without this check, Node would exit with code 0.
-  world.once('beforeExit', () => {
+  host.once('beforeExit', () => {
     if (!settled) reportFailure(new Error('the command stopped before it finished'), context);
   });
   try {
@@ -54,12 +54,12 @@ export async function main(world: World): Promise<void> {
     reportFailure(cause, context);
   }
   settled = true;
-  if (terminalIsGone) hangUp(world);
+  if (terminalIsGone) hangUp(host);
 }
 
 /** Node aborts if it exits in any other way after its terminal was closed. */
-function hangUp(world: World): void {
-  world.kill(world.pid, 'SIGHUP');
+function hangUp(host: ProcessContext): void {
+  host.kill(host.pid, 'SIGHUP');
 }
 
 async function dispatch(argv: readonly string[]): Promise<void> {
@@ -112,23 +112,23 @@ function helpWords(words: readonly string[]): readonly string[] {
  * A reader that closes the pipe early (`dsys scan | head -1`) is not an error. Other write errors
  * on stdout are reported on stderr.
  */
-function watchStreams(world: World): void {
+function watchStreams(host: ProcessContext): void {
   let lost = false;
   // Replaces oclif's listener, which throws.
-  world.stdout.removeAllListeners('error');
-  world.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (!lost) onOutputLost(error, world);
+  host.stdout.removeAllListeners('error');
+  host.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (!lost) onOutputLost(error, host);
     lost = true;
   });
-  world.stderr.on('error', () => undefined);
+  host.stderr.on('error', () => undefined);
 }
 
 /** Lets running work clean up, as after Ctrl-C. */
-function onOutputLost(error: NodeJS.ErrnoException, world: World): void {
+function onOutputLost(error: NodeJS.ErrnoException, host: ProcessContext): void {
   const left = error.code === 'EPIPE';
   const failure = asDsysError(error);
-  if (!left) world.stderr.write(failureText(failure));
-  if (!interrupt('SIGPIPE')) world.exit(left ? exitCodes.done : failure.exitCode);
+  if (!left) host.stderr.write(failureText(failure));
+  if (!interrupt('SIGPIPE')) host.exit(left ? exitCodes.done : failure.exitCode);
 }
 
 function asksForHelp(argv: readonly string[]): boolean {
@@ -136,9 +136,9 @@ function asksForHelp(argv: readonly string[]): boolean {
   return argv.slice(0, end === -1 ? argv.length : end).some((word) => helpFlags.includes(word));
 }
 
-function onInterrupt(world: World, signal: NodeJS.Signals): void {
-  if (interrupt(signal)) world.once('SIGINT', () => world.exit(exitCodes.interrupted));
-  else world.exit(exitCodes.interrupted);
+function onInterrupt(host: ProcessContext, signal: NodeJS.Signals): void {
+  if (interrupt(signal)) host.once('SIGINT', () => host.exit(exitCodes.interrupted));
+  else host.exit(exitCodes.interrupted);
 }
 
 const jsonLine = (value: unknown): string => `${JSON.stringify(value)}\n`;

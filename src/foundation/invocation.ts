@@ -74,18 +74,18 @@ function givenName(argv: readonly string[]): string | null {
   return words[at]?.split('=')[1] ?? (at === -1 ? null : (words[at + 1] ?? null));
 }
 
-export function runnable(advice: Advice): string {
+export function formatAdvice(advice: Advice): string {
   return adviceText(advice, (command) => [invocation(), ...withCluster(command)].join(' '));
 }
 
 /** The same for programs, which know how to start dsys. */
-export function runnableByProgram(advice: Advice): string {
+export function formatAdviceForProgram(advice: Advice): string {
   return adviceText(advice, (command) => ['dsys', ...withCluster(command)].join(' '));
 }
 
-/** The words of `runnable`, between which a line may end: never inside of a command. */
-export function runnableWords(advice: Advice): readonly string[] {
+/** The words of `formatAdvice`, between which a line may end: never inside of a command. */
+export function commandWords(advice: Advice): readonly string[] {
   const unbroken = '\u00A0';
-  const text = adviceText(advice, (command) => runnable(command).replaceAll(' ', unbroken));
+  const text = adviceText(advice, (command) => formatAdvice(command).replaceAll(' ', unbroken));
   return text.split(' ').map((word) => word.replaceAll(unbroken, ' '));
 }

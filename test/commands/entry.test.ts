@@ -2,7 +2,7 @@
 
 import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { main, type World } from '../../commands/entry/main.ts';
+import { main, type ProcessContext } from '../../commands/entry/main.ts';
 
 vi.mock('../../commands/entry/commands.ts', () => ({
   commands: {
@@ -37,8 +37,8 @@ afterEach(() => {
 
 const newStream = (): NodeJS.WriteStream => new PassThrough() as unknown as NodeJS.WriteStream;
 
-function worldOf(...argv: string[]): World {
-  const once: World['once'] = (event, listener) => listeners.set(event, listener);
+function worldOf(...argv: string[]): ProcessContext {
+  const once: ProcessContext['once'] = (event, listener) => listeners.set(event, listener);
   const streams = { stdout: newStream(), stderr: newStream() };
   const ends = { pid: 0, exit: () => undefined, kill: () => undefined };
   return { argv: ['node', 'dsys', ...argv], once, ...ends, ...streams };

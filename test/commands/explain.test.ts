@@ -10,7 +10,7 @@ import type { Failure } from '../../src/simulation/cluster/outcome.ts';
 import { parsePlanFile } from '../../src/simulation/cluster/plans/plan-file.ts';
 import type { RunReport } from '../../src/simulation/cluster/run-totals.ts';
 import { standardOutput } from '../../src/ui/cli/output.ts';
-import { type Explained, explainFailures } from '../../src/ui/cli/simulation/explain.ts';
+import { type ExplainedFailure, explainFailures } from '../../src/ui/cli/simulation/explain.ts';
 import { requestOf } from '../../src/ui/cli/simulation/request.ts';
 
 let out: string;
@@ -34,7 +34,7 @@ const failed = (seed: string, failure: Failure): RunReport => {
 };
 
 /** The plans of these seeds do not really fail, because the failures are invented. */
-function explain(...reports: readonly RunReport[]): Promise<readonly Explained[]> {
+function explain(...reports: readonly RunReport[]): Promise<readonly ExplainedFailure[]> {
   const request = requestOf({ seed: '1', nodes: 3, ticks: 20, shrink: 2, out });
   return explainFailures(reports, request, standardOutput({ json: true, quiet: true }));
 }

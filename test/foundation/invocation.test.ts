@@ -22,11 +22,15 @@ afterEach(() => {
   vi.resetModules();
 });
 
-async function runnable(path: string, npm?: string, ...argv: readonly string[]): Promise<string> {
+async function formatAdvice(
+  path: string,
+  npm?: string,
+  ...argv: readonly string[]
+): Promise<string> {
   vi.stubEnv('PATH', path);
   vi.stubEnv('npm_execpath', npm);
   vi.spyOn(process, 'argv', 'get').mockReturnValue(['node', 'dsys', ...argv]);
-  return (await import('../../src/foundation/invocation.ts')).runnable(hint);
+  return (await import('../../src/foundation/invocation.ts')).formatAdvice(hint);
 }
 
 const hint = [
@@ -36,14 +40,14 @@ const hint = [
 
 it('leaves commands as they are when dsys is installed', async () => {
   const expected = "start them: dsys start node1 'my node'; or see dsys --help, dsys is there";
-  expect(await runnable(`/nowhere:${folder}`)).toBe(expected);
+  expect(await formatAdvice(`/nowhere:${folder}`)).toBe(expected);
   expect(String(new DsysError({ code: 'usage', message: '', hint }).hint)).toBe(expected);
 });
 
 it('begins commands with npx when only npx has put dsys on the PATH', async () => {
   const expected =
     "start them: npx dsys start node1 'my node'; or see npx dsys --help, dsys is there";
-  expect(await runnable(join(folder, 'node_modules/.bin'), '/npm')).toBe(expected);
+  expect(await formatAdvice(join(folder, 'node_modules/.bin'), '/npm')).toBe(expected);
 });
 
 it.each([
@@ -53,15 +57,17 @@ it.each([
 ])('after a start as %s, a command is %s', async (program, expected) => {
   vi.stubEnv('PATH', '');
   vi.spyOn(process, 'argv', 'get').mockReturnValue(['node', program]);
-  expect((await import('../../src/foundation/invocation.ts')).runnable(dsys`up`)).toBe(expected);
+  expect((await import('../../src/foundation/invocation.ts')).formatAdvice(dsys`up`)).toBe(
+    expected,
+  );
 });
 
 it('names the cluster that the command named', async () => {
   const expected =
     "start them: dsys start --name b node1 'my node'; or see dsys --help, dsys is there";
-  expect(await runnable(folder, undefined, 'status', '--name', 'b')).toBe(expected);
-  expect(await runnable(folder, undefined, 'status', '--name=b')).toBe(expected);
-  expect(await runnable(folder, undefined, 'lock', 'x', '--', '--name', 'b')).not.toContain(
+  expect(await formatAdvice(folder, undefined, 'status', '--name', 'b')).toBe(expected);
+  expect(await formatAdvice(folder, undefined, 'status', '--name=b')).toBe(expected);
+  expect(await formatAdvice(folder, undefined, 'lock', 'x', '--', '--name', 'b')).not.toContain(
     '--name',
   );
 });

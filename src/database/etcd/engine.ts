@@ -106,7 +106,7 @@ class EtcdEngine implements Engine {
       case 'transact':
         return this.#keys.transact(call, operation);
       case 'watch':
-        return this.#watches.answer(call, operation);
+        return this.#watches.response(call, operation);
       case 'lease-begin':
       case 'lease-renew':
       case 'lease-end':
@@ -118,7 +118,7 @@ class EtcdEngine implements Engine {
       case 'hashes':
       case 'control':
       case 'records':
-        return this.#statuses.answer(call, operation);
+        return this.#statuses.response(call, operation);
       default:
         return assert(false, `etcd does not know ${operation.kind}`) as never;
     }

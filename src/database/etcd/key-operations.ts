@@ -116,7 +116,7 @@ export class KeyOperations {
   ): Promise<RangeResponse> {
     const request = RangeRequest.fromPartial({ ...range, limit: BigInt(limit) });
     try {
-      return (await this.#servers.ask(call, [KVService.range, request])).answer;
+      return (await this.#servers.ask(call, [KVService.range, request])).response;
     } catch (error) {
       if (limit === 1 || !hasReason(error, /^oversized$/)) throw error;
       return this.#page(call, range, Math.ceil(limit / 8));
@@ -168,8 +168,10 @@ export class KeyOperations {
   async #read(call: EtcdCall, key: string): Promise<Found> {
     const isLocal = call.consistency === 'one';
     const request = RangeRequest.fromPartial({ key: bytesOf(key), serializable: isLocal });
-    const { answer, via } = await this.#servers.ask(call, [KVService.range, request], { isLocal });
-    return { found: answer.kvs[0], missing: missingAt(answer.header), via };
+    const { response, via } = await this.#servers.ask(call, [KVService.range, request], {
+      isLocal,
+    });
+    return { found: response.kvs[0], missing: missingAt(response.header), via };
   }
 
   async #readFenced(call: EtcdCall, key: string): Promise<Found> {
@@ -188,9 +190,9 @@ export class KeyOperations {
     const isOptional = call.consistency === 'one';
     const method = LeaseService.leaseTimeToLive;
     try {
-      const { answer } = await this.#servers.ask(call, [method, request], { isOptional });
+      const { response } = await this.#servers.ask(call, [method, request], { isOptional });
       // etcd rounds down to seconds. A value must not look expired before it is.
-      return { ...stored, expiresAt: wallMs() + Math.max(0, Number(answer.TTL) + 1) * 1000 };
+      return { ...stored, expiresAt: wallMs() + Math.max(0, Number(response.TTL) + 1) * 1000 };
     } catch (error) {
       if (isOptional && error instanceof DsysError) return stored;
       throw error;

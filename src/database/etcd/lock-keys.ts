@@ -55,11 +55,11 @@ export class Locks {
 
   /** The locks that are held, sorted by name. */
   async list(call: EtcdCall): Promise<readonly LockStatus[]> {
-    const { answer } = await this.#servers.ask(call, [
+    const { response } = await this.#servers.ask(call, [
       KVService.range,
       RangeRequest.fromPartial(lockRange),
     ]);
-    return answer.kvs.flatMap((found) => {
+    return response.kvs.flatMap((found) => {
       const { client, ...holder } = holderIn(found);
       const name = lockNameIn(found.key);
       return name === null ? [] : [{ name, holder, client, waiting: 0 }];
@@ -99,19 +99,19 @@ export class Locks {
 
   async #read(call: EtcdCall, name: string) {
     const request = RangeRequest.fromPartial({ key: bytesOf(lockKey(name)) });
-    const { answer } = await this.#servers.ask(call, [KVService.range, request]);
-    const [found] = answer.kvs;
+    const { response } = await this.#servers.ask(call, [KVService.range, request]);
+    const [found] = response.kvs;
     return {
       holder: found === undefined ? null : holderIn(found),
-      revision: revisionIn(answer.header),
+      revision: revisionIn(response.header),
     };
   }
 
   async #renew(call: EtcdCall, lease: LogIndex): Promise<void> {
     const request = LeaseKeepAliveRequest.create({ ID: BigInt(lease) });
     const ask = [LeaseService.leaseKeepAlive, request] as const;
-    const { answer } = await this.#servers.ask(call, ask, { isStream: true });
-    if (answer.TTL <= 0n) throw refusal(call, 'lease-gone', { message: 'the lease has ended' });
+    const { response } = await this.#servers.ask(call, ask, { isStream: true });
+    if (response.TTL <= 0n) throw refusal(call, 'lease-gone', { message: 'the lease has ended' });
   }
 }
 

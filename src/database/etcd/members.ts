@@ -63,14 +63,14 @@ export async function findMembers(
   const servers = serversAt(address, address.servers);
   const startedAt = monotonicMs();
   try {
-    const [{ answer }, status] = await Promise.all([
+    const [{ response }, status] = await Promise.all([
       servers.ask(newContact(contactMs), askMembers, isLocal),
       servers.ask(newContact(contactMs), askStatus, isLocal).catch(withoutPermission(null)),
     ]);
-    if (status !== null) expectSupported(status.answer.version);
+    if (status !== null) expectSupported(status.response.version);
     if (address.login === null) await expectNoUsers(servers);
     const { clusterId } = servers;
-    const members = answer.members.filter(
+    const members = response.members.filter(
       ({ isLearner, clientURLs }) => !isLearner && clientURLs.length > 0,
     );
     const firstMs = monotonicMs() - startedAt;
@@ -81,7 +81,7 @@ export async function findMembers(
       for (const [server, id] of answers) answered.set(server, id);
       published.close();
     }
-    const names = namesOf(answer.members);
+    const names = namesOf(response.members);
     const found = members.map((member) => {
       const isDirect = (server: string) => answered.get(server) === member.ID;
       const published = serversOf(member);
@@ -118,8 +118,8 @@ function serversAt(access: Access, servers: readonly string[], clusterId: string
 async function whoAnswers(servers: Servers, timeoutMs: number): Promise<Map<string, bigint>> {
   const asked = servers.nodes.map(async (node) => {
     const how = { isLocal: true, isOptional: true };
-    const { answer } = await servers.ask(newContact(timeoutMs, node), askMembers, how);
-    return [node, answer.header?.memberId ?? 0n] as const;
+    const { response } = await servers.ask(newContact(timeoutMs, node), askMembers, how);
+    return [node, response.header?.memberId ?? 0n] as const;
   });
   const answers = await Promise.allSettled(asked);
   return new Map(answers.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : [])));

@@ -15,10 +15,10 @@ import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { EtcdAddress } from './address.ts';
 
 /** A method of rpc.ts. */
-export interface Method<Ask, Answer> {
+export interface Method<Request, Response> {
   readonly path: string;
-  readonly requestSerialize: (request: Ask) => Buffer;
-  readonly responseDeserialize: (bytes: Buffer) => Answer;
+  readonly requestSerialize: (request: Request) => Buffer;
+  readonly responseDeserialize: (bytes: Buffer) => Response;
 }
 
 interface CallLimits {
@@ -44,8 +44,8 @@ export class RpcError extends Error {
   }
 }
 
-export interface Stream<Ask> {
-  send(request: Ask): void;
+export interface Stream<Request> {
+  send(request: Request): void;
   /** The server is told to wait. */
   pause(): void;
   resume(): void;
@@ -95,11 +95,11 @@ export class RpcConnection {
     });
   }
 
-  call<Ask, Answer>(
-    { path, requestSerialize, responseDeserialize }: Method<Ask, Answer>,
-    request: Ask,
+  call<Request, Response>(
+    { path, requestSerialize, responseDeserialize }: Method<Request, Response>,
+    request: Request,
     limits: CallLimits,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
       this.#client.makeUnaryRequest(
@@ -110,8 +110,8 @@ export class RpcConnection {
         metadataOf(limits),
         // gRPC compares it with this clock, which a test may have replaced.
         { deadline: Date.now() + limits.timeoutMs },
-        (error, answer) => {
-          if (error === null && answer !== undefined) resolve(answer);
+        (error, response) => {
+          if (error === null && response !== undefined) resolve(response);
           else
             reject(error === null ? new RpcError('lost', 'the answer is empty') : rpcError(error));
         },
@@ -120,13 +120,13 @@ export class RpcConnection {
   }
 
   /** Sends one request on a stream, and takes the first response. */
-  async exchange<Ask, Answer>(
-    method: Method<Ask, Answer>,
-    request: Ask,
+  async exchange<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
     { timeoutMs, token, needsLeader }: CallLimits,
-  ): Promise<Answer> {
-    const { promise, resolve, reject } = withResolvers<Answer>();
-    const stream = this.open(method, token, { onAnswer: resolve, onEnd: reject }, needsLeader);
+  ): Promise<Response> {
+    const { promise, resolve, reject } = withResolvers<Response>();
+    const stream = this.open(method, token, { onResponse: resolve, onEnd: reject }, needsLeader);
     const giveUp = () => reject(new RpcError('lost', 'no answer in time'));
     const timer = setTimeout(giveUp, timeoutMs);
     stream.send(request);
@@ -139,12 +139,12 @@ export class RpcConnection {
   }
 
   /** `onEnd` is called once: with an error, unless the stream was closed here. */
-  open<Ask, Answer>(
-    { path, requestSerialize, responseDeserialize }: Method<Ask, Answer>,
+  open<Request, Response>(
+    { path, requestSerialize, responseDeserialize }: Method<Request, Response>,
     token: string | null,
-    events: { onAnswer(answer: Answer): void; onEnd(error: unknown): void },
+    events: { onResponse(response: Response): void; onEnd(error: unknown): void },
     needsLeader = true,
-  ): Stream<Ask> {
+  ): Stream<Request> {
     this.#assertOpen();
     const metadata = metadataOf({ token, needsLeader });
     const call = this.#client.makeBidiStreamRequest(
@@ -158,9 +158,9 @@ export class RpcConnection {
       if (!hasEnded) events.onEnd(error);
       hasEnded = true;
     };
-    call.on('data', (answer: Answer) => {
+    call.on('data', (response: Response) => {
       try {
-        events.onAnswer(answer);
+        events.onResponse(response);
       } catch (error) {
         // Nobody could catch it here, so it would end the process.
         end(error);

@@ -108,23 +108,23 @@ export class Servers {
     return this.#clusterId;
   }
 
-  async ask<Ask, Answer extends Signed>(
+  async ask<Request, Response extends Signed>(
     call: EtcdCall,
-    [method, request]: readonly [Method<Ask, Answer>, Ask],
+    [method, request]: readonly [Method<Request, Response>, Request],
     how: SendOptions = {},
-  ): Promise<{ readonly answer: Answer; readonly via: NodeId }> {
+  ): Promise<{ readonly response: Response; readonly via: NodeId }> {
     return this.#anywhere(call, how, async (server) => {
-      const answer = await this.#send(server, { call, method, request, how });
-      return { answer, via: server.node };
+      const response = await this.#send(server, { call, method, request, how });
+      return { response, via: server.node };
     });
   }
 
   /** Opens a stream to the server that is asked first. `version`: of this server. */
-  async open<Ask, Answer extends Signed>(
+  async open<Request, Response extends Signed>(
     call: EtcdCall,
-    method: Method<Ask, Answer>,
-    events: { onAnswer(answer: Answer): void; onEnd(error: unknown): void },
-  ): Promise<{ readonly stream: Stream<Ask>; readonly version: string }> {
+    method: Method<Request, Response>,
+    events: { onResponse(response: Response): void; onEnd(error: unknown): void },
+  ): Promise<{ readonly stream: Stream<Request>; readonly version: string }> {
     return this.#anywhere(call, {}, async (server) => {
       const isKnown = server.connection.isRecognized && server.version !== '';
       const token = await this.#greet(server, call, isKnown);
@@ -188,10 +188,15 @@ export class Servers {
     return Math.min(attemptTimeoutMs * 2 ** call.tries, leftMs);
   }
 
-  async #send<Ask, Answer extends Signed>(
+  async #send<Request, Response extends Signed>(
     server: Server,
-    attempt: { call: EtcdCall; method: Method<Ask, Answer>; request: Ask; how: SendOptions },
-  ): Promise<Answer> {
+    attempt: {
+      call: EtcdCall;
+      method: Method<Request, Response>;
+      request: Request;
+      how: SendOptions;
+    },
+  ): Promise<Response> {
     const { call, method, request, how } = attempt;
     const { connection } = server;
     // The password and the token are only for servers of this cluster.
@@ -205,13 +210,13 @@ export class Servers {
       call.revisionBefore = this.#revision;
     }
     try {
-      const answer = how.isStream
+      const response = how.isStream
         ? await connection.exchange(method, request, limits)
         : await connection.call(method, request, limits);
-      this.#expectOwn(answer);
+      this.#expectOwn(response);
       connection.recognize();
       if (how.isWrite) call.unresolved -= 1;
-      return answer;
+      return response;
     } catch (error) {
       if (how.isWrite && hasNoEffect(error)) call.unresolved -= 1;
       if (isAboutToken(error)) this.#login.forget(token);
@@ -242,7 +247,7 @@ export class Servers {
     const askStatus = (token: string | null) =>
       connection.call(MaintenanceService.status, StatusRequest.create(), limits(token));
     try {
-      const answer = await askStatus(null).catch(async (error: unknown) => {
+      const response = await askStatus(null).catch(async (error: unknown) => {
         if (!isDenied(error) && !(isAboutToken(error) && this.#login.hasUser)) throw error;
         // Newer servers want a login for this, but name their cluster even when they refuse a watch.
         this.#expectOwn(await connection.exchange(WatchService.watch, anyWatch, limits(null)));
@@ -253,9 +258,9 @@ export class Servers {
           throw cause;
         });
       });
-      this.#expectOwn(answer);
-      expectSupported(answer.version);
-      server.version = answer.version;
+      this.#expectOwn(response);
+      expectSupported(response.version);
+      server.version = response.version;
       connection.recognize();
     } catch (error) {
       throw notSent(error);

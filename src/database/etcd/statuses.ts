@@ -68,7 +68,7 @@ export class Statuses {
     this.#locks = locks;
   }
 
-  async answer(call: EtcdCall, { kind }: NodeQuery): Promise<Success> {
+  async response(call: EtcdCall, { kind }: NodeQuery): Promise<Success> {
     switch (kind) {
       case 'status':
         return { kind, status: await this.#status(call) };
@@ -128,11 +128,14 @@ export class Statuses {
         .ask(call, [MaintenanceService.status, StatusRequest.create()], isLocal)
         .catch(withoutPermission(null)),
     ]);
-    const { members, header } = listed.answer;
-    const { answer, via } = status ?? { ...listed, answer: StatusResponse.fromPartial({ header }) };
+    const { members, header } = listed.response;
+    const { response, via } = status ?? {
+      ...listed,
+      response: StatusResponse.fromPartial({ header }),
+    };
     const names = namesOf(members);
-    const leader = names.get(answer.leader) ?? null;
-    const own = members.find(({ ID }) => ID === answer.header?.memberId);
+    const leader = names.get(response.leader) ?? null;
+    const own = members.find(({ ID }) => ID === response.header?.memberId);
     const node = names.get(own?.ID ?? 0n) ?? via;
     const follows = own?.isLearner ? 'learner' : 'follower';
     const namesWhere = (isLearner: boolean) =>
@@ -143,11 +146,11 @@ export class Statuses {
       members: members.map((each) => memberOf(each, names.get(each.ID) ?? via)),
       group: {
         role: leader === node ? 'leader' : follows,
-        term: term(Number(answer.raftTerm)),
+        term: term(Number(response.raftTerm)),
         leader,
-        lastIndex: logIndex(Number(answer.raftIndex)),
-        commitIndex: logIndex(Number(answer.raftIndex)),
-        appliedIndex: logIndex(Number(answer.raftAppliedIndex)),
+        lastIndex: logIndex(Number(response.raftIndex)),
+        commitIndex: logIndex(Number(response.raftIndex)),
+        appliedIndex: logIndex(Number(response.raftAppliedIndex)),
         voters: namesWhere(false),
         learners: namesWhere(true),
       },
@@ -158,8 +161,8 @@ export class Statuses {
   async #countKeys(call: EtcdCall): Promise<number> {
     const count = async (range: { readonly key: Buffer; readonly rangeEnd: Buffer }) => {
       const request = RangeRequest.fromPartial({ ...range, countOnly: true, serializable: true });
-      const { answer } = await this.#servers.ask(call, [KVService.range, request], isLocal);
-      return Number(answer.count);
+      const { response } = await this.#servers.ask(call, [KVService.range, request], isLocal);
+      return Number(response.count);
     };
     const all = { key: Buffer.of(0), rangeEnd: Buffer.of(0) };
     const [keys, locks] = await Promise.all([count(all), count(lockRange)]);
@@ -168,12 +171,16 @@ export class Statuses {
 
   async #hash(call: EtcdCall): Promise<EtcdHash> {
     const request = HashKVRequest.create();
-    const { answer } = await this.#servers.ask(call, [MaintenanceService.hashKv, request], isLocal);
+    const { response } = await this.#servers.ask(
+      call,
+      [MaintenanceService.hashKv, request],
+      isLocal,
+    );
     return {
       group: groupId(1),
-      appliedIndex: revisionIn(answer.header),
-      hash: answer.hash.toString(16).padStart(16, '0'),
-      compactedTo: logIndex(Number(answer.compactRevision)),
+      appliedIndex: revisionIn(response.header),
+      hash: response.hash.toString(16).padStart(16, '0'),
+      compactedTo: logIndex(Number(response.compactRevision)),
     };
   }
 

@@ -111,16 +111,16 @@ export class EtcdTransaction {
       })),
     });
     const how = { isWrite: this.#isWrite && !isRepeatable };
-    const { answer, via } = await this.#servers
+    const { response, via } = await this.#servers
       .ask(this.#call, [KVService.txn, request], how)
       .catch((error: unknown) => this.#explain(error));
-    const found = valuesIn(answer);
-    if (!answer.succeeded) {
+    const found = valuesIn(response);
+    if (!response.succeeded) {
       for (const lease of this.#leases)
         await endLease(this.#servers, this.#call, lease).catch(ignoreFailure);
       return this.#abortedBy(found);
     }
-    const { revision = 0n } = answer.header ?? {};
+    const { revision = 0n } = response.header ?? {};
     return { why: null, version: versionAt(revision), via, values: found };
   }
 
@@ -129,11 +129,13 @@ export class EtcdTransaction {
     const written = this.#requests.find((each) => each?.$case === 'requestPut')?.value.key;
     if (written === undefined || !hasReason(error, /^database space exceeded/)) throw error;
     const request = RangeRequest.fromPartial({ key: written });
-    const { answer } = await this.#servers.ask(this.#call, [KVService.range, request]).catch(() => {
-      throw error;
-    });
+    const { response } = await this.#servers
+      .ask(this.#call, [KVService.range, request])
+      .catch(() => {
+        throw error;
+      });
     // Without the key, only an unchanged revision proves that nobody has deleted it since.
-    const newest = Number(answer.kvs[0]?.modRevision ?? answer.header?.revision);
+    const newest = Number(response.kvs[0]?.modRevision ?? response.header?.revision);
     if (newest > this.#call.revisionBefore) throw error;
     this.#call.unresolved -= 1;
     throw notExecutedWhenFull(this.#call);

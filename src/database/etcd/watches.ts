@@ -25,7 +25,7 @@ const idleMsMax = 30_000;
 /** More changes stay with etcd until these are taken. */
 const bufferedMax = 4096;
 /** The response must arrive before the caller gives up. */
-const answerShare = 0.8;
+const responseShare = 0.8;
 /** How often an idle watch asks for its progress. */
 const progressMs = 10_000;
 
@@ -41,7 +41,7 @@ export class EtcdWatches {
     this.#servers = servers;
   }
 
-  async answer(call: EtcdCall, { what, text, after }: WatchOperation): Promise<Success> {
+  async response(call: EtcdCall, { what, text, after }: WatchOperation): Promise<Success> {
     const range = { what, text };
     if (after !== null) return { kind: 'changes', ...(await this.next(call, range, after)) };
     return { kind: 'changes', upTo: await this.#revision(call, range), changes: [] };
@@ -91,8 +91,8 @@ export class EtcdWatches {
 
   async #revision(call: EtcdCall, range: Range): Promise<LogIndex> {
     const request = RangeRequest.fromPartial({ ...keysIn(range), countOnly: true });
-    const { answer } = await this.#servers.ask(call, [KVService.range, request]);
-    return revisionIn(answer.header);
+    const { response } = await this.#servers.ask(call, [KVService.range, request]);
+    return revisionIn(response.header);
   }
 }
 
@@ -127,7 +127,7 @@ class Feed {
     this.close();
     this.failure = null;
     const { stream, version } = await servers.open(call, WatchService.watch, {
-      onAnswer: (answer) => this.#onAnswer(call, answer),
+      onResponse: (response) => this.#onResponse(call, response),
       onEnd: (error) => this.#fail(error),
     });
     this.#stream = stream;
@@ -184,8 +184,8 @@ class Feed {
     this.#stream?.send({ requestUnion: { $case: 'progressRequest', value: {} } });
   }
 
-  #onAnswer(call: EtcdCall, answer: WatchResponse): void {
-    const { events, created, canceled, compactRevision, cancelReason, header } = answer;
+  #onResponse(call: EtcdCall, response: WatchResponse): void {
+    const { events, created, canceled, compactRevision, cancelReason, header } = response;
     if (this.failure !== null) return;
     if (compactRevision > 0n)
       this.#fail(refusal(call, 'compacted', { message: 'etcd no longer has these changes' }));
@@ -195,7 +195,7 @@ class Feed {
     }
     for (const event of events) this.#add(event);
     // The changes of one revision may come in several answers.
-    if (answer.fragment && this.failure === null) return;
+    if (response.fragment && this.failure === null) return;
     for (const change of this.#incomplete) this.#changes.push(change);
     this.#incomplete = [];
     if (this.#changes.length > bufferedMax) this.#stream?.pause();
@@ -224,7 +224,7 @@ class Feed {
 }
 
 function waitMsOf({ deadline }: EtcdCall): number {
-  return (deadline - monotonicMs()) * answerShare;
+  return (deadline - monotonicMs()) * responseShare;
 }
 
 /** Older servers may report their progress before earlier changes (etcd issue 15220). */

@@ -131,7 +131,7 @@ export class FaultyTransport implements Transport, TransportEvents {
   }
 
   #answer(sent: ClientFrame): void {
-    const frame = this.#clients.losesAnswers ? null : this.#byzantine.toClient(sent.frame);
+    const frame = this.#clients.losesResponses ? null : this.#byzantine.toClient(sent.frame);
     if (frame === null) sent.onLost();
     else this.#options.inner.sendToClient({ ...sent, frame });
   }
@@ -228,7 +228,7 @@ class ClientFaults {
     return this.#active.length === 0 && this.#line.isEmpty;
   }
 
-  get losesAnswers(): boolean {
+  get losesResponses(): boolean {
     return this.#active.some(({ effect }) => effect.how === 'lose');
   }
 

@@ -16,7 +16,7 @@ export interface LoopOptions extends Omit<HostOptions, 'onWork' | 'node' | 'wall
 }
 
 /** After this time without a flush, the node has nothing to do but the work at hand. */
-const calmMs = 0.3;
+const idleMs = 0.3;
 
 export class Loop {
   readonly #options: LoopOptions;
@@ -103,8 +103,8 @@ export class Loop {
   #scheduleFlush(): void {
     if (this.#flushScheduled || this.#host.stopped) return;
     this.#flushScheduled = true;
-    const isCalm = this.#options.clock.monotonicMs() - this.#flushedAt > calmMs;
-    if (isCalm) queueMicrotask(() => this.#flush());
+    const isIdle = this.#options.clock.monotonicMs() - this.#flushedAt > idleMs;
+    if (isIdle) queueMicrotask(() => this.#flush());
     else setImmediate(() => setImmediate(() => this.#flush()));
   }
 

@@ -403,7 +403,7 @@ const frequentMax = 8192;
 const rareMax = 2048;
 const decisionsMax = 256;
 /** Of one answer. The oldest events are left out. */
-const answerEventsMax = 4000;
+const responseEventsMax = 4000;
 
 const frequentKinds: readonly NodeRecord['kind'][] = [
   ...(['message', 'entry', 'applied', 'operation', 'rate', 'skipped'] as const),
@@ -429,7 +429,7 @@ export class RecentEvents {
   read(since: number, until: number): Records {
     const rare = [...this.#decisions.between(since, until), ...this.#rare.between(since, until)];
     const frequent = this.#frequent.between(since, until);
-    const kept = frequent.slice(-Math.max(1, answerEventsMax - rare.length));
+    const kept = frequent.slice(-Math.max(1, responseEventsMax - rare.length));
     const all = [...rare, ...kept].sort((a, b) => a.t - b.t);
     return { until, text: formatEvents(all) };
   }

@@ -11,12 +11,12 @@ export function pause(ms: number): Promise<void> {
  * Calls `ask` every `everyMs` until it returns something other than null. Returns null on timeout
  * or if `signal` aborts.
  */
-export async function waitUntil<Answer>(options: {
-  readonly ask: () => Promise<Answer | null> | Answer | null;
+export async function waitUntil<Result>(options: {
+  readonly ask: () => Promise<Result | null> | Result | null;
   readonly everyMs: number;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-}): Promise<Answer | null> {
+}): Promise<Result | null> {
   const deadline = monotonicMs() + options.timeoutMs;
   for (;;) {
     const answer = await options.ask();

@@ -1,7 +1,7 @@
 // A lesson on a live cluster. One lesson is open at a time. Its cluster outlives the command that asks the
 // questions, so that the learner can solve the task with ordinary commands, which use that cluster meanwhile.
 //
-//   holdLesson ─► questions ─► task ─► checkTask ─► solved ─► closeLesson
+//   runLiveLesson ─► questions ─► task ─► checkTask ─► solved ─► closeLesson
 //                     └── Ctrl-C, or any error ─────────────────▲
 
 import { advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
@@ -53,7 +53,7 @@ interface LessonOptions {
 const deadNodeTimeout = 24 * 3_600_000;
 
 /** Resolves when the task is ready. If it rejects, the cluster is gone, but the answers are kept. */
-export async function holdLesson(lesson: Lesson, options: LessonOptions): Promise<void> {
+export async function runLiveLesson(lesson: Lesson, options: LessonOptions): Promise<void> {
   const paths = clusterPaths(temporaryName('lesson'));
   makeHome(paths);
   const unlock = lockLessons();

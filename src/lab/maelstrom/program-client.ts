@@ -19,7 +19,7 @@ export interface Field {
 /** What the clients of a test have seen, by the type of the request. */
 export type RequestStats = Map<
   string,
-  { asked: number; answered: number; trouble: string; extraField?: string }
+  { asked: number; answered: number; lastError: string; extraField?: string }
 >;
 
 interface ProgramClientOptions extends BaseClientOptions {
@@ -46,12 +46,12 @@ export class ProgramClient extends BaseClient {
   /** Returns the field of the response. Rejects with a DsysError that has the outcome. */
   async ask(body: JsonMap & { readonly type: string }, field?: Field): Promise<Json> {
     const { system, timeoutMs, tally } = this.#options;
-    const count = tally.get(body.type) ?? { asked: 0, answered: 0, trouble: '' };
+    const count = tally.get(body.type) ?? { asked: 0, answered: 0, lastError: '' };
     tally.set(body.type, count);
     count.asked += 1;
     this.counts.requests += 1;
     const fail = (message: string, outcome: 'failed' | 'unknown'): never => {
-      count.trouble = message;
+      count.lastError = message;
       throw new DsysError({ code: 'unavailable', message, outcome });
     };
     const reply = await system.request(`c${this.process}`, this.node, body, timeoutMs);

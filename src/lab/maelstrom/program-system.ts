@@ -153,15 +153,15 @@ export class ProgramSystem implements SystemUnderTest {
     const { idleMs = 0 } = this.#options.host;
     if (idleMs > 0) await this.sleep(idleMs);
     const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
-    const trouble = faults.find((effect) => effect.node === node);
-    if (trouble !== undefined) this.#met.add(trouble);
-    if (trouble?.how === 'slow') await this.sleep(trouble.delayMs);
+    const lastError = faults.find((effect) => effect.node === node);
+    if (lastError !== undefined) this.#met.add(lastError);
+    if (lastError?.how === 'slow') await this.sleep(lastError.delayMs);
     // Without the pause, a client that retries immediately would block the event loop.
-    if (!this.#ready.has(node) || trouble?.how === 'refuse')
+    if (!this.#ready.has(node) || lastError?.how === 'refuse')
       return this.sleep(1).then(() => 'refused');
-    if (trouble === undefined || trouble.how === 'slow')
+    if (lastError === undefined || lastError.how === 'slow')
       return this.#ask(client, node, body, timeoutMs);
-    if (trouble.how !== 'reset') await this.sleep(timeoutMs);
+    if (lastError.how !== 'reset') await this.sleep(timeoutMs);
     return 'silent';
   }
 

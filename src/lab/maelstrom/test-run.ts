@@ -231,10 +231,10 @@ export class TestRun {
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
-    const trouble = counts.find((each) => each.trouble !== '')?.trouble ?? '';
+    const lastError = counts.find((each) => each.lastError !== '')?.lastError ?? '';
     const { messages } = system;
     const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
-    const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].trouble}`;
+    const never = unanswered && `no ${unanswered[0]} succeeded: ${unanswered[1].lastError}`;
     progress.begin('waiting until the nodes agree');
     const durations = durationsOf(this.#recorder.operations);
     const ofNodes = all.slice(0, plan.nodes);
@@ -246,7 +246,7 @@ export class TestRun {
     const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
     const isSpread = workload.latencies !== undefined;
     const findings = {
-      difference: shortfallOf({ operations, failed, trouble }, plan.availability),
+      difference: shortfallOf({ operations, failed, lastError }, plan.availability),
       doubt:
         never ??
         silence ??
@@ -345,15 +345,15 @@ export class TestRun {
   }
 }
 
-/** null if enough requests have succeeded. `trouble`: why one of the others has not. */
+/** null if enough requests have succeeded. `lastError`: why one of the others has not. */
 function shortfallOf(
-  { operations, failed, trouble }: { operations: number; failed: number; trouble: string },
+  { operations, failed, lastError }: { operations: number; failed: number; lastError: string },
   availability = 0,
 ): string | null {
   if (operations === 0 || (operations - failed) / operations >= availability) return null;
   const wanted = availability === 1 ? 'total' : availability;
   const counts = `${failed} of ${operations} requests did not succeed`;
-  return `the availability is below ${wanted}: ${counts}; for example, ${trouble}`;
+  return `the availability is below ${wanted}: ${counts}; for example, ${lastError}`;
 }
 
 function durationsOf(operations: readonly Recorded[]): readonly number[] {

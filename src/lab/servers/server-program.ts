@@ -29,7 +29,7 @@ const placeholders = [
 ] as const;
 
 const host = '127.0.0.1';
-const answerMsMax = 2000;
+const responseMsMax = 2000;
 const pollMs = 50;
 
 /** Servers that start in the directory and with the environment of this process. Throws `usage`. */
@@ -171,7 +171,7 @@ async function statusOf(port: number, path: string): Promise<number | null> {
       request.destroy();
       resolve(status);
     };
-    const timer = setTimeout(() => finish(null), answerMsMax);
+    const timer = setTimeout(() => finish(null), responseMsMax);
     const request = get({ host, port, path, agent: false });
     request.on('response', ({ statusCode = null }) => finish(statusCode));
     request.on('error', () => finish(null));

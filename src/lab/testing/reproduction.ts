@@ -2,7 +2,7 @@
 // seed is not linearizable either, or the time is over.
 
 import { advice, dsys } from '../../foundation/errors.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { saveReplay } from '../../simulation/search/replay-file.ts';
 import { consecutiveSeeds, runSeeds } from '../../simulation/search/run-seeds.ts';
@@ -37,7 +37,11 @@ export async function reproduce(
   }
   const words = bug === null ? scenario : [scenario, '--bug', bug];
   const repeat = dsys`sim --seed ${seed} --scenario ${words}`;
-  return { scenario, seed, text: runnable(advice`seed ${seed} fails in the same way: ${repeat}`) };
+  return {
+    scenario,
+    seed,
+    text: formatAdvice(advice`seed ${seed} fails in the same way: ${repeat}`),
+  };
 }
 
 async function findSeed(

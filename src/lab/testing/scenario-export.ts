@@ -51,8 +51,8 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedR
     const waitMs = Math.round(Math.min(waitMsMax, began - (timed[at - 1]?.ended ?? began)));
     return waitMs < waitMsMin ? [step] : [{ wait: `${waitMs}ms` }, step];
   });
-  const calm = events.filter(({ at }) => Date.parse(at) <= (faults[0]?.began ?? endMs));
-  const leader = calm.findLast(({ kind }) => kind === 'leader-elected')?.node ?? nodes[0];
+  const beforeFaults = events.filter(({ at }) => Date.parse(at) <= (faults[0]?.began ?? endMs));
+  const leader = beforeFaults.findLast(({ kind }) => kind === 'leader-elected')?.node ?? nodes[0];
   const bindings = nodes.map((node) => ({
     choose: node === leader ? 'leader' : 'follower',
     as: nameOf(node),

@@ -8,7 +8,7 @@
 import { connectOverride } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import {
   type Evidence,
   missedAllFaults,
@@ -72,7 +72,7 @@ export async function simulate(
     // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
     throw error.with({
-      message: `${error.message}\n${runnable(error.advice)}`,
+      message: `${error.message}\n${formatAdvice(error.advice)}`,
       cause: error.cause,
     });
   }

@@ -117,7 +117,7 @@ export class SimulatedCluster {
     for (const { clock } of this.environment.machines.all) clock.aheadMs = this.#aheadMs;
   }
 
-  #ask<Answer>(question: () => Promise<Answer>): Promise<Answer> {
+  #ask<Result>(question: () => Promise<Result>): Promise<Result> {
     this.#questions += 1;
     return question().finally(() => this.#questions--);
   }

@@ -8,7 +8,7 @@ import * as Flags from '@oclif/core/flags';
 import type * as Interfaces from '@oclif/core/interfaces';
 import { settings } from '@oclif/core/settings';
 import type { Completions } from '../terminal/manifest.ts';
-import { type Output, type Shown, standardOutput } from './output.ts';
+import { type CommandResult, type Output, standardOutput } from './output.ts';
 import { reportFailure } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
@@ -46,7 +46,7 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   static completions: Completions | undefined;
 
   /** Runs the command; the result is printed. */
-  abstract execute(input: Input<Class>): Promise<Shown>;
+  abstract execute(input: Input<Class>): Promise<CommandResult>;
 
   /** Skips oclif's own startup, which would search for plugins a second time. */
   start(): Promise<unknown> {

@@ -11,7 +11,7 @@ import { expectNode } from '../../lab/cluster/faults/target.ts';
 import { withExplainHint } from '../../lab/cluster/status/failed-operations.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import { printable } from '../terminal/text.ts';
-import type { Shown } from './output.ts';
+import type { CommandResult } from './output.ts';
 
 export interface DataFlags {
   readonly name: string | undefined;
@@ -37,7 +37,7 @@ interface Measured<Result> {
 }
 
 /** Connects, runs one operation and measures its duration. */
-export async function operate<Result>(
+export async function runOperation<Result>(
   flags: DataFlags,
   operation: (db: Db, options: CallOptions) => Promise<Result>,
 ): Promise<Measured<Result>> {
@@ -69,14 +69,14 @@ interface Written {
 }
 
 /** Formats the result of a write: `ok`, `failed` or `unknown`. */
-export async function shownWrite<Result extends Written>(
+export async function presentWrite<Result extends Written>(
   write: { readonly key: string; readonly flags: DataFlags },
   operation: (db: Db, options: CallOptions) => Promise<Result>,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { key, flags } = write;
   const facts = { key, consistency: flags.consistency };
   try {
-    const measured = await operate(flags, operation);
+    const measured = await runOperation(flags, operation);
     const { durationMs } = measured;
     const result = Object.fromEntries(Object.entries(measured.result));
     return {
@@ -145,14 +145,14 @@ export function keyNotFound(key: string): DsysError {
  */
 export async function readValue(argument: string | undefined, key: string): Promise<Uint8Array> {
   if (argument !== undefined && argument !== '-') return new TextEncoder().encode(argument);
-  if (argument === '-' || isFed()) return readStandardInput();
+  if (argument === '-' || hasPipedInput()) return readStandardInput();
   const { askText, canAsk } = await import('../terminal/prompts.ts');
   if (!canAsk()) throw missingValue(key);
   return new TextEncoder().encode(await askText(`value of ${key}`));
 }
 
 /** True if stdin is a pipe, file or socket, not a terminal or /dev/null. */
-export function isFed(): boolean {
+export function hasPipedInput(): boolean {
   const stdin = fstatSync(0);
   return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
 }

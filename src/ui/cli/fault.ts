@@ -7,7 +7,7 @@ import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
 import { linksOf, type SelectedNodes } from '../../lab/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from './command.ts';
 import { clusterFlag, timeFlag } from './flags.ts';
-import type { Shown } from './output.ts';
+import type { CommandResult } from './output.ts';
 
 export const faultFlags = {
   ...clusterFlag,
@@ -66,7 +66,7 @@ export async function runFault({
   acceptsGateway,
   effects,
   notes,
-}: FaultInput): Promise<Shown> {
+}: FaultInput): Promise<CommandResult> {
   const cluster = await openCluster(flags.name);
   const { selectNodes } = await import('../../lab/cluster/faults/target.ts');
   const { startFaults } = await import('../../lab/cluster/faults/faults.ts');
@@ -172,7 +172,7 @@ export abstract class ShareCommand extends DsysCommand<typeof ShareCommand> {
   static override flags = { ...faultFlags, ...oneWayFlag };
   abstract readonly kind: 'flaky' | 'dup';
 
-  async execute({ args, flags }: Input<typeof ShareCommand>): Promise<Shown> {
+  async execute({ args, flags }: Input<typeof ShareCommand>): Promise<CommandResult> {
     const { words, share } = withShare([args.link].flat());
     const { kind } = this;
     return runFault({

@@ -1,7 +1,7 @@
 // Output of `dsys`, `dsys --help` and `dsys COMMAND --help`. Lines end between words, and have at most 80
 // columns.
 
-import { folded, terminalWidth } from '../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import {
   type CommandDescription,
   type Field,
@@ -132,14 +132,14 @@ function table(rows: readonly Row[]): readonly string[] {
 function wrapped(text: string, opening = ''): string {
   const [first = '', ...others] = text.split(' ');
   const indent = ' '.repeat(opening.length);
-  return folded([opening + first, ...others], { width: width(), indent });
+  return wrapWords([opening + first, ...others], { width: width(), indent });
 }
 
 /** A command that can be copied into a shell, even if it needs several lines. */
 function shellLine(command: string): string {
   const line = `  $ ${command}`;
   if (line.length <= width()) return line;
-  const lines = folded(line.split(/ (?=--)/), { width: width() - 2, indent: '      ' });
+  const lines = wrapWords(line.split(/ (?=--)/), { width: width() - 2, indent: '      ' });
   return lines.replaceAll('\n', ' \\\n');
 }
 

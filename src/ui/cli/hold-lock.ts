@@ -5,7 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import { openCluster } from '../../lab/cluster/cluster.ts';
 import { withConnection } from '../../lab/cluster/connection.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
-import { nothing, type Output, type Shown } from './output.ts';
+import { type CommandResult, noOutput, type Output } from './output.ts';
 
 export interface HoldRequest {
   readonly lock: string;
@@ -20,7 +20,7 @@ export interface HoldRequest {
   readonly output: Output;
 }
 
-export async function hold(request: HoldRequest): Promise<Shown> {
+export async function holdLock(request: HoldRequest): Promise<CommandResult> {
   const { lock: name, candidate, flags } = request;
   const cluster = await openCluster(flags.name);
   return interruptible((signal) =>
@@ -37,7 +37,11 @@ export async function hold(request: HoldRequest): Promise<Shown> {
   );
 }
 
-async function useLock(request: HoldRequest, lock: Lock, signal: AbortSignal): Promise<Shown> {
+async function useLock(
+  request: HoldRequest,
+  lock: Lock,
+  signal: AbortSignal,
+): Promise<CommandResult> {
   const { command, output, candidate } = request;
   const { name, token, lease, holder } = lock;
   const value = candidate === null ? {} : { value: candidate };
@@ -55,7 +59,7 @@ async function useLock(request: HoldRequest, lock: Lock, signal: AbortSignal): P
   const exitCode = await runWithLock({ lock, command, signal, stdoutToStderr });
   if (!output.json) {
     process.exitCode = exitCode;
-    return nothing;
+    return noOutput;
   }
   return { json: { ...json, exitCode }, text: () => [], names: [], exitCode };
 }

@@ -11,7 +11,7 @@ import type { SignalName } from '../../lab/cluster/processes/node-process.ts';
 import { removedLine } from '../terminal/status-view.ts';
 import { DsysCommand, type Input } from './command.ts';
 import { targetArgument, targetFlags, timeFlag } from './flags.ts';
-import type { Output, Shown } from './output.ts';
+import type { CommandResult, Output } from './output.ts';
 
 export interface ActionFlags {
   readonly name: string | undefined;
@@ -26,7 +26,7 @@ export abstract class NodeCommand extends DsysCommand<typeof NodeCommand> {
   static override flags = targetFlags;
   abstract readonly action: NodeAction;
 
-  async execute({ args, flags, output }: Input<typeof NodeCommand>): Promise<Shown> {
+  async execute({ args, flags, output }: Input<typeof NodeCommand>): Promise<CommandResult> {
     return runAction({ action: this.action, words: [args.target].flat(), flags, output });
   }
 }
@@ -53,7 +53,7 @@ export async function runAction(options: {
   readonly output: Output;
   readonly signal?: SignalName;
   readonly losesUnsynced?: boolean;
-}): Promise<Shown> {
+}): Promise<CommandResult> {
   const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
   const cluster = await openCluster(flags.name);
   const { actOnNodes } = await import('../../lab/cluster/processes/node-actions.ts');
@@ -70,21 +70,22 @@ export async function runAction(options: {
   if (action === 'pause') {
     const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
     const warnings = faultWarnings(cluster).filter(({ kind }) => kind === 'not-paused');
-    return { ...shownAction({ cluster, result, words, signal: null, done: action }), warnings };
+    return { ...presentAction({ cluster, result, words, signal: null, done: action }), warnings };
   }
-  if (action !== 'kill') return shownAction({ cluster, result, words, signal: null, done: action });
+  if (action !== 'kill')
+    return presentAction({ cluster, result, words, signal: null, done: action });
   const { effectOf } = await import('../../lab/cluster/processes/node-process.ts');
-  return shownAction({ cluster, result, words, signal, done: effectOf(signal) });
+  return presentAction({ cluster, result, words, signal, done: effectOf(signal) });
 }
 
-function shownAction(options: {
+function presentAction(options: {
   readonly cluster: Cluster;
   readonly result: ActionResult;
   readonly words: readonly string[];
   readonly signal: SignalName | null;
   /** What has happened to the nodes. */
   readonly done: NodeAction | 'none';
-}): Shown {
+}): CommandResult {
   const { result, words, signal } = options;
   const { action, nodes, seed, removed } = result;
   const names = nodes.map((node) => node.name);

@@ -7,7 +7,7 @@ import { failureJson, failureText, warningText } from '../terminal/error-text.ts
 import type { Phases } from '../terminal/phases.ts';
 
 /** The result of a command in all output formats. */
-export interface Shown {
+export interface CommandResult {
   /** `schema` is added when it is printed. */
   readonly json: Readonly<Record<string, unknown>>;
   /** Lines for stdout; bytes are written unchanged. */
@@ -33,13 +33,13 @@ export interface Output {
   line(text: string): void;
   /** One item of a stream, as text or as a line of JSON. */
   item(json: Readonly<Record<string, unknown>>, text: string): void;
-  finish(shown: Shown): Promise<void>;
+  finish(shown: CommandResult): Promise<void>;
 }
 
 export const verdictCodes = { valid: 0, invalid: 1, unknown: 2 } as const;
 
 /** Returned by commands that have already printed everything. */
-export const nothing: Shown = { json: {}, text: () => [], names: [] };
+export const noOutput: CommandResult = { json: {}, text: () => [], names: [] };
 
 export function standardOutput(flags: { readonly json: boolean; readonly quiet: boolean }): Output {
   return new StandardOutput(flags);
@@ -71,8 +71,8 @@ class StandardOutput implements Output {
     process.stdout.write(this.json ? `${JSON.stringify({ schema: 1, ...json })}\n` : `${text}\n`);
   }
 
-  async finish(shown: Shown): Promise<void> {
-    if (shown === nothing) return;
+  async finish(shown: CommandResult): Promise<void> {
+    if (shown === noOutput) return;
     if (shown.exitCode !== undefined) process.exitCode = shown.exitCode;
     if (shown.failure !== undefined) return this.#finishFailed(shown.json, shown.failure);
     const { warnings } = shown;

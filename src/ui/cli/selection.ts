@@ -7,7 +7,7 @@ import {
   selectedInstead,
   useCluster,
 } from '../../foundation/home/home.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 
 /** Lines that say what later commands use now; none if nothing has changed for them. */
 export async function selectCluster(name: string): Promise<readonly string[]> {
@@ -26,6 +26,6 @@ export async function selectCluster(name: string): Promise<readonly string[]> {
   if (before === null) return [];
   return [
     `  NOTE      other commands now use cluster ${name};`,
-    runnable(advice`            back to the former: ${dsys`use ${before}`}`),
+    formatAdvice(advice`            back to the former: ${dsys`use ${before}`}`),
   ];
 }

@@ -4,7 +4,7 @@ import { expectCapability } from '../../database/client/capabilities.ts';
 import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
 import type { ClusterReport } from '../../lab/cluster/status/report.ts';
 import type { Palette } from '../terminal/text.ts';
-import { nothing, type Output, type Shown } from './output.ts';
+import { type CommandResult, noOutput, type Output } from './output.ts';
 
 export const views = ['nodes', 'raft', 'ring', 'links', 'beliefs'] as const;
 type View = (typeof views)[number];
@@ -18,17 +18,23 @@ interface StatusRequest {
   readonly exitCode?: boolean;
 }
 
-export async function shownStatus(cluster: Cluster, request: StatusRequest): Promise<Shown> {
+export async function presentStatus(
+  cluster: Cluster,
+  request: StatusRequest,
+): Promise<CommandResult> {
   expectView(cluster, request);
   const { probeOnce } = await import('../../lab/cluster/status/probe.ts');
-  return shownReport(await probeOnce(cluster), request);
+  return presentReport(await probeOnce(cluster), request);
 }
 
 function expectView(cluster: Cluster, { view = 'nodes', verbose }: StatusRequest): void {
   if (view !== 'nodes' || verbose) expectCapability(kindOf(cluster), 'store');
 }
 
-async function shownReport(report: ClusterReport, request: StatusRequest): Promise<Shown> {
+async function presentReport(
+  report: ClusterReport,
+  request: StatusRequest,
+): Promise<CommandResult> {
   const shown = await onlyNode(report, request.node);
   const { paletteFor } = await import('../terminal/text.ts');
   const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
@@ -83,7 +89,7 @@ export async function watchStatus(
     readonly verbose: boolean;
     readonly output: Output;
   },
-): Promise<Shown> {
+): Promise<CommandResult> {
   expectView(cluster, options);
   const { connectIfStore } = await import('../../lab/cluster/connection.ts');
   const { probeCluster } = await import('../../lab/cluster/status/probe.ts');
@@ -94,18 +100,18 @@ export async function watchStatus(
   try {
     for (;;) {
       const now = readCluster(cluster.paths);
-      const shown = await shownReport(await probeCluster(now, db), options);
+      const shown = await presentReport(await probeCluster(now, db), options);
       await output.finish(isScreen && !output.json ? onScreen(shown) : shown);
       await pause(everyMs);
     }
   } finally {
     await db?.close();
   }
-  return nothing;
+  return noOutput;
 }
 
 /** Cuts the output to the height of the terminal. */
-function onScreen(shown: Shown): Shown {
+function onScreen(shown: CommandResult): CommandResult {
   const text = async (): Promise<readonly string[]> => {
     const lines = await shown.text();
     if (lines instanceof Uint8Array) return [];

@@ -1,7 +1,7 @@
 // Runs the test of a program for `dsys test`, and says what came of it.
 
 import { advice, dsys } from '../../foundation/errors.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import { Tail } from '../../lab/cluster/processes/logs.ts';
 import { nodeNames } from '../../lab/maelstrom/program-system.ts';
 import {
@@ -17,20 +17,20 @@ import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
 import type { Run } from '../../lab/runs/runs.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
-import { folded, terminalWidth } from '../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import { count, oneLine, verdictText } from '../terminal/text.ts';
 import type { Viewer } from '../viewer/server.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
-import { nothing, type Output, type Shown, verdictCodes } from './output.ts';
+import { type CommandResult, noOutput, type Output, verdictCodes } from './output.ts';
 import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
 const logEveryMs = 100;
 
-export function shownTestRun(
+export function presentTestRun(
   plan: TestPlan,
   flags: PageFlags & { readonly 'log-stderr': boolean },
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   return interruptible(async (signal) => {
     const progress = await output.phases();
     let viewer = null as Viewer | null;
@@ -53,9 +53,9 @@ export function shownTestRun(
       const { name } = result.run;
       if (html !== undefined)
         await writePage(html, name, recordedTimeline(historyOf(result.run)).events);
-      await output.finish(shownResult(plan, result, html));
+      await output.finish(presentResult(plan, result, html));
       if (flags.ui) await untilAborted(signal);
-      return nothing;
+      return noOutput;
     } finally {
       await viewer?.close();
     }
@@ -76,7 +76,11 @@ function printLogs(plan: TestPlan, run: Run): () => void {
   };
 }
 
-export function shownResult(plan: TestPlan, result: TestResult, html: string | undefined): Shown {
+export function presentResult(
+  plan: TestPlan,
+  result: TestResult,
+  html: string | undefined,
+): CommandResult {
   const { checked, protocolViolation, run, operations, failed, messages, latencyMs, faults } =
     result;
   const { workload, seed } = plan;
@@ -119,14 +123,14 @@ function verdictLines(plan: TestPlan, { checked, run }: TestResult): readonly st
     client: `${each.client} at ${nodeOfClient(Number(each.client), plan)}`,
   }));
   const wrapped = (line: string) =>
-    folded(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
+    wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   const last = witness.at(-1);
   return [
     `${verdictText(verdict)}  run ${run.name}`,
     ...resultLines({ ...checked, witness: withNodes }).map(wrapped),
-    runnable(advice`  every message  ${dsys`ui ${run.name} --open`}`),
+    formatAdvice(advice`  every message  ${dsys`ui ${run.name} --open`}`),
     ...(last === undefined
       ? []
-      : [runnable(advice`  one request    ${dsys`explain ${run.name}:${last.line}`}`)]),
+      : [formatAdvice(advice`  one request    ${dsys`explain ${run.name}:${last.line}`}`)]),
   ];
 }

@@ -2,9 +2,9 @@
 // the terminal as it was.
 
 import type { Cluster } from '../../lab/cluster/cluster.ts';
-import type { Screen, TopView } from '../terminal/top-view.ts';
+import type { TopScreen, TopView } from '../terminal/top-view.ts';
 import { interruptible } from './interrupt.ts';
-import { nothing, type Output, type Shown } from './output.ts';
+import { type CommandResult, noOutput, type Output } from './output.ts';
 
 const enter = '\u001B[?1049h\u001B[?25l';
 const leave = '\u001B[?25h\u001B[?1049l';
@@ -14,7 +14,7 @@ const endOfScreen = '\u001B[J';
 /** Between two updates, if the output is not a terminal. */
 const plainMs = 1000;
 
-export async function showTop(cluster: Cluster, output: Output): Promise<Shown> {
+export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
   const { followTimeline } = await import('../../lab/cluster/status/timelines.ts');
   const { monotonicMs } = await import('../../lab/cluster/status/timelines.ts');
   const { TopView } = await import('../terminal/top-view.ts');
@@ -41,15 +41,15 @@ export async function showTop(cluster: Cluster, output: Output): Promise<Shown> 
       restore();
     }
   });
-  return nothing;
+  return noOutput;
 }
 
-function draw(view: TopView, screen: Screen): void {
+function draw(view: TopView, screen: TopScreen): void {
   const lines = view.draw(screen).map((line) => `${line}${endOfLine}`);
   process.stdout.write(`${home}${lines.join('\r\n')}${endOfScreen}`);
 }
 
-function plainLines(view: TopView, now: number, palette: Screen['palette']): readonly string[] {
+function plainLines(view: TopView, now: number, palette: TopScreen['palette']): readonly string[] {
   return view.draw({ columns: 100, rows: 24, now, palette }).slice(0, -1);
 }
 

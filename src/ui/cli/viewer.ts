@@ -10,7 +10,7 @@ import type { Viewer, ViewerSource } from '../viewer/server.ts';
 import { Flags } from './command.ts';
 import { numberFlag } from './flags.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
-import { nothing, type Output, type Shown } from './output.ts';
+import { type CommandResult, noOutput, type Output } from './output.ts';
 
 /** `dependsOn`: the flag that opens the page, if the command does not always do it. */
 export const viewerFlags = (dependsOn: string[] = []) => ({
@@ -34,27 +34,27 @@ export interface PageFlags extends ViewerFlags {
 
 /** Prints the result of a run that is over, and writes or serves its page if that is wanted. */
 export async function withPage(
-  shown: Shown,
+  shown: CommandResult,
   events: () => readonly TimelineEvent[] | Promise<readonly TimelineEvent[]>,
   flags: PageFlags,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { html, ui } = flags;
   if (html !== undefined) await writePage(html, 'dsys', await events());
   await output.finish({ ...shown, json: { ...shown.json, html } });
   for (const line of pageLines(html)) output.note(line);
-  return ui ? serveViewer(finishedSource(await events()), flags, output) : nothing;
+  return ui ? serveViewer(finishedSource(await events()), flags, output) : noOutput;
 }
 
 export async function serveViewer(
   source: ViewerSource,
   flags: ViewerFlags,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const viewer = await showViewer(source, flags, output);
   await interruptible(untilAborted);
   await viewer.close();
-  return nothing;
+  return noOutput;
 }
 
 export async function showViewer(

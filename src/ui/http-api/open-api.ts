@@ -79,7 +79,7 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
       'One JSON value on each line, until the caller hangs up. An error is the last line.',
     content: { 'application/x-ndjson': content },
   };
-  const answerOrStream = {
+  const respondOrStream = {
     description: `One JSON value. With follow: ${stream.description}`,
     headers,
     content: { 'application/json': content, ...stream.content },
@@ -88,7 +88,7 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     ...Object.fromEntries(
       allStatuses.map(([status]) => [status, { $ref: `#/components/responses/${status}` }]),
     ),
-    ...(fields.some(({ name }) => name === 'follow') && { 200: answerOrStream }),
+    ...(fields.some(({ name }) => name === 'follow') && { 200: respondOrStream }),
     ...(streams.includes(verb) && { 200: stream }),
   };
   const schema = {

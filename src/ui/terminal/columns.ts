@@ -65,7 +65,7 @@ function fitted<Row>(
   const room = Math.max(wrappedMin, width - total(shape) + wrappedMin);
   return shape.map((column) =>
     column.wraps
-      ? { ...column, cell: (row) => folded(column.cell(row).split(' '), { width: room }) }
+      ? { ...column, cell: (row) => wrapWords(column.cell(row).split(' '), { width: room }) }
       : column,
   );
 }
@@ -78,7 +78,7 @@ interface Folding {
 }
 
 /** Wraps words into lines of at most `width` characters. */
-export function folded(
+export function wrapWords(
   words: readonly string[],
   { width, indent = '', between = ' ' }: Folding,
 ): string {

@@ -3,8 +3,8 @@
 
 import type { FaultWarning } from '../../database/faults/warning.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { runnableByProgram, runnableWords } from '../../foundation/invocation.ts';
-import { folded } from './columns.ts';
+import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
+import { wrapWords } from './columns.ts';
 import { paletteFor } from './text.ts';
 
 interface FailureJson {
@@ -54,7 +54,7 @@ function diskFailure(cause: unknown, message: string): DsysError | null {
 
 export function failureJson(error: DsysError): FailureJson {
   const { code, message, retryable, details } = error;
-  const hint = runnableByProgram(error.advice);
+  const hint = formatAdviceForProgram(error.advice);
   return {
     schema: 1,
     error: { code, message, hint, retryable, details: withOutcome(error, details) },
@@ -66,7 +66,7 @@ export function failureText(error: DsysError): string {
   // Ctrl-C is what the user wanted.
   const mark = error.code === 'interrupted' ? '' : `${red('✖')} `;
   const lines = `${mark}${error.message}`.split('\n').map((line) => wrapped(line.split(' ')));
-  if (error.hint !== '') lines.push(wrapped([dim('→'), ...runnableWords(error.advice)], '  '));
+  if (error.hint !== '') lines.push(wrapped([dim('→'), ...commandWords(error.advice)], '  '));
   if (error.code === 'internal' && process.env.DSYS_DEBUG === '1') lines.push(stackOf(error));
   return `${lines.join('\n')}\n`;
 }
@@ -75,7 +75,7 @@ function wrapped(words: readonly string[], margin = ''): string {
   const { isTTY, columns } = process.stderr;
   // Some terminals say 0.
   const width = isTTY ? columns || 80 : Number.POSITIVE_INFINITY;
-  return margin + folded(words, { width: width - margin.length, indent: `${margin}  ` });
+  return margin + wrapWords(words, { width: width - margin.length, indent: `${margin}  ` });
 }
 
 function withOutcome(

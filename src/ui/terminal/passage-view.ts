@@ -1,7 +1,7 @@
 // The passages of scenarios and lessons as lines for a terminal. Prose is wrapped; commands never are.
 
 import { openingOf, type Passage } from '../../database/timeline/passage.ts';
-import { folded, terminalWidth } from './columns.ts';
+import { terminalWidth, wrapWords } from './columns.ts';
 import { oneLine, type Palette } from './text.ts';
 
 /** Longer lines are hard to read. */
@@ -62,6 +62,6 @@ function linesOf(passage: Passage, { bold, dim, green, yellow }: Palette): reado
 function paragraph(text: string, lead = ''): readonly string[] {
   if (text === '') return [];
   const width = Math.min(widthMax, terminalWidth()) - lead.length;
-  const lines = folded(text.trim().split(/[ \n]/).map(oneLine), { width }).split('\n');
+  const lines = wrapWords(text.trim().split(/[ \n]/).map(oneLine), { width }).split('\n');
   return lines.map((line, at) => (at === 0 ? lead : ' '.repeat(lead.length)) + line);
 }

@@ -2,7 +2,7 @@
 // and the coverage.
 
 import type { Command } from '../../foundation/errors.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
 import { count, durationText, type Palette } from './text.ts';
 
@@ -54,7 +54,7 @@ export function timeLine({ ticks, simulatedMs, elapsedMs }: TimeFacts): string {
   const factor = Math.round(simulatedMs / Math.max(1, elapsedMs));
   const simulated = durationText(simulatedMs);
   const real = durationText(elapsedMs);
-  return `${counted(ticks)} ticks: ${simulated} of simulated time in ${real} (${factor} × real time)`;
+  return `${formatCount(ticks)} ticks: ${simulated} of simulated time in ${real} (${factor} × real time)`;
 }
 
 const messageLinesMax = 12;
@@ -71,7 +71,9 @@ export function failureLines(failure: FailureFacts, { bold, red }: Palette): str
     ...(shrunk === null ? [] : [`  reduced  ${shrunk}`]),
     // A single line would only repeat the heading.
     ...(story.length <= 1 ? [] : [`  events   ${heading}`, ...story.map(indented)]),
-    ...commands.map((command, at) => `  ${at === 0 ? 'replay ' : '       '}  ${runnable(command)}`),
+    ...commands.map(
+      (command, at) => `  ${at === 0 ? 'replay ' : '       '}  ${formatAdvice(command)}`,
+    ),
   ];
 }
 
@@ -92,7 +94,7 @@ export function coverageLines(
   const families = new Map<string, string[]>();
   for (const [name, times] of Object.entries(coverage)) {
     const [family = '', ...rest] = name.split(' ');
-    const cell = `${rest.join(' ')} ${counted(times)}`;
+    const cell = `${rest.join(' ')} ${formatCount(times)}`;
     const cells = families.get(family) ?? [];
     families.set(family, cells);
     cells.push(uncovered.includes(name) ? yellow(`${cell} !`) : cell);
@@ -118,11 +120,11 @@ function wrapped(heading: string, items: readonly string[]): string[] {
 }
 
 function namedCounts(counts: Readonly<Record<string, number>>): string[] {
-  return Object.entries(counts).map(([name, count]) => `${name} ${counted(count)}`);
+  return Object.entries(counts).map(([name, count]) => `${name} ${formatCount(count)}`);
 }
 
 /** Adds thousands separators, independent of the locale. */
-export function counted(number: number): string {
+export function formatCount(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 

@@ -5,7 +5,7 @@ import type { LockInfo } from '../../database/client/api.ts';
 import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
-import { runnable } from '../../foundation/invocation.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import type { FaultReport } from '../../lab/cluster/faults/faults.ts';
 import type {
   ClusterReport,
@@ -13,7 +13,7 @@ import type {
   Matrix,
   NodeReport,
 } from '../../lab/cluster/status/report.ts';
-import { type Column, columns, folded, terminalWidth } from './columns.ts';
+import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {
   bar,
@@ -172,7 +172,7 @@ function dataLines(report: ClusterReport): string[] {
     `pending one-writes ${known ? data.pendingOneWrites : 'unknown'}`,
     ...(data.conflicts > 0 ? [`conflicts ${data.conflicts}`] : []),
   ];
-  return folded(facts, { width: terminalWidth(), indent: '       ', between: '  ' }).split('\n');
+  return wrapWords(facts, { width: terminalWidth(), indent: '       ', between: '  ' }).split('\n');
 }
 
 /**
@@ -194,14 +194,14 @@ function membershipLines({ data, membership }: ClusterReport): string[] {
   return [
     ...(isMoving ? [words.join(', ')] : []),
     ...unlisted.map((node) =>
-      runnable(advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`),
+      formatAdvice(advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`),
     ),
     ...removed.map(removedLine),
   ];
 }
 
 export function removedLine(node: string): string {
-  return runnable([
+  return formatAdvice([
     advice`${node} was removed from the cluster; `,
     advice`run ${dsys`replace ${node}`} or ${dsys`leave ${node}`}`,
   ]);

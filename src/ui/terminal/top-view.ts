@@ -5,7 +5,7 @@ import type { RateEvent, Role, TimelineEvent } from '../../database/timeline/eve
 import { EventFormatter, type EventLine } from '../../database/timeline/format-event.ts';
 import { count, type Palette, sparkline } from './text.ts';
 
-export interface Screen {
+export interface TopScreen {
   readonly columns: number;
   readonly rows: number;
   /** On the clock of the timeline. */
@@ -54,7 +54,7 @@ export class TopView {
   }
 
   /** At most `rows` lines of at most `columns` characters. */
-  draw(screen: Screen): readonly string[] {
+  draw(screen: TopScreen): readonly string[] {
     const { rows, columns, palette } = screen;
     const faults = [...this.#clusterState.faults.values()].map(({ id, text }) => `${id} ${text}`);
     const more = faults.length - faultsShown;
@@ -85,7 +85,7 @@ export class TopView {
     return `${bold(opening?.cluster ?? '')}  ${count(nodes.size, 'node')}  ${leading}`;
   }
 
-  #nodeLines({ now, columns, rows, palette }: Screen): readonly string[] {
+  #nodeLines({ now, columns, rows, palette }: TopScreen): readonly string[] {
     const others = 8 + this.#gatewayLines().length;
     const nodes = this.nodes(now).slice(0, Math.max(1, rows - others));
     const hidden = this.#clusterState.nodes.size - nodes.length;

@@ -144,11 +144,11 @@ export class ScenarioClients {
 
   #optionsOf({ options: { consistency, fence: holder, expect = [] } }: Step): ReadOptions {
     const [, name, token] = /^(.+):(\d+)$/s.exec(this.#bindings.recall(holder ?? '')) ?? [];
-    const expectsAnswer = !expect.includes('unknown') && !expect.includes('unavailable');
+    const expectsResponse = !expect.includes('unknown') && !expect.includes('unavailable');
     return {
       ...(consistency !== undefined && { consistency }),
       ...(name !== undefined && { fence: { name, token: Number(token) } }),
-      ...(this.#retryForMs > 0 && expectsAnswer && { timeoutMs: this.#retryForMs }),
+      ...(this.#retryForMs > 0 && expectsResponse && { timeoutMs: this.#retryForMs }),
     };
   }
 

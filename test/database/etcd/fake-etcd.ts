@@ -67,8 +67,8 @@ export class FakeEtcd {
   /** `port` 0: any. */
   async listen(port = 0): Promise<string> {
     this.#server.addService(KVService, {
-      range: this.#answer('range', () => this.range),
-      txn: this.#answer('txn', () => this.txn),
+      range: this.#response('range', () => this.range),
+      txn: this.#response('txn', () => this.txn),
     });
     this.#server.addService(WatchService, {
       watch: (stream: WatchStream) => {
@@ -82,22 +82,22 @@ export class FakeEtcd {
       },
     });
     this.#server.addService(LeaseService, {
-      leaseGrant: this.#answer('grant', () => LeaseGrantResponse.create()),
-      leaseRevoke: this.#answer('revoke', () => LeaseRevokeResponse.create()),
-      leaseTimeToLive: this.#answer('ttl', () => LeaseTimeToLiveResponse.create()),
+      leaseGrant: this.#response('grant', () => LeaseGrantResponse.create()),
+      leaseRevoke: this.#response('revoke', () => LeaseRevokeResponse.create()),
+      leaseTimeToLive: this.#response('ttl', () => LeaseTimeToLiveResponse.create()),
       leaseKeepAlive: () => undefined,
     });
     this.#server.addService(ClusterService, {
-      memberList: this.#answer('memberList', () =>
+      memberList: this.#response('memberList', () =>
         MemberListResponse.fromPartial({ members: this.members }),
       ),
     });
     this.#server.addService(MaintenanceService, {
-      status: this.#answer('status', () => StatusResponse.fromPartial({ version: this.version })),
-      hashKv: this.#answer('hashKv', () => HashKVResponse.create()),
+      status: this.#response('status', () => StatusResponse.fromPartial({ version: this.version })),
+      hashKv: this.#response('hashKv', () => HashKVResponse.create()),
     });
     this.#server.addService(AuthService, {
-      authenticate: this.#answer('login', () =>
+      authenticate: this.#response('login', () =>
         AuthenticateResponse.fromPartial({ token: `token${this.received.length}` }),
       ),
     });
@@ -121,21 +121,24 @@ export class FakeEtcd {
   }
 
   /** A part of a watch, for the handler `onWatch`. */
-  changes(answer: Parameters<typeof WatchResponse.fromPartial>[0], revision?: bigint) {
-    return WatchResponse.fromPartial({ header: this.header(revision), ...answer });
+  changes(response: Parameters<typeof WatchResponse.fromPartial>[0], revision?: bigint) {
+    return WatchResponse.fromPartial({ header: this.header(revision), ...response });
   }
 
-  #answer<Answer extends { header?: ResponseHeader | undefined }>(
+  #response<Response extends { header?: ResponseHeader | undefined }>(
     name: string,
-    answer: () => Answer,
+    response: () => Response,
   ) {
-    return async ({ metadata }: ServerUnaryCall<unknown, Answer>, done: sendUnaryData<Answer>) => {
+    return async (
+      { metadata }: ServerUnaryCall<unknown, Response>,
+      done: sendUnaryData<Response>,
+    ) => {
       this.received.push(name);
       this.tokens.push(...metadata.get('token').map(String));
       const replies = this.#replies.get(name) ?? ['ok'];
       const reply = replies.length > 1 ? replies.shift() : replies[0];
       if (this.#held.has(name)) await this.#held.get(name);
-      if (reply === 'ok') done(null, { ...answer(), header: this.header() });
+      if (reply === 'ok') done(null, { ...response(), header: this.header() });
       else if (typeof reply === 'string')
         done({ code: status.UNAVAILABLE, details: `etcdserver: ${reply}` });
     };

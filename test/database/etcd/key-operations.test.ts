@@ -61,6 +61,6 @@ test('a transaction that is too large for etcd says what etcd counts', async () 
 test('a user who may not count the keys still sees the servers', async () => {
   const { db, first } = await startFakes(1);
   first.on('range', 'permission denied');
-  const [answer] = await db.status();
-  expect(answer).toMatchObject({ ok: true, answer: { hidesKeys: true } });
+  const [response] = await db.status();
+  expect(response).toMatchObject({ ok: true, response: { hidesKeys: true } });
 });

@@ -91,7 +91,7 @@ class Liar {
   }
 
   /** The values that a client gets instead of `result`. */
-  answerTo(result: unknown): string[] {
+  respondTo(result: unknown): string[] {
     this.answer(encodeReplies({ clusterId: cluster, replies: [{ id: 1, result } as Reply] }));
     const decoded = decodeReplies(this.answers.at(-1) ?? bytes(''), identity);
     return valuesIn(decoded);
@@ -126,7 +126,7 @@ describe('a node that answers with wrong values', () => {
       ['200', '200'],
     ],
   ])('changes those of %s', (kind, fields, lies) => {
-    expect(new Liar().corrupt('wrong-value').answerTo({ kind, ...fields })).toEqual(lies);
+    expect(new Liar().corrupt('wrong-value').respondTo({ kind, ...fields })).toEqual(lies);
   });
 
   test('sends frames of the same length, which flow control counts', () => {
@@ -143,9 +143,9 @@ describe('a node that answers with wrong values', () => {
   test('does not lie for others, or after the fault has ended', () => {
     const liar = new Liar().corrupt('wrong-value', node2);
     const result = { kind: 'read', value, version, via: node1 };
-    expect(liar.answerTo(result)).toEqual(['100']);
+    expect(liar.respondTo(result)).toEqual(['100']);
     liar.corrupt('wrong-value').transport.change([]);
-    expect(liar.answerTo(result)).toEqual(['100']);
+    expect(liar.respondTo(result)).toEqual(['100']);
   });
 });
 

@@ -31,7 +31,7 @@ const socketTo = (options: { readonly allowHalfOpen?: boolean } = {}) =>
   connect({ port, host: '127.0.0.1', ...options });
 
 /** Everything until the gateway closes the connection. */
-async function answersTo(request: string | Buffer, { ends = false } = {}): Promise<string> {
+async function responsesTo(request: string | Buffer, { ends = false } = {}): Promise<string> {
   const socket = socketTo({ allowHalfOpen: true });
   if (ends) socket.end(request);
   else socket.write(request);
@@ -46,11 +46,11 @@ describe('protocol errors arrive before the connection closes', () => {
     ['*1\r\n$-1\r\n', 'invalid bulk length'],
     ['set """a""" b\r\n', 'unbalanced quotes in request'],
   ])('%j', async (request, reason) => {
-    expect(await answersTo(request)).toBe(`-ERR Protocol error: ${reason}\r\n`);
+    expect(await responsesTo(request)).toBe(`-ERR Protocol error: ${reason}\r\n`);
   });
 
   it('after the responses to earlier requests', async () => {
-    expect(await answersTo('PING\r\nGET a\r\n*x\r\n')).toBe(
+    expect(await responsesTo('PING\r\nGET a\r\n*x\r\n')).toBe(
       '+PONG\r\n$-1\r\n-ERR Protocol error: invalid multibulk length\r\n',
     );
   });
@@ -59,13 +59,13 @@ describe('protocol errors arrive before the connection closes', () => {
     const value = Buffer.alloc(17 << 20);
     const start = `*3\r\n$3\r\nSET\r\n$1\r\na\r\n$${value.length}\r\n`;
     const request = Buffer.concat([Buffer.from(start), value, Buffer.from('\r\n')]);
-    expect(await answersTo(request)).toBe('-ERR Protocol error: invalid bulk length\r\n');
+    expect(await responsesTo(request)).toBe('-ERR Protocol error: invalid bulk length\r\n');
   });
 });
 
 it('a client that has ended its side gets all answers', async () => {
   store.gate = new Promise((resolve) => setImmediate(resolve));
-  expect(await answersTo('SET a 1\r\nGET a\r\nPING\r\n', { ends: true })).toBe(
+  expect(await responsesTo('SET a 1\r\nGET a\r\nPING\r\n', { ends: true })).toBe(
     '+OK\r\n$1\r\n1\r\n+PONG\r\n',
   );
 });
@@ -75,7 +75,7 @@ it('answers keep the order of the requests', async () => {
   store.gate = new Promise((resolve) => {
     open = resolve;
   });
-  const answers = answersTo('GET a\r\nPING\r\nHELLO 3\r\nGET b\r\nQUIT\r\nPING\r\n');
+  const answers = responsesTo('GET a\r\nPING\r\nHELLO 3\r\nGET b\r\nQUIT\r\nPING\r\n');
   await vi.waitFor(() => expect(store.asked).toEqual(['get a', 'get b']));
   open(null);
   expect(await answers).toMatch(/^\$-1\r\n\+PONG\r\n%7\r\n.*\r\n_\r\n\+OK\r\n$/s);

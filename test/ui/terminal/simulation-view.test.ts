@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { dsys } from '../../../src/foundation/errors.ts';
 import { summaryOf } from '../../../src/simulation/cluster/run-totals.ts';
 import {
-  counted,
   coverageLines,
   failureLines,
+  formatCount,
   planLines,
   timeLine,
 } from '../../../src/ui/terminal/simulation-view.ts';
@@ -121,6 +121,6 @@ describe('the coverage', () => {
   });
 
   it('has numbers with thousands separators', () => {
-    expect([0, 999, 1000, 1_234_567].map(counted)).toEqual(['0', '999', '1,000', '1,234,567']);
+    expect([0, 999, 1000, 1_234_567].map(formatCount)).toEqual(['0', '999', '1,000', '1,234,567']);
   });
 });

@@ -58,7 +58,7 @@ export interface Attempt {
   readonly connection: { readonly node: NodeId; withdraw(attempt: Attempt): void };
   readonly startedAt: number;
   /** The node answers only when something happens, so its silence means nothing. */
-  readonly isPatient: boolean;
+  readonly isLongRunning: boolean;
   /** The request may have taken effect from here on. */
   sent: boolean;
 }

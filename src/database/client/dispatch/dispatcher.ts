@@ -50,7 +50,7 @@ const newLeaderMs = 50;
 /** While calls are open, deadlines, back-offs and silent nodes are checked this often. */
 const sweepMs = 10;
 /** A node must answer before our own deadline, or its precise refusal becomes a vague timeout. */
-const answerMarginMs = 30;
+const responseMarginMs = 30;
 /** A node that forwards waits for an election if it must; asking another node is then better. */
 const forwardMsMax = 400;
 
@@ -161,7 +161,7 @@ export class Dispatcher implements Engine {
       call,
       connection,
       startedAt,
-      isPatient: isLongRunning(call),
+      isLongRunning: isLongRunning(call),
       sent: false,
     };
     call.withoutNodeSince = null;
@@ -173,14 +173,14 @@ export class Dispatcher implements Engine {
   #requestOf(call: Call, node: NodeId, now: number): Request {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
-    const answerMs = leftMs - Math.min(answerMarginMs, leftMs / 10);
+    const responseMs = leftMs - Math.min(responseMarginMs, leftMs / 10);
     // While no leader is known, forwarding saves a short-lived program its second connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
     const leader = this.#routing.leaderOf(call.group);
     const forward =
       call.via !== null || (isFirst && leader === null) || this.#isCutOff(call, node, leader);
     const timeoutMs =
-      forward && consistency === 'quorum' ? Math.min(answerMs, forwardMsMax) : answerMs;
+      forward && consistency === 'quorum' ? Math.min(responseMs, forwardMsMax) : responseMs;
     const id = this.#nextRequestId;
     this.#nextRequestId += 1;
     const request = {

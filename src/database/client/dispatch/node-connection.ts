@@ -59,7 +59,7 @@ export class NodeConnection {
   readonly #outbox = new Outbox();
   readonly #inFlight = new Map<number, Attempt>();
   #bytesInFlight = 0;
-  #patientInFlight = 0;
+  #longRunningInFlight = 0;
   /** Unanswered attempts of the last frame. */
   readonly #lastFrame = new Set<Attempt>();
   #isUp = false;
@@ -71,7 +71,7 @@ export class NodeConnection {
   /** Bytes of large replies that the node has not been told about. */
   #bytesRead = 0;
   /** Attempts were withdrawn unanswered since the node was last heard. */
-  #owesAnswers = false;
+  #owesResponses = false;
 
   constructor({ address, keys, clusterId, platform, events }: ConnectionOptions) {
     this.node = nodeId(address.node);
@@ -106,8 +106,8 @@ export class NodeConnection {
 
   /** Should the node answer something, or at least complete its handshake? */
   get isAwaited(): boolean {
-    const isOwed = this.#inFlight.size > this.#patientInFlight;
-    return this.#owesAnswers || isOwed || !this.#outbox.isEmpty;
+    const isOwed = this.#inFlight.size > this.#longRunningInFlight;
+    return this.#owesResponses || isOwed || !this.#outbox.isEmpty;
   }
 
   /** Size of the requests that were sent and not answered. */
@@ -125,7 +125,7 @@ export class NodeConnection {
   withdraw(attempt: Attempt): void {
     this.#outbox.remove(attempt);
     if (!this.#takeInFlight(attempt.request.id)) return;
-    this.#owesAnswers = true;
+    this.#owesResponses = true;
     this.#lastFrame.delete(attempt);
     this.#schedule();
   }
@@ -195,7 +195,7 @@ export class NodeConnection {
     for (const attempt of attempts) {
       this.#inFlight.set(attempt.request.id, attempt);
       this.#bytesInFlight += sizeOf(attempt.request);
-      if (attempt.isPatient) this.#patientInFlight += 1;
+      if (attempt.isLongRunning) this.#longRunningInFlight += 1;
       else this.#lastFrame.add(attempt);
       attempt.sent = true;
     }
@@ -207,7 +207,7 @@ export class NodeConnection {
 
   #onFrame(frame: Uint8Array): void {
     this.#heardAt = this.#platform.nowMs();
-    this.#owesAnswers = false;
+    this.#owesResponses = false;
     if (frame.length >= limits.countedReplyBytes) this.#bytesRead += frame.length;
     const decoded = decodeReplies(frame, { clusterId: this.#clusterId });
     if (decoded.kind === 'dropped') {
@@ -228,7 +228,7 @@ export class NodeConnection {
     if (attempt === undefined) return undefined;
     this.#inFlight.delete(id);
     this.#bytesInFlight -= sizeOf(attempt.request);
-    if (attempt.isPatient) this.#patientInFlight -= 1;
+    if (attempt.isLongRunning) this.#longRunningInFlight -= 1;
     return attempt;
   }
 
@@ -237,7 +237,7 @@ export class NodeConnection {
     this.#fault = null;
     this.#bytesRead = 0;
     this.#heardAt = this.#platform.nowMs();
-    this.#owesAnswers = false;
+    this.#owesResponses = false;
     this.#schedule();
     this.#events.onUp();
   }
@@ -247,12 +247,12 @@ export class NodeConnection {
     const wasDown = this.#fault !== null;
     if (!wasDown || isPermanent(fault)) this.#fault = fault;
     this.#isUp = false;
-    this.#owesAnswers = false;
+    this.#owesResponses = false;
     if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;
     const [unsent, lost] = [this.#outbox.takeAll(), [...this.#inFlight.values()]];
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
-    this.#patientInFlight = 0;
+    this.#longRunningInFlight = 0;
     this.#lastFrame.clear();
     this.#cancelGathering();
     // A node that does not understand our frames has not executed them either.

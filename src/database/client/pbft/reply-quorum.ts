@@ -32,13 +32,13 @@ export class ReplyQuorum {
     return this.#answers.flatMap(({ nodes }) => nodes);
   }
 
-  hasAnswered(node: NodeId): boolean {
+  hasResponded(node: NodeId): boolean {
     return this.#answers.some(({ nodes }) => nodes.includes(node));
   }
 
   /** Returns the result if it counts now. Further answers of a node are ignored. */
   add(node: NodeId, result: Result): Result | null {
-    if (this.hasAnswered(node)) return null;
+    if (this.hasResponded(node)) return null;
     const bytes = pack(results.write(withNodes(result, { via: noNode, acks: [] })));
     let answer = this.#answers.find((one) => one.bytes.equals(bytes));
     if (answer === undefined) {

@@ -145,14 +145,14 @@ export class VotingEngine implements Engine {
   }
 
   #ask(call: Call, { request, quorum, attempts }: Poll, node: NodeId): void {
-    if (request === null || quorum.hasAnswered(node)) return;
+    if (request === null || quorum.hasResponded(node)) return;
     const before = attempts.get(node);
     before?.connection.withdraw(before);
     // A refusal says nothing about the other copies of the request.
     if (before?.sent) call.unresolved += 1;
     const connection = this.#pool.connection(node);
     const startedAt = this.#options.platform.nowMs();
-    const attempt = { request, call, connection, startedAt, isPatient: false, sent: false };
+    const attempt = { request, call, connection, startedAt, isLongRunning: false, sent: false };
     attempts.set(node, attempt);
     connection.send(attempt);
   }

@@ -29,7 +29,7 @@ export function explainBatch(
     const old = 'Its last write happened too long ago: nodes remember only their latest steps.';
     return { sentences: [place, version === null ? none : old], steps: [], began: null };
   }
-  const answers = answersTo(events, entry);
+  const answers = responsesTo(events, entry);
   const then = clusterStateAt(events, entry.t);
   const began = Math.min(entry.t, ...answers.map(({ t, ms }) => t - ms));
   const steps = [...answers.flatMap(stepsOfOperation), ...stepsOfBatch(events, entry)];
@@ -38,7 +38,7 @@ export function explainBatch(
       place,
       `Its latest recorded write is in batch ${entry.index}: ${entry.what}, by ${clientOf(entry)}.`,
       ...voteSentences(events, entry, then),
-      ...answerSentences(answers, then),
+      ...responseSentences(answers, then),
     ],
     steps: steps.filter(({ t }) => t <= began + aftermathMs).sort((a, b) => a.t - b.t),
     began,
@@ -86,15 +86,15 @@ function isExecuted(events: readonly TimelineEvent[], entry: EntryEvent): boolea
 }
 
 /** The first response of each node after the request had its place. */
-function answersTo(
+function responsesTo(
   events: readonly TimelineEvent[],
   { t, client, what, keys }: EntryEvent,
 ): readonly OperationEvent[] {
   const first = new Map<string | null, OperationEvent>();
   for (const event of events) {
     if (event.kind !== 'operation' || event.client !== client || event.what !== what) continue;
-    const isAnswer = event.t >= t && event.t <= t + aftermathMs && event.keys[0] === keys[0];
-    if (isAnswer && !first.has(event.node)) first.set(event.node, event);
+    const isResponse = event.t >= t && event.t <= t + aftermathMs && event.keys[0] === keys[0];
+    if (isResponse && !first.has(event.node)) first.set(event.node, event);
   }
   return [...first.values()];
 }
@@ -144,7 +144,7 @@ function voteSentences(
 }
 
 /** Nodes record the true answer, also when they are corrupt and send another one. */
-function answerSentences(
+function responseSentences(
   answers: readonly OperationEvent[],
   clusterState: ClusterState,
 ): readonly string[] {

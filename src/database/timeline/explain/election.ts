@@ -63,7 +63,7 @@ function explainVictory({ won, previous, before, events }: Change): Explanation 
   const { node, term } = won;
   const isWinning = (round: Round): boolean => round.candidate === node && round.term === term;
   const rounds = roundsAfter(previous, events).filter((each) => each.t <= won.t || isWinning(each));
-  const told = tellRounds(rounds, events);
+  const told = describeRounds(rounds, events);
   const { t, votes } = victoryOf(won, events);
   const voters = rounds.findLast(isWinning)?.campaign?.voters;
   const count =
@@ -110,7 +110,7 @@ function roundsAfter(
 }
 
 /** A node without a majority asks again and again. Only its first and its last attempt are told. */
-function tellRounds(
+function describeRounds(
   rounds: readonly Round[],
   events: readonly TimelineEvent[],
 ): Pick<Explanation, 'sentences' | 'steps'> {
@@ -136,7 +136,7 @@ function explainVacancy(
 ): Explanation {
   const now = stateAfter(events);
   const rounds = roundsAfter(last, events);
-  const told = tellRounds(rounds, events);
+  const told = describeRounds(rounds, events);
   const voters = rounds.findLast(({ campaign }) => campaign !== null)?.campaign?.voters;
   const changing = now.sortedNodes
     .filter(({ replicas }) => now.isPbft && replicas.get(0)?.role === 'candidate')

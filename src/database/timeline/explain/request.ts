@@ -26,7 +26,7 @@ export function explainRequest(
   );
   if (request === undefined) {
     const unseen = 'The request did not reach its node, or messages were no longer recorded.';
-    return { sentences: [unseen, ...troubleAt(events, from)], steps: [], began: null };
+    return { sentences: [unseen, ...failureAt(events, from)], steps: [], began: null };
   }
   const later = messages.slice(messages.indexOf(request) + 1);
   const answer = later.find(({ program }) => program?.request === request.program?.request);
@@ -42,7 +42,7 @@ export function explainRequest(
     sentences: [
       `${client} sent ${messageText(request)} to ${request.node}.`,
       ...outcomeOf(request, answer, path),
-      ...troubleAt(events, request.t),
+      ...failureAt(events, request.t),
       ...(path.length > stepsMax
         ? [`Of ${path.length} messages, the first ${stepsMax} are shown.`]
         : []),
@@ -102,7 +102,7 @@ function outcomeOf(
   ];
 }
 
-function troubleAt(events: readonly TimelineEvent[], t: number): readonly string[] {
+function failureAt(events: readonly TimelineEvent[], t: number): readonly string[] {
   const { faults, sortedNodes } = clusterStateAt(events, t);
   const down = sortedNodes.filter(({ condition }) => condition !== 'up');
   const all = [

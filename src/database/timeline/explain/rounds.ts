@@ -30,7 +30,7 @@ interface VoteResponse {
 export function roundsOf(events: readonly TimelineEvent[]): readonly Round[] {
   const rounds: Round[] = [];
   for (const event of events) {
-    if (event.kind === 'message' && event.group === 0) addReceivedAnswer(rounds, event);
+    if (event.kind === 'message' && event.group === 0) addReceivedResponse(rounds, event);
     if (event.kind !== 'election') continue;
     const { t, node, decision } = event;
     if (decision.kind === 'verdict') addVerdict(rounds, t, node, decision);
@@ -54,7 +54,7 @@ function addVerdict(rounds: Round[], t: number, voter: string, verdict: Verdict)
 }
 
 /** A voter that was stopped or restarted since then has forgotten its verdict. */
-function addReceivedAnswer(rounds: readonly Round[], message: MessageEvent): void {
+function addReceivedResponse(rounds: readonly Round[], message: MessageEvent): void {
   const { t, node, from, what, term } = message;
   if (!/^(pre)?vote-/.test(what)) return;
   const [pre, isGranted] = [what.startsWith('pre'), what.endsWith('granted')];

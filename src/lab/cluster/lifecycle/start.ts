@@ -52,7 +52,7 @@ export interface StartedNode {
 }
 
 const pollMs = 10;
-const answerMs = 100;
+const responseMs = 100;
 const shownLines = 8;
 
 /** Spawns the nodes in parallel; if one fails, kills the others. */
@@ -127,7 +127,7 @@ export async function waitUntilReady(
     everyMs: pollMs,
     ask: async () => {
       assertAlive(cluster, started);
-      const answers = await liveStatuses(db, answerMs);
+      const answers = await liveStatuses(db, responseMs);
       missing = readiness.missing(answers, removedAtStart(cluster, started));
       return missing.length === 0 ? answers : null;
     },
@@ -249,7 +249,7 @@ async function waitUntilBack(
   const isDisturbed = hasProxy(cluster) && hasFaults(cluster);
   if (file.servers === undefined && !isDisturbed) {
     await waitUntilListening(cluster, started, { timeoutMs });
-    return waitUntilAnswering(cluster, started, timeoutMs);
+    return waitUntilResponding(cluster, started, timeoutMs);
   }
   const isWhole = !isDisturbed && nodes.every((node) => isRunning(paths, node));
   const names = started.map(({ name }) => name);
@@ -277,7 +277,7 @@ export function portsOf(cluster: Cluster, name: string): number[] {
  * Does not wait for nodes that were removed from the cluster, or that a fault hides from clients, nor for
  * etcd servers without a majority, which answer nobody.
  */
-async function waitUntilAnswering(
+async function waitUntilResponding(
   cluster: Cluster,
   started: readonly StartedNode[],
   timeoutMs: number,
@@ -294,7 +294,7 @@ async function waitUntilAnswering(
   };
   try {
     const ask = async (): Promise<true | null> => {
-      for (const status of await liveStatuses(db, answerMs)) answered.add(status.node);
+      for (const status of await liveStatuses(db, responseMs)) answered.add(status.node);
       return silentNodes().length === 0 || null;
     };
     if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) return;
@@ -365,7 +365,7 @@ function lostPeers(status: NodeStatus, nodes: readonly string[]): string[] {
     .map((peer) => `${status.node} is not connected to ${peer.node}`);
 }
 
-const answerPollMs = 25;
+const responsePollMs = 25;
 
 /** Resolves when no node is starting and every partition has a leader. */
 export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Promise<void> {
@@ -379,7 +379,7 @@ export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Pr
       if (missing.length > 0) assertEnoughRun(report.nodes, report.consensus.quorum);
       return missing.length === 0 || null;
     };
-    if ((await waitUntil({ ...limit, everyMs: answerPollMs, ask })) === null)
+    if ((await waitUntil({ ...limit, everyMs: responsePollMs, ask })) === null)
       throw notReady(limit, missing);
   });
 }

@@ -20,7 +20,7 @@ function onMessage(): void {
   Atomics.add(messages, 0, 1);
 }
 
-async function answerTo({ plan, run, port }: Job): Promise<WorkerReply> {
+async function respondTo({ plan, run, port }: Job): Promise<WorkerReply> {
   if (port !== null) awaitDebugger(port);
   try {
     return {
@@ -34,4 +34,4 @@ async function answerTo({ plan, run, port }: Job): Promise<WorkerReply> {
   }
 }
 
-parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await answerTo(job)));
+parentPort?.on('message', async (job: Job) => parentPort?.postMessage(await respondTo(job)));

@@ -135,7 +135,7 @@ export class MergedOnce implements Invariant {
    * A write at `one` is acknowledged when it is durable in the journal of the node that accepted it.
    * Another node may pass on the response.
    */
-  onAnswer(
+  onResponse(
     { name, storageId }: MachineView,
     { request, group }: ObservedRequest,
     result: Result,

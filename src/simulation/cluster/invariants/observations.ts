@@ -66,7 +66,7 @@ export interface Invariant extends Observer {
   /** The replica has changed. Comes before `onReady`. */
   onView?(machine: MachineView, replica: ReplicaView, change: ReplicaChange): void;
   /** The node answers a request of a client or of another node. Comes after `onReady`. */
-  onAnswer?(machine: MachineView, asked: ObservedRequest, result: Result): void;
+  onResponse?(machine: MachineView, asked: ObservedRequest, result: Result): void;
 }
 
 const invariantHooks: Readonly<Record<keyof Invariant, true>> = {
@@ -74,7 +74,7 @@ const invariantHooks: Readonly<Record<keyof Invariant, true>> = {
   onReplicaCreated: true,
   onReplicaDropped: true,
   onView: true,
-  onAnswer: true,
+  onResponse: true,
 };
 
 interface WatchOptions {
@@ -213,7 +213,7 @@ export class Observations implements Observer {
     const asked = watched.asked.get(name);
     if (asked === undefined) return;
     watched.asked.delete(name);
-    this.#all.onAnswer(watched.machine, asked, result);
+    this.#all.onResponse(watched.machine, asked, result);
   }
 }
 

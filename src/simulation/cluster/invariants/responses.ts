@@ -78,7 +78,7 @@ export class ExactlyOnce implements Invariant {
     this.#sentAtOne.add(name);
   }
 
-  onAnswer(machine: MachineView, { request, group }: ObservedRequest, result: Result): void {
+  onResponse(machine: MachineView, { request, group }: ObservedRequest, result: Result): void {
     const { session, consistency } = request;
     if (result.kind === 'refused' && result.refusal.effect === 'none' && session !== null)
       this.#sentAtOne.delete(sessionName(session));
@@ -145,7 +145,7 @@ export class FreshReads implements Invariant {
     this.#appliedAt = appliedAt;
   }
 
-  onAnswer(machine: MachineView, asked: ObservedRequest, result: Result): void {
+  onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader, committed } = asked;
     const isRenewal = request.operation.kind === 'lease-renew' && result.kind === 'lease';
     if (result.kind !== 'read' && result.kind !== 'scanned' && !isRenewal) return;
@@ -183,7 +183,7 @@ export class ReadYourWrites implements Invariant {
     this.#hasMerged = hasMerged;
   }
 
-  onAnswer(machine: MachineView, asked: ObservedRequest, result: Result): void {
+  onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group } = asked;
     if (result.kind !== 'read' || request.consistency !== 'one' || group === null) return;
     if (!asked.asCopy) return;
@@ -229,7 +229,7 @@ export class AppliedEverywhere implements Invariant {
     this.#configurations.set(`${name} ${group}`, [last, now.configuration]);
   }
 
-  onAnswer(machine: MachineView, asked: ObservedRequest, result: Result): void {
+  onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader, committed } = asked;
     // A forwarded answer may be late, when there are other voters.
     if (request.consistency !== 'all' || group === null || !asLeader) return;
@@ -280,7 +280,7 @@ export class AcknowledgedReplicas implements Invariant {
     this.#voters.set(`${name} ${group}`, Math.min(last, count(now.configuration)));
   }
 
-  onAnswer({ name }: MachineView, asked: ObservedRequest, result: Result): void {
+  onResponse({ name }: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader } = asked;
     if (result.kind !== 'written' || request.consistency === 'one' || group === null) return;
     // A forwarded answer may be late, when a replica that had the write is gone.
@@ -321,7 +321,7 @@ export class AcknowledgedChanges implements Invariant {
     this.#commits = commits;
   }
 
-  onAnswer({ name }: MachineView, { request }: ObservedRequest, result: Result): void {
+  onResponse({ name }: MachineView, { request }: ObservedRequest, result: Result): void {
     const { operation } = request;
     if (result.kind !== 'administered' || !isOf(operation, 'administration')) return;
     const payload = this.#commits.of(controlGroup).at(result.index)?.entry.payload;
@@ -393,7 +393,7 @@ export class ConfirmedReads implements Invariant {
     configurations.push({ at: this.#events, configuration });
   }
 
-  onAnswer(
+  onResponse(
     machine: MachineView,
     { request, group, asLeader }: ObservedRequest,
     result: Result,

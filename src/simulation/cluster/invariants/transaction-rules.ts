@@ -47,7 +47,7 @@ export class TransactionOutcomes implements Invariant {
     return [...this.#outcomes.values()].filter((outcome) => outcome === 'committed').length;
   }
 
-  onAnswer({ name }: MachineView, { request }: ObservedRequest, result: Result): void {
+  onResponse({ name }: MachineView, { request }: ObservedRequest, result: Result): void {
     if (result.kind !== 'transacted' || request.session === null) return;
     const txn = transactionName(request.session);
     const known = this.#outcomes.get(txn);

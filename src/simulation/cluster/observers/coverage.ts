@@ -221,7 +221,7 @@ export class CoverageCounter extends FaultCounter implements Invariant {
     if (now.quiet && !before.quiet && now.role === 'leader') this.counts.count('rare quiet leader');
   }
 
-  onAnswer(_machine: MachineView, { request }: ObservedRequest, result: Result): void {
+  onResponse(_machine: MachineView, { request }: ObservedRequest, result: Result): void {
     const { operation, consistency } = request;
     if (result.kind !== 'refused') {
       this.counts.count(`answer ${operation.kind} ${consistency}`);

@@ -100,7 +100,7 @@ export class EventLog implements Invariant {
     this.#add(name, { kind: 'replica-dropped', group }, group);
   }
 
-  onAnswer({ name }: MachineView, { request, group }: ObservedRequest, result: Result): void {
+  onResponse({ name }: MachineView, { request, group }: ObservedRequest, result: Result): void {
     if (isTemporary(result)) return;
     if (group === null && !isOf(request.operation, 'administration')) return;
     this.#add(name, { kind: 'response', request, result }, group);

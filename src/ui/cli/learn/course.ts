@@ -2,7 +2,7 @@
 
 import type { CheckedPassage, Passage, TaskPassage } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
-import { runnable, runnableByProgram } from '../../../foundation/invocation.ts';
+import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import { templateNames } from '../../../foundation/package.ts';
 import { recordPassage } from '../../../lab/cluster/status/timelines.ts';
 import { readLesson } from '../../../lab/lessons/lesson.ts';
@@ -16,7 +16,7 @@ import { type Attempt, attemptAt, readProgress } from '../../../lab/lessons/prog
 import { columns } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { oneLine, paletteFor } from '../../terminal/text.ts';
-import type { Shown } from '../output.ts';
+import type { CommandResult } from '../output.ts';
 
 interface Listed extends Attempt {
   /** null: the lesson is a file of the user. */
@@ -26,7 +26,7 @@ interface Listed extends Attempt {
   readonly state: 'new' | 'begun' | 'task' | 'finished';
 }
 
-export async function shownLessons(): Promise<Shown> {
+export async function presentLessons(): Promise<CommandResult> {
   const names = [...new Set([...templateNames('lesson'), ...Object.keys(readProgress().lessons)])];
   const lessons = await Promise.all(names.map(listed));
   const next = nextLesson();
@@ -64,13 +64,13 @@ function stateText({ state, answers }: Listed): string {
 function waysOn(lessons: readonly Listed[], next: string | null): readonly string[] {
   if (lessons.some(({ state }) => state === 'task'))
     return [
-      runnable(advice`check your task     ${dsys`learn --check`}`),
-      runnable(advice`leave it for later  ${dsys`learn --quit`}`),
+      formatAdvice(advice`check your task     ${dsys`learn --check`}`),
+      formatAdvice(advice`leave it for later  ${dsys`learn --quit`}`),
     ];
-  if (next === null) return [runnable(advice`break a cluster of your own: ${dsys`up`}`)];
+  if (next === null) return [formatAdvice(advice`break a cluster of your own: ${dsys`up`}`)];
   return [
-    runnable(advice`next lesson     ${dsys`learn ${next}`}`),
-    runnable(advice`in the browser  ${dsys`learn ${next} --ui --open`}`),
+    formatAdvice(advice`next lesson     ${dsys`learn ${next}`}`),
+    formatAdvice(advice`in the browser  ${dsys`learn ${next} --ui --open`}`),
   ];
 }
 
@@ -82,7 +82,12 @@ export function nextLesson(after = ''): string | null {
 }
 
 export function taskPassage({ text, tools }: OpenTask): TaskPassage {
-  return { kind: 'task', text, tools: tools.map(runnable), check: runnable(dsys`learn --check`) };
+  return {
+    kind: 'task',
+    text,
+    tools: tools.map(formatAdvice),
+    check: formatAdvice(dsys`learn --check`),
+  };
 }
 
 export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassage {
@@ -91,11 +96,11 @@ export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassa
     next === null ? 'That was the last lesson. Now break your own cluster' : 'The next lesson';
   const learn = (name: string) =>
     isInBrowser ? dsys`learn ${name} --ui --open` : dsys`learn ${name}`;
-  const command = runnable(next === null ? dsys`up` : learn(next));
+  const command = formatAdvice(next === null ? dsys`up` : learn(next));
   return { kind: 'checked', isSolved: true, text: `The cluster is removed. ${way}:`, command };
 }
 
-export async function shownCheck(word: string | undefined): Promise<Shown> {
+export async function presentCheck(word: string | undefined): Promise<CommandResult> {
   const task = await taskOf(word);
   const { id } = task.lesson;
   const missing = await checkTask(task);
@@ -105,33 +110,37 @@ export async function shownCheck(word: string | undefined): Promise<Shown> {
     return { json: { ...json, next: nextLesson(id) }, text, names: [id] };
   }
   const text = `${missing} If you are stuck:`;
-  const command = runnable(dsys`learn --solution`);
+  const command = formatAdvice(dsys`learn --solution`);
   const checked = { kind: 'checked', isSolved: false, text, command } as const;
   recordPassage(task.cluster.paths, checked);
   const lines = () => printed([taskPassage(task), checked]);
   return { json, text: lines, names: [], exitCode: exitCodes.failed };
 }
 
-export async function shownSolution(word: string | undefined): Promise<Shown> {
+export async function presentSolution(word: string | undefined): Promise<CommandResult> {
   const { lesson, solution } = await taskOf(word);
-  const lines = solution.map((command) => oneLine(runnable(command)));
+  const lines = solution.map((command) => oneLine(formatAdvice(command)));
   return {
-    json: { lesson: lesson.id, solution: solution.map(runnableByProgram) },
+    json: { lesson: lesson.id, solution: solution.map(formatAdviceForProgram) },
     text: () => [
       ...['One solution:', ...lines.map((line) => `  ${line}`)],
-      ...['To begin again with a new cluster:', `  ${runnable(dsys`learn ${lesson.id}`)}`],
+      ...['To begin again with a new cluster:', `  ${formatAdvice(dsys`learn ${lesson.id}`)}`],
     ],
     names: lines,
   };
 }
 
-export async function shownQuit(): Promise<Shown> {
+export async function presentQuit(): Promise<CommandResult> {
   const lesson = (await closeLesson())?.lesson ?? null;
   const line =
     lesson === null
       ? 'no lesson is open'
       : advice`removed the cluster; go on later: ${dsys`learn ${lesson}`}`;
-  return { json: { lesson }, text: () => [runnable(line)], names: lesson === null ? [] : [lesson] };
+  return {
+    json: { lesson },
+    text: () => [formatAdvice(line)],
+    names: lesson === null ? [] : [lesson],
+  };
 }
 
 /** `word`: the lesson that the user believes to be open. */

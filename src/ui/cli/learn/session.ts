@@ -3,7 +3,7 @@
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
 import type { PassageListener, QuestionPassage } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { runnable, runnableByProgram } from '../../../foundation/invocation.ts';
+import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import type { Cluster } from '../../../lab/cluster/cluster.ts';
 import { runDsys } from '../../../lab/cluster/processes/workers.ts';
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../../lab/cluster/status/timelines.ts';
 import { assertNotInterrupted, waitUntil } from '../../../lab/cluster/wait-until.ts';
 import { type Lesson, readLesson } from '../../../lab/lessons/lesson.ts';
-import { closeLesson, holdLesson, openTask } from '../../../lab/lessons/live-lesson.ts';
+import { closeLesson, openTask, runLiveLesson } from '../../../lab/lessons/live-lesson.ts';
 import { attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
 import { type Learner, scriptedLearner } from '../../../lab/lessons/teach.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
@@ -22,9 +22,9 @@ import { askText, canAsk } from '../../terminal/prompts.ts';
 import { count, paletteFor } from '../../terminal/text.ts';
 import type { Viewer, ViewerSource } from '../../viewer/server.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
-import { nothing, type Output, type Shown } from '../output.ts';
+import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { pageLines, showViewer, type ViewerFlags, writePage } from '../viewer.ts';
-import { shownCheck, solvedPassage, taskPassage } from './course.ts';
+import { presentCheck, solvedPassage, taskPassage } from './course.ts';
 
 interface SittingFlags extends ViewerFlags {
   readonly again: boolean;
@@ -37,11 +37,11 @@ interface SittingFlags extends ViewerFlags {
 const seedDefault = '1';
 const timeoutMs = 60_000;
 
-export async function inTerminal(
+export async function learnInTerminal(
   word: string,
   flags: SittingFlags,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const lesson = await readLesson(word);
   const { seed = seedDefault, html } = flags;
   const script = flags.answers === undefined ? null : answersIn(flags.answers, lesson);
@@ -59,7 +59,7 @@ export async function inTerminal(
     };
     const again = flags.again || html !== undefined || script !== null;
     const note = (text: string): void => output.note(text);
-    return holdLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
+    return runLiveLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
     // An open pipe would keep the process alive.
   }).finally(() => process.stdin.destroy());
   const task = await openTask();
@@ -68,7 +68,7 @@ export async function inTerminal(
   print(taskPassage(task));
   if (html !== undefined) await writePage(html, lesson.name, collector.events);
   const { answers } = attemptAt(lesson.id);
-  const todo = { text: task.text, tools: task.tools.map(runnableByProgram) };
+  const todo = { text: task.text, tools: task.tools.map(formatAdviceForProgram) };
   return {
     json: {
       lesson: lesson.id,
@@ -81,7 +81,7 @@ export async function inTerminal(
     },
     text: () => [
       `Until then, commands work on the cluster of the lesson, ${paths.name}.`,
-      runnable(advice`To remove it without solving the task: ${dsys`learn --quit`}`),
+      formatAdvice(advice`To remove it without solving the task: ${dsys`learn --quit`}`),
       ...pageLines(html),
     ],
     names: [paths.name],
@@ -150,7 +150,11 @@ function person(emit: PassageListener, signal: AbortSignal): Learner {
 }
 
 /** Serves the page until Ctrl-C, which also removes the cluster. */
-export async function inBrowser(word: string, flags: SittingFlags, output: Output): Promise<Shown> {
+export async function learnInBrowser(
+  word: string,
+  flags: SittingFlags,
+  output: Output,
+): Promise<CommandResult> {
   const lesson = await readLesson(word);
   const { seed = seedDefault, again } = flags;
   return interruptible(async (signal) => {
@@ -162,12 +166,12 @@ export async function inBrowser(word: string, flags: SittingFlags, output: Outpu
     };
     const note = (text: string): void => output.note(text);
     try {
-      await holdLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
+      await runLiveLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
       const task = await openTask();
       recordPassage(task.cluster.paths, taskPassage(task));
       await untilAborted(signal);
       if (readProgress().open?.cluster === task.cluster.paths.name) await closeLesson();
-      return nothing;
+      return noOutput;
     } finally {
       await viewer?.close();
     }
@@ -200,7 +204,7 @@ class LessonPage implements Learner, ViewerSource {
     runDsys([...words, '--name', this.#cluster.paths.name]);
 
   readonly reply = async (clicked: unknown): Promise<void> => {
-    if (clicked === 'check') await shownCheck(this.#lesson.id);
+    if (clicked === 'check') await presentCheck(this.#lesson.id);
     else this.#clicked = clicked;
   };
 

@@ -25,7 +25,7 @@ import type { Output } from '../output.ts';
 import { generatorFlags, type SimRequest } from './request.ts';
 import { runPlan } from './run.ts';
 
-export interface Explained extends FailureFacts {
+export interface ExplainedFailure extends FailureFacts {
   readonly kind: Failure['kind'];
   readonly nodes: number;
   /** File with the plan, or null if it was not written. */
@@ -57,8 +57,8 @@ export async function explainFailures(
   failed: readonly RunReport[],
   request: SimRequest,
   output: Output,
-): Promise<readonly Explained[]> {
-  const explained: Explained[] = [];
+): Promise<readonly ExplainedFailure[]> {
+  const explained: ExplainedFailure[] = [];
   const known: Failure[] = [];
   for (const report of failed) {
     const { failure } = report;
@@ -89,7 +89,11 @@ export async function runWithEventLog(
   return { failure, story, ticks, simulatedMs, traceHash };
 }
 
-async function explain(report: RunReport, failure: Failure, context: Context): Promise<Explained> {
+async function explain(
+  report: RunReport,
+  failure: Failure,
+  context: Context,
+): Promise<ExplainedFailure> {
   const { request } = context;
   const plan = generateAnyPlan(report.seed, request.generator);
   const shrunk = request.shrinkRuns === 0 ? null : await shrunkOf(plan, failure, context);
@@ -152,7 +156,7 @@ function named(
   { seed, nodes }: RunReport,
   failure: Failure,
   generator: GeneratorOptions,
-): Explained {
+): ExplainedFailure {
   const { kind, invariant, message, tick } = failure;
   const { ticks } = generateAnyPlan(seed, generator);
   const flags = generatorFlags({ ...generator, nodes, ticks });

@@ -2,7 +2,7 @@
 // `dsys/sim`.
 
 import { advice, dsys } from '../../../foundation/errors.ts';
-import { runnable } from '../../../foundation/invocation.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
 import type { SimulatedTestPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
 import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
 import {
@@ -23,21 +23,21 @@ import {
 import { hashOf } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
-import { folded, terminalWidth } from '../../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import { interruptible } from '../interrupt.ts';
-import { type Output, type Shown, verdictCodes } from '../output.ts';
-import { shownResult } from '../test-run.ts';
+import { type CommandResult, type Output, verdictCodes } from '../output.ts';
+import { presentResult } from '../test-run.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 
-export async function shownSearch(
+export async function presentSearch(
   wanted: TestPlan,
   total: number,
   flags: PageFlags,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const seeds = seedsFrom(wanted.seed, total);
   const phases = await output.phases();
   const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
@@ -52,13 +52,17 @@ export async function shownSearch(
     });
     return { found, ...(await recordPlan(found.plan, signal, null)) };
   }).finally(() => progress.end());
-  return withPage(shownFinding(wanted, found, run), () => eventsOf(run), flags, output);
+  return withPage(presentFinding(wanted, found, run), () => eventsOf(run), flags, output);
 }
 
-function shownFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Shown {
+function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): CommandResult {
   const { plan, seeds, undecided, traceHash } = found;
   const { verdict, why, story, checkedRun } = found.run;
-  const { json, failure, ...live } = shownResult(plan.test, testResult(checkedRun, run), undefined);
+  const { json, failure, ...live } = presentResult(
+    plan.test,
+    testResult(checkedRun, run),
+    undefined,
+  );
   const evidence = { ...found.evidence, run: run.name };
   const failures =
     verdict === 'invalid'
@@ -79,7 +83,7 @@ function shownFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Show
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
     ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
-    ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(runnable),
+    ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
   ];
   return {
     ...live,
@@ -120,11 +124,11 @@ function withCommand(plan: SimulatedTestPlan, given: readonly string[]): Simulat
   return { ...plan, test: { ...plan.test, command } };
 }
 
-export function shownProgramReplay(
+export function presentProgramReplay(
   file: string,
   before: ProgramReplay,
   run: RecordedResult,
-): Shown {
+): CommandResult {
   const { why, story, symptom, evidence } = run;
   const { seed } = before.plan;
   const traceHash = hashOf(run);
@@ -161,7 +165,7 @@ function eventsOf(run: Run): RecordedResult['events'] {
 }
 
 function wrapped(line: string, indent: number): string {
-  return folded(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
+  return wrapWords(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
 }
 
 function storyLines(story: readonly string[], why: string): readonly string[] {

@@ -12,10 +12,10 @@ import { readReplayFile } from '../../../simulation/search/replay-file.ts';
 import type { Scenario } from '../../../verification/scenarios/scenario.ts';
 import { failureLines, planLines, timeLine } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
-import type { Output, Shown } from '../output.ts';
+import type { CommandResult, Output } from '../output.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { type ExplainedRun, runWithEventLog } from './explain.ts';
-import { replayProgram, shownProgramReplay } from './program.ts';
+import { presentProgramReplay, replayProgram } from './program.ts';
 import { runPlan } from './run.ts';
 import { replayScenario } from './script.ts';
 
@@ -31,12 +31,12 @@ export async function replay(
   file: string,
   { command, port, flags }: ReplayOptions,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const saved = await readReplayFile(file);
   if (saved.kind === 'program') {
     const run = await replayProgram(saved, command, port);
     if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
-    return withPage(shownProgramReplay(file, saved, run), () => run.events, flags, output);
+    return withPage(presentProgramReplay(file, saved, run), () => run.events, flags, output);
   }
   const message = `${file} takes no command`;
   if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });
@@ -47,7 +47,7 @@ export async function replay(
   const startedAt = performance.now();
   const run = await runWithEventLog(plan, { trace: flags.trace ?? null });
   const elapsedMs = performance.now() - startedAt;
-  const shown = shownReplay({ file, about, before, plan, run, elapsedMs });
+  const shown = presentReplay({ file, about, before, plan, run, elapsedMs });
   return withPage(shown, () => eventsOf(plan), flags, output);
 }
 
@@ -80,7 +80,7 @@ interface ReplayResult {
 
 type Verdict = 'passes' | 'fails' | 'fails-as-before' | 'fails-otherwise';
 
-function shownReplay(result: ReplayResult): Shown {
+function presentReplay(result: ReplayResult): CommandResult {
   const { file, plan, before, run } = result;
   const { ticks, traceHash, failure, story } = run;
   const verdict = verdictOf(result);

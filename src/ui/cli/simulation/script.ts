@@ -13,10 +13,10 @@ import {
 } from '../../../simulation/cluster/simulated-system.ts';
 import { runSeeds } from '../../../simulation/search/run-seeds.ts';
 import { readScenario, type Scenario } from '../../../verification/scenarios/scenario.ts';
-import { folded, terminalWidth } from '../../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
-import type { Output, Shown } from '../output.ts';
+import type { CommandResult, Output } from '../output.ts';
 
 export interface GivenScript extends Script {
   readonly kind: 'scenario' | 'lesson';
@@ -57,7 +57,7 @@ export async function replayScenario(
   file: string,
   scenario: Scenario,
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { seed = '1', bug } = scenario.replay ?? {};
   const emit = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
   const script = scenarioScript(scenario, file, bug);
@@ -69,7 +69,7 @@ export async function replayScenario(
   return {
     json: { file, seed, verdict, failure: failed, before: null, ticks, traceHash },
     text: () => [
-      folded(result.split(' '), { width: terminalWidth(), indent: '  ' }),
+      wrapWords(result.split(' '), { width: terminalWidth(), indent: '  ' }),
       `trace ${traceHash}`,
     ],
     names: [verdict],
@@ -78,11 +78,11 @@ export async function replayScenario(
 }
 
 /** Once for each seed. */
-export async function shownScript(
+export async function presentScript(
   script: GivenScript,
   seeds: readonly string[],
   output: Output,
-): Promise<Shown> {
+): Promise<CommandResult> {
   const { kind, name, word, bug } = script;
   const words = bug === undefined ? word : [word, '--bug', bug.name];
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);

@@ -9,7 +9,7 @@ import { LessonPanel, type Reply } from './lesson.tsx';
 import { EventsPanel, FaultsPanel, KeysPanel, NodesPanel } from './panels.tsx';
 import { useMemo } from './preact.ts';
 import type { Range, State, Tab } from './shown-state.ts';
-import { PlayButtons, Readings, Slider, Tracks } from './timeline.tsx';
+import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
 import { Violation } from './violation.tsx';
 
 interface AppProps {
@@ -201,7 +201,7 @@ function Timeline({ state, slow }: AppProps) {
   };
   return (
     <section class="timeline" aria-label="Timeline">
-      <Readings series={series} t={playhead.t} />
+      <ChartReadings series={series} t={playhead.t} />
       <div class="tracks" onPointerDown={seekTo} onPointerMove={seekTo}>
         {tracks}
         <div class="playhead" style={{ left: `${100 * Math.min(1, Math.max(0, share))}%` }} />

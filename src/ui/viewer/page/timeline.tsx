@@ -100,7 +100,7 @@ function roundMax(value: number): number {
 }
 
 /** The values of the charts at the moment of the playhead. They are also the legend. */
-export function Readings({ series, t }: { readonly series: Series; readonly t: number }) {
+export function ChartReadings({ series, t }: { readonly series: Series; readonly t: number }) {
   const { t: times, done, failed, p50, p99 } = series;
   const step = (times[1] ?? 1) - (times[0] ?? 0);
   const at = Math.round((t / 1000 - (times[0] ?? 0)) / step);

@@ -211,7 +211,7 @@ function isCertainlyKeyed(operation: Operation): boolean {
 /** If no read returned its key, the pairs in the calls mean something else. */
 function namesKeys(operations: readonly Operation[]): boolean {
   const reads = operations.filter(({ f, output }) => f === 'read' && output !== null);
-  return reads.length === 0 || reads.some((read) => answerTo(read) !== undefined);
+  return reads.length === 0 || reads.some((read) => respondTo(read) !== undefined);
 }
 
 const isObserved = (operations: readonly Operation[]): boolean =>
@@ -235,7 +235,7 @@ function keyed(operations: readonly Operation[]): Keys | Malformed {
   for (const operation of operations) {
     const { f, input, output, line } = operation;
     const [key = null, ...values] = isList(input) ? input : [];
-    const answer = answerTo(operation);
+    const answer = respondTo(operation);
     if (answer === undefined)
       return malformed(line, `an answer [key value] for key ${show(key)}`, show(output));
     split.push({
@@ -249,7 +249,7 @@ function keyed(operations: readonly Operation[]): Keys | Malformed {
 }
 
 /** The response without its key. undefined: it has another key or none. */
-function answerTo({ f, input, output }: Operation): Json | undefined {
+function respondTo({ f, input, output }: Operation): Json | undefined {
   if (output === null) return null;
   if (!isList(output) || !isList(input)) return undefined;
   const [key = null, ...values] = output;

@@ -26,7 +26,7 @@ export class EtcdInference {
   readonly #newest: number;
   readonly #written: ReadonlySet<number>;
   /** The number of responses with this revision or a newer one. */
-  readonly #answersFrom: readonly number[];
+  readonly #responsesFrom: readonly number[];
   /** By key, the oldest first. */
   readonly #versions = new Map<string, readonly Version[]>();
   /** The keys that were read as changed at a revision. */
@@ -37,7 +37,7 @@ export class EtcdInference {
   constructor(operations: readonly Operation[]) {
     this.#newest = newestRevision(operations);
     this.#written = writtenRevisions(operations);
-    this.#answersFrom = countAnswers(operations, this.#newest);
+    this.#responsesFrom = countResponses(operations, this.#newest);
     const versions = new Map<string, Map<number, Version>>();
     for (const operation of operations) addVersions(versions, operation);
     for (const [key, row] of versions) {
@@ -49,8 +49,8 @@ export class EtcdInference {
     this.#findWriters(operations);
   }
 
-  answersFrom(revision: number): number {
-    return this.#answersFrom[revision] ?? 0;
+  responsesFrom(revision: number): number {
+    return this.#responsesFrom[revision] ?? 0;
   }
 
   /** Returns true if a request without a response can have made these changes at this revision. */
@@ -165,7 +165,7 @@ export function findOldRevision(operations: readonly Operation[]): readonly Oper
   return null;
 }
 
-function countAnswers(operations: readonly Operation[], newest: number): readonly number[] {
+function countResponses(operations: readonly Operation[], newest: number): readonly number[] {
   const counts = Array.from({ length: newest + 1 }, () => 0);
   for (const { output, outcome } of operations) {
     const revision = numberOf(mapOf(output).Revision);

@@ -89,7 +89,7 @@ class EtcdModel implements Model {
     if (after === impossible) return true;
     const revision = this.#states[after]?.revision ?? 0;
     const isSame = this.#states[before]?.revision === revision;
-    return isSame || requiredLeft <= this.#evidence.answersFrom(revision);
+    return isSame || requiredLeft <= this.#evidence.responsesFrom(revision);
   }
 
   /** A response names its revision, so most operations need not be executed. */
@@ -125,7 +125,7 @@ class EtcdModel implements Model {
     const { revision, changes } = execution;
     const isNew = revision > state.revision;
     if (answer === null && isNew && !this.#evidence.allows(revision, changes)) return impossible;
-    if (answer !== null && !isAnswer(mapOf(answer), result)) return impossible;
+    if (answer !== null && !isResponse(mapOf(answer), result)) return impossible;
     if (!execution.hasChanged) return number;
     const change = `${number} ${canonical(changes)}`;
     const next = this.#next.get(change) ?? this.#states.push(execution.after()) - 1;
@@ -260,7 +260,7 @@ function rangeOf(entries: SortedMap<Entry>, range: JsonMap): Range {
   return { rows: limit === 0 ? rows : rows.slice(0, limit), count: rows.length, isKeysOnly };
 }
 
-function isAnswer(found: JsonMap, { revision, isFailure, ranges }: ExpectedResponse): boolean {
+function isResponse(found: JsonMap, { revision, isFailure, ranges }: ExpectedResponse): boolean {
   if (numberOf(found.Revision) !== revision) return false;
   if (isFailure !== undefined && (mapOf(found.Txn).Failure === true) !== isFailure) return false;
   const results = isMap(found.Range) ? [found.Range] : listOf(mapOf(found.Txn).Results);

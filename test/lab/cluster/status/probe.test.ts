@@ -46,14 +46,14 @@ afterEach(() => {
 });
 
 /** Each node answers starting with a certain request: 1 is the first one. */
-function busyDb(answersFrom: Readonly<Record<string, number>>): Db {
+function busyDb(responsesFrom: Readonly<Record<string, number>>): Db {
   let asked = 0;
   const silent = new DsysError({ code: 'timeout', message: 'no answer' });
   return {
     status: async () => {
       asked += 1;
       return names.map((node) =>
-        asked >= (answersFrom[node] ?? 1)
+        asked >= (responsesFrom[node] ?? 1)
           ? { node, ok: true, answer: status(node, node === 'node1' ? [0, 1, 2] : []), tookMs: 1 }
           : { node, ok: false, error: silent },
       );

@@ -178,7 +178,7 @@ describe('failed writes have no effect', () => {
     const the = { partitions: 1, exactlyOnce: new ExactlyOnce(seen), mergedOnce };
     seen.onView(machine(node1), replica(log), { before: null, now: view({ commit: 1 }) });
     expect(() => checkFailed(failed(9, 'overloaded'), the)).toThrow('but is at index 1');
-    the.exactlyOnce.onAnswer(machine(node1), question({ session: session(9) }), refusedByLog);
+    the.exactlyOnce.onResponse(machine(node1), question({ session: session(9) }), refusedByLog);
     checkFailed(failed(9, 'overloaded'), the);
   });
 

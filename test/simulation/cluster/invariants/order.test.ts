@@ -40,7 +40,7 @@ describe('a read is confirmed by a majority of every voting set (thesis, §6.4 a
       const message = { kind: 'group', group, message: ack } as const;
       invariant.onInput(leader, { kind: 'message', from, message });
     }
-    invariant.onAnswer(leader, question, answer);
+    invariant.onResponse(leader, question, answer);
   }
 
   it('a response with a majority of only one set is a violation', () => {

@@ -97,9 +97,9 @@ describe('a write is executed once (thesis, §6.3)', () => {
     const invariant = new ExactlyOnce(commits);
     applied(commits, invariant, { log, items: [item('k', 1)] });
     const question = asked({ session: session(7) });
-    invariant.onAnswer(machine(node1), question, written(1, 4));
-    invariant.onAnswer(machine(node2), question, written(1, 4));
-    expect(() => invariant.onAnswer(machine(node3), question, written(1, 5))).toThrow(
+    invariant.onResponse(machine(node1), question, written(1, 4));
+    invariant.onResponse(machine(node2), question, written(1, 4));
+    expect(() => invariant.onResponse(machine(node3), question, written(1, 5))).toThrow(
       'node1 answered client1/7 with index 1 (4), node3 with index 1 (5)',
     );
   });
@@ -107,7 +107,7 @@ describe('a write is executed once (thesis, §6.3)', () => {
   test('an acknowledged write that is not committed is a violation', () => {
     const invariant = new ExactlyOnce(new Commits());
     const question = asked({ session: session(7) });
-    expect(() => invariant.onAnswer(machine(node1), question, written(1))).toThrow(
+    expect(() => invariant.onResponse(machine(node1), question, written(1))).toThrow(
       'found nothing committed',
     );
   });
@@ -160,9 +160,11 @@ describe('a dot is merged once (Bayou, §4)', () => {
     const question = asked({ operation: put('k'), consistency: 'one' });
     const records = [{ kind: 'tentative', group, write: tentative(1) }] as const;
     disks.onReady(machine(node1), ready({ records }));
-    expect(() => invariant.onAnswer(machine(node1), question, result)).toThrow('is in no journal');
+    expect(() => invariant.onResponse(machine(node1), question, result)).toThrow(
+      'is in no journal',
+    );
     disks.onInput(machine(node1), { kind: 'persisted', number: 1 });
-    invariant.onAnswer(machine(node1), question, result);
+    invariant.onResponse(machine(node1), question, result);
     expect(invariant.acknowledged).toHaveLength(1);
   });
 });
@@ -173,17 +175,17 @@ describe('reads are fresh (§8)', () => {
 
   test('a state that is older than the request is a violation', () => {
     const invariant = new FreshReads(() => 8);
-    expect(() => invariant.onAnswer(machine(node1), question, read)).toThrow(
+    expect(() => invariant.onResponse(machine(node1), question, read)).toThrow(
       'answered a read from its state at 8, although 9 was committed when it received',
     );
   });
 
   test('a newer state is allowed; so are reads at `one` and forwarded reads', () => {
-    new FreshReads(() => 9).onAnswer(machine(node1), question, read);
+    new FreshReads(() => 9).onResponse(machine(node1), question, read);
     const stale = new FreshReads(() => 0);
-    stale.onAnswer(machine(node1), { ...question, asLeader: false }, read);
+    stale.onResponse(machine(node1), { ...question, asLeader: false }, read);
     const weak = asked({ operation: { kind: 'get', key: 'k' }, consistency: 'one', committed: 9 });
-    stale.onAnswer(machine(node1), weak, read);
+    stale.onResponse(machine(node1), weak, read);
   });
 });
 
@@ -196,11 +198,11 @@ describe('a response at `all` needs every replica', () => {
     applies(node1, 3);
     applies(node2, 3);
     applies(node3, 2);
-    expect(() => invariant.onAnswer(machine(node1), question, written(3))).toThrow(
+    expect(() => invariant.onResponse(machine(node1), question, written(3))).toThrow(
       'but node3 has applied only 2',
     );
     applies(node3, 3);
-    invariant.onAnswer(machine(node1), question, written(3));
+    invariant.onResponse(machine(node1), question, written(3));
   });
 });
 
@@ -219,16 +221,16 @@ describe('an acknowledgement names replicas that have the write', () => {
     holdsUpTo(disks, node1, 3);
     holdsUpTo(disks, node2, 2);
     const said = (...acks: (typeof node1)[]): Result => ({ ...(written(3) as Written), acks });
-    expect(() => invariant.onAnswer(machine(node1), question, said(node1, node2))).toThrow(
+    expect(() => invariant.onResponse(machine(node1), question, said(node1, node2))).toThrow(
       'but the disk of node2 ends at 2',
     );
     holdsUpTo(disks, node3, 3);
     const atAll = asked({ session: session(1), consistency: 'all', asLeader: true });
-    expect(() => invariant.onAnswer(machine(node1), atAll, said(node1, node3))).toThrow(
+    expect(() => invariant.onResponse(machine(node1), atAll, said(node1, node3))).toThrow(
       'but there are 3 voters',
     );
-    invariant.onAnswer(machine(node1), question, said(node1, node3));
-    invariant.onAnswer(machine(node1), question, said(node1));
+    invariant.onResponse(machine(node1), question, said(node1, node3));
+    invariant.onResponse(machine(node1), question, said(node1));
   });
 });
 
@@ -249,18 +251,18 @@ describe('a read at `one` includes the writes of the same node (Bayou)', () => {
     const invariant = new ReadYourWrites(journal(), () => false);
     const [{ origin }] = [tentative(2).dot];
     const answer = (counter: number) => () =>
-      invariant.onAnswer(machine(node1), question, read({ [origin]: counter }));
+      invariant.onResponse(machine(node1), question, read({ [origin]: counter }));
     expect(answer(1)).toThrow('without the write node1#1:2');
     expect(answer(2)).not.toThrow();
   });
 
   test('merged writes, other keys and other levels do not matter', () => {
-    new ReadYourWrites(journal(), () => true).onAnswer(machine(node1), question, read({}));
+    new ReadYourWrites(journal(), () => true).onResponse(machine(node1), question, read({}));
     const invariant = new ReadYourWrites(journal(), () => false);
     const other = asked({ operation: { kind: 'get', key: 'l' }, consistency: 'one' });
-    invariant.onAnswer(machine(node1), other, read({}));
+    invariant.onResponse(machine(node1), other, read({}));
     const strong = asked({ operation: { kind: 'get', key: 'k' } });
-    invariant.onAnswer(machine(node1), strong, read({}));
+    invariant.onResponse(machine(node1), strong, read({}));
   });
 });
 
@@ -288,7 +290,7 @@ describe('Watch assigns answers to requests', () => {
   test('an invariant gets each response once, with what was committed at the time of the request', () => {
     const answers: number[] = [];
     const invariant: Invariant = {
-      onAnswer: (_machine, { committed }) => answers.push(committed),
+      onResponse: (_machine, { committed }) => answers.push(committed),
     };
     let committed = 4;
     const watch = new Observations({

@@ -60,7 +60,7 @@ describe('coverage', () => {
       before,
       now: view({ role: 'leader', last: 4 }),
     });
-    coverage.onAnswer(machine(node1), asked({}), written(1));
+    coverage.onResponse(machine(node1), asked({}), written(1));
     expect(coverage.counts.toCoverage()).toEqual({
       'fault kill': 1,
       'rare recovery from disk': 1,
