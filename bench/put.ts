@@ -136,9 +136,9 @@ function stepsOf({ key, began, ended }: Put, events: readonly TimelineEvent[]) {
     ['the leader waits for other requests', logged.t],
     ['the entry reaches a follower', received.t],
     ['the follower waits for other entries', copied.t],
-    ['the follower writes it to its disk, and its answer reaches the leader', stored.t],
+    ['the follower writes it to its disk, and its response reaches the leader', stored.t],
     ['the leader applies the entry', answer.t],
-    ['the answer reaches the client', ended],
+    ['the response reaches the client', ended],
   ] as const;
   return moments.map(([what, t], at) => [what, t - (moments[at - 1]?.[1] ?? began)] as const);
 }

@@ -8,7 +8,7 @@ const different = { type: 'error', code: 22, text: 'the key has another value' }
 
 const listAt = (key) => values.get(key) ?? [];
 
-/** Returns the fields of the answer. */
+/** Returns the fields of the response. */
 export function execute(request) {
   return operations[request.type]?.(request) ?? { type: 'error', code: 10, text: 'not supported' };
 }

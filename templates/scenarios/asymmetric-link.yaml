@@ -14,7 +14,7 @@ steps:
     value: 2
     via: other
     within: 20s
-    why: The others hear nothing and elect a new leader. The old one gets no answers to its messages, and steps down.
+    why: The others hear nothing and elect a new leader. The old one gets no responses to its messages, and steps down.
   - get: k
     via: other
     expect: 2

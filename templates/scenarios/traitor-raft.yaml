@@ -14,4 +14,4 @@ steps:
   - heal: all
   - get: balance
     expect: 100
-    why: Only the answer was wrong.
+    why: Only the response was wrong.

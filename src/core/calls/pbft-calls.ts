@@ -202,7 +202,7 @@ export function validateOrdered(request: Request): string | null {
     return `a PBFT cluster does not support ${operation.kind}`;
   const hasTimeLimit = operation.kind === 'put' && operation.ttlMs !== undefined;
   if (consistency !== 'quorum' || fence !== undefined || hasTimeLimit)
-    return 'a PBFT cluster supports only the consistency level quorum, without locks and time limits';
+    return 'a PBFT cluster supports only the consistency level quorum, without locks and TTLs';
   return validateRequest(request, operation, { partitions: 1, groupOf: () => onlyPartition });
 }
 

@@ -228,9 +228,9 @@ function faultInKeys(
   if (isOf(operation, 'write') && session === null) return 'a write needs a session';
   const ttlMs = operation.kind === 'put' ? operation.ttlMs : undefined;
   if (consistency === 'one' && (fence !== undefined || ttlMs !== undefined)) {
-    return 'a fence or a time limit needs consistency quorum or all';
+    return 'a fence or a TTL needs consistency quorum or all';
   }
-  if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the time limit is over a year';
+  if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the TTL is over a year';
   if ('group' in operation) {
     if (consistency === 'one') return `${operation.kind} needs consistency quorum or all`;
     return faultInGroup(operation.group, partitioning);
@@ -280,7 +280,7 @@ function faultInPart({ group, part }: GroupPart, partitioning: Partitioning): st
     if (wrong !== undefined) return `the key ${wrong} does not belong to ${nameOfGroup(group)}`;
   }
   const isLong = part.writes.some(({ ttlMs }) => ttlMs !== null && ttlMs > limits.ttlMsMax);
-  return isLong ? 'the time limit is over a year' : null;
+  return isLong ? 'the TTL is over a year' : null;
 }
 
 function faultInLock(operation: LockOperation): string | null {

@@ -173,7 +173,7 @@ export class Transactions {
     return isFinal ? this.#vote(proposal, no) : null;
   }
 
-  /** All others have voted yes. The anchor's own part is judged here and needs no lock. */
+  /** All others have voted yes. The anchor's own part is checked here and needs no lock. */
   #commit({ others, ...own }: CommitCommand, at: Position, hlc: Timestamp): Decided {
     const { txn, part } = own;
     const { sessions, bounds } = this.#options;

@@ -5,7 +5,7 @@
 //   begin ─► prepare each other partition ─► all yes ─► commit ─┐ applied ─► resolve the others ─► forget
 //                                        └─► a no, or late ─► abort ─┘
 //
-// The anchor's own part is judged by the `commit` entry itself. Timers only start things.
+// The anchor's own part is checked by the `commit` entry itself. Timers only start things.
 
 import type { PreparedRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';

@@ -113,7 +113,9 @@ export class RpcConnection {
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
           else
-            reject(error === null ? new RpcError('lost', 'the answer is empty') : rpcError(error));
+            reject(
+              error === null ? new RpcError('lost', 'the response is empty') : rpcError(error),
+            );
         },
       );
     });
@@ -127,7 +129,7 @@ export class RpcConnection {
   ): Promise<Response> {
     const { promise, resolve, reject } = withResolvers<Response>();
     const stream = this.open(method, token, { onResponse: resolve, onEnd: reject }, needsLeader);
-    const giveUp = () => reject(new RpcError('lost', 'no answer in time'));
+    const giveUp = () => reject(new RpcError('lost', 'no response in time'));
     const timer = setTimeout(giveUp, timeoutMs);
     stream.send(request);
     try {

@@ -43,7 +43,7 @@ export function failureOf({ kind, message }: RpcError, call: Call, at: string): 
   if (mayHaveEffect(call))
     return isFull(message)
       ? executedWhenFull(verb, at)
-      : outcomeUnknown(call, `the answer of ${at} is missing`);
+      : outcomeUnknown(call, `the response of ${at} is missing`);
   switch (kind) {
     case 'unreachable':
       return new DsysError({

@@ -447,7 +447,7 @@ class SharedWork<Value> {
     });
     const running = this.#running;
     return new Promise((resolve, reject) => {
-      const giveUp = () => reject(new RpcError('silent', 'no answer in time'));
+      const giveUp = () => reject(new RpcError('silent', 'no response in time'));
       const timer = setTimeout(giveUp, timeoutMs);
       running.then(resolve, reject).finally(() => clearTimeout(timer));
     });

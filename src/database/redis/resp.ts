@@ -269,7 +269,7 @@ export function errorReply(cause: unknown): { readonly error: string } {
 
 function textOf({ code, outcome, retryable, message, details }: DsysError): string {
   if (outcome === 'unknown')
-    return 'UNKNOWN no answer arrived in time: the command may have taken effect, or may still do so';
+    return 'UNKNOWN no response arrived in time: the command may have taken effect, or may still do so';
   if (code === 'transaction-aborted')
     return 'TRYAGAIN other clients changed the same keys again and again: nothing was changed';
   if (code === 'overloaded') return clusterDown('the nodes have too much to do');

@@ -85,7 +85,7 @@ export class ProgramClient extends BaseClient {
         hint,
       });
     }
-    return fail('the answer was not understood', 'unknown');
+    return fail('the response was not understood', 'unknown');
   }
 }
 

@@ -157,7 +157,7 @@ async function whileNodesRun<Result>(
   throw new DsysError({
     code: 'not-running',
     message: 'all nodes were stopped during the workload',
-    hint: advice`start them with ${dsys`up`}; the history until then can be judged with ${dsys`check`}`,
+    hint: advice`start them with ${dsys`up`}; the history until then can be checked with ${dsys`check`}`,
   });
 }
 

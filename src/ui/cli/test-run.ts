@@ -90,7 +90,7 @@ export function presentResult(
   const until = result.isSpread ? ', until every read has an element' : '';
   const text = () => [
     `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
-    `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without an answer`,
+    `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without a response`,
     ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
     `MESSAGES  ${messages} between nodes, ${messagesPerOperation} per operation`,
     ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),

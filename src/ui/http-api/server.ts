@@ -136,7 +136,7 @@ class Remote {
       throw new DsysError({
         code: 'outcome-unknown',
         outcome: 'unknown',
-        message: 'the command has ended without an answer',
+        message: 'the command has ended without a response',
       });
     send(response.setHeader('dsys-exit-code', code ?? exitCodes.bug), statusOf(code), json);
   }

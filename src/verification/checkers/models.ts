@@ -66,7 +66,7 @@ export const guarantees: Readonly<Record<Workload, string>> = {
   comments: 'a read that returns a write also returns all writes acknowledged before it',
   convergence: 'replicas that have applied the same log have the same data',
   etcd: 'all requests but watches are linearizable, with the revisions of etcd',
-  echo: 'every answer repeats its request',
+  echo: 'every response repeats its request',
   'unique-ids': 'no id is given out twice',
   kafka: 'every message has one offset of its own, and no poll loses or skips one',
 };

@@ -179,7 +179,7 @@ describe('errors', () => {
     ],
     [
       new DsysError({ code: 'outcome-unknown', outcome: 'unknown', message: '' }),
-      /^UNKNOWN no answer/,
+      /^UNKNOWN no response/,
     ],
     [new DsysError({ code: 'transaction-aborted', message: '' }), /^TRYAGAIN other clients/],
     [

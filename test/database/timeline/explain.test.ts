@@ -20,7 +20,7 @@ const failed: FailedOperation = {
   began: 100,
   ended: 600,
   outcome: 'unknown',
-  message: 'no answer',
+  message: 'no response',
 };
 
 const leads = (t: number, node: string, term: number): TimelineEvent => ({

@@ -105,7 +105,7 @@ describe('a running cluster', () => {
   test.each([
     ['ignore', false],
     ['lose', true],
-  ])('clients %s gives them no answer; the server gets the request: %s', async (how, arrives) => {
+  ])('clients %s gives them no response; the server gets the request: %s', async (how, arrives) => {
     const [path, direct] = [`/${how}`, `127.0.0.1:${told[0]?.DSYS_PORT}`];
     const hasArrived = async () => Object.values(await ask(direct, '/heard')).includes(path);
     await dsys(`clients ${how} node1`);

@@ -185,7 +185,7 @@ test.each([
     'echo a"b"',
   ],
   ...['echo "\\x41\\n\\q"', "echo '\\n'", 'echo ""', '  echo\ta  ', '', 'echo \xe9'],
-])('%j gets the answer of Redis', async (line) => {
+])('%j gets the response of Redis', async (line) => {
   const request = `PING\r\n${line}\r\nQUIT\r\n`;
   const answers = [urlOf(ports.dsys), urlOf(ports.redis)].map((url) => answerTo(url, request));
   const [here, there] = await Promise.all(answers);

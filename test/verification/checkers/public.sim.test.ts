@@ -44,12 +44,12 @@ describe.skipIf(!hasExternalData)('public files (skipped without external test d
 
   it('a value that was written twice is named instead of an anomaly', async () => {
     const { why } = await check(path('own/rw-register-repeated-value.edn'));
-    expect(why).toMatch(/cannot be judged: 2 was written to key x twice/);
+    expect(why).toMatch(/cannot be checked: 2 was written to key x twice/);
   });
 
   it('a response that does not fit the call is refused', async () => {
     const { error } = await check(path('own/txn-read-answered-as-append.edn'));
-    expect(error?.message).toMatch(/line 3: expected an answer to \["r","a",null\]/);
+    expect(error?.message).toMatch(/line 3: expected a response to \["r","a",null\]/);
   });
 
   it('lists in PostgreSQL are strict-serializable', async () => {
@@ -84,7 +84,7 @@ describe.skipIf(!hasExternalData)('public files (skipped without external test d
       expect(readdirSync(directory).length).toBeGreaterThan(1);
       expect(await check(directory)).toMatchObject({
         verdict: 'invalid',
-        why: /^no possible state explains the answer to client \d+: range/,
+        why: /^no possible state explains the response to client \d+: range/,
       });
     } finally {
       rmSync(directory, { recursive: true });

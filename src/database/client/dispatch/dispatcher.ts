@@ -217,7 +217,7 @@ export class Dispatcher implements Engine {
     if (isOfGroup && this.#discovery.mayKnowMore(call)) return;
     if (!mayHaveEffect(call)) this.#reject(call, noNodeResponds(call, faults));
     else if (call.via !== null)
-      this.#reject(call, outcomeUnknown(call, 'the connection was lost before an answer arrived'));
+      this.#reject(call, outcomeUnknown(call, 'the connection was lost before a response arrived'));
   }
 
   #onAnswer(attempt: Attempt, result: Result): void {

@@ -92,7 +92,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
   const refusal = call.lastRefusal;
   if (mayHaveEffect(call)) {
     const reason = refusal?.reason === 'timeout' ? ` (${refusal.message})` : '';
-    return outcomeUnknown(call, `no answer arrived in ${timeoutOf(call)}${reason}`);
+    return outcomeUnknown(call, `no response arrived in ${timeoutOf(call)}${reason}`);
   }
   if (call.attempt?.sent !== true && refusal !== null) {
     if (lacksReplicas(call, refusal)) return unavailable(call, refusal);
@@ -102,7 +102,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
   if (call.attempt === null && refusal === null) return noNodeResponds(call, faults);
   return failureIn(call, (notation) => ({
     code: 'timeout',
-    message: `${verbOf(call)}: no answer${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
+    message: `${verbOf(call)}: no response${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
     hint: [
       advice`see ${dsys`status`}, `,
       advice`or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
@@ -203,7 +203,7 @@ const permanentFaults: Readonly<
 /** The client was closed while the call was open. */
 export function closed(call: Call): DsysError {
   if (mayHaveEffect(call))
-    return outcomeUnknown(call, 'the client was closed before an answer arrived');
+    return outcomeUnknown(call, 'the client was closed before a response arrived');
   return failureOf(call, {
     code: 'interrupted',
     message: `${verbOf(call)} was canceled because the client was closed`,
@@ -213,7 +213,7 @@ export function closed(call: Call): DsysError {
 
 /** The caller's AbortSignal ended the call. */
 export function aborted(call: Call): DsysError {
-  if (mayHaveEffect(call)) return outcomeUnknown(call, 'it was aborted before an answer arrived');
+  if (mayHaveEffect(call)) return outcomeUnknown(call, 'it was aborted before a response arrived');
   return failureOf(call, {
     code: 'interrupted',
     message: `${verbOf(call)} was aborted by its AbortSignal`,

@@ -243,7 +243,7 @@ function valuesLost(txn: string): DsysError {
   return new DsysError({
     code: 'outcome-unknown',
     outcome: 'unknown',
-    message: `batch: it was committed once, as ${txn}, but the answer with its values was lost`,
+    message: `batch: it was committed once, as ${txn}, but the response with its values was lost`,
     hint: 'read the keys again; do not repeat the batch',
     details: { committed: true },
   });

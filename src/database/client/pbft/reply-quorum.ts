@@ -56,7 +56,7 @@ export class ReplyQuorum {
     const [most, ...others] = [...this.#answers].sort((a, b) => b.nodes.length - a.nodes.length);
     if (most === undefined || others.length === 0) return null;
     if (most.nodes.length === 1)
-      return `${[...this.answered].sort(compareIds).join(' and ')} gave different answers`;
+      return `${[...this.answered].sort(compareIds).join(' and ')} gave different responses`;
     const different = others.flatMap(({ nodes }) => nodes);
     return different.length === 1
       ? `${different[0]} gave another answer than the others`

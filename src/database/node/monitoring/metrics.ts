@@ -36,7 +36,7 @@ function requestMetrics({ requests, results, durations }: Activity) {
     ),
     {
       name: 'dsys_request_duration_seconds',
-      help: `Time until the answer, of a sample of 1 in ${timedShare} requests.`,
+      help: `Time until the response, of a sample of 1 in ${timedShare} requests.`,
       type: 'histogram',
       count,
       sum: sumMs / 1000,

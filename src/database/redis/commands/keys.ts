@@ -114,7 +114,7 @@ export function timeOf(word: string, unit: TimeUnit, now: number, command: strin
 /** Redis accepts later times. */
 export function assertTtl(ttlMs: number, command: string): void {
   if (ttlMs > limits.ttlMsMax)
-    throw invalidExpireTime(command, ': values with a time limit are kept for up to a year');
+    throw invalidExpireTime(command, ': values with a TTL are kept for up to a year');
 }
 
 function expire(name: string, unit: TimeUnit): Command {

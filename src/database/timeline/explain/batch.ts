@@ -151,9 +151,9 @@ function responseSentences(
   const names = answers.flatMap(({ node }) => node ?? []).sort();
   const corrupt = names.filter((node) => clusterState.isCorrupt(node));
   const honest = names.filter((node) => !corrupt.includes(node));
-  const needed = `The client needs ${liarsMax(clusterState.nodes.size) + 1} equal answers.`;
+  const needed = `The client needs ${liarsMax(clusterState.nodes.size) + 1} equal responses.`;
   return [
-    ...(honest.length === 0 ? [] : [`${listOf(honest)} gave the same answer. ${needed}`]),
+    ...(honest.length === 0 ? [] : [`${listOf(honest)} gave the same response. ${needed}`]),
     ...corrupt.map((node) => `${node} is corrupt, so it may have given another answer.`),
   ];
 }

@@ -92,7 +92,7 @@ function outcomeOf(
   path: readonly MessageEvent[],
 ): readonly string[] {
   if (answer === undefined)
-    return [`No answer was recorded. The diagram shows what ${request.node} sent next.`];
+    return [`No response was recorded. The diagram shows what ${request.node} sent next.`];
   const others = [...new Set(path.map(({ from }) => from))].filter((node) => node !== answer.from);
   return [
     `${answer.from} answered ${messageText(answer)} after ${(answer.t - request.t).toFixed(1)} ms.`,

@@ -170,7 +170,7 @@ function silenceOf(voter: string, candidate: string, { nodes, faults }: ClusterS
   const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
   if (cuts.some((link) => link.includes(voter) && link.includes(candidate)))
     return `could not answer (cut off from ${candidate})`;
-  return `left no answer on record${condition === 'stopped' ? ' (stopped)' : ''}`;
+  return `left no response on record${condition === 'stopped' ? ' (stopped)' : ''}`;
 }
 
 const labels: Readonly<Record<VoteRule, string>> = {

@@ -103,7 +103,7 @@ export function warningFor({ consensus, nodes, corrupt }: Corrupted): string | n
   const survived = liarsMax(nodes);
   if (corrupt.length <= survived) return null;
   const found = `${corrupt.length} of ${nodes} nodes are corrupt, and PBFT survives ${survived}`;
-  return `clients can get wrong values or no answers: ${found}`;
+  return `clients can get wrong values or no responses: ${found}`;
 }
 
 /** What a single node can destroy. The other kinds are like a node that stops. */

@@ -237,7 +237,7 @@ function keyed(operations: readonly Operation[]): Keys | Malformed {
     const [key = null, ...values] = isList(input) ? input : [];
     const answer = respondTo(operation);
     if (answer === undefined)
-      return malformed(line, `an answer [key value] for key ${show(key)}`, show(output));
+      return malformed(line, `a response [key value] for key ${show(key)}`, show(output));
     split.push({
       ...operation,
       key: typeof key === 'string' ? key : canonical(key),

@@ -357,7 +357,7 @@ function withWrites({ witness, all }: ExplainedViolation): readonly Operation[] 
 function explainBlocked({ kind, witness }: ExplainedViolation): string | null {
   const blocked = witness.at(-1);
   if (!kind.isIndivisible || blocked === undefined) return null;
-  return `no possible state explains the answer to ${clientOf(blocked)}: ${kind.show(blocked)}`;
+  return `no possible state explains the response to ${clientOf(blocked)}: ${kind.show(blocked)}`;
 }
 
 /** Detects two holders of a lock by counting. */

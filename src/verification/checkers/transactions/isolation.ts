@@ -72,7 +72,7 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
   if (gaveUp.length > 0)
     return unknownResult(
       about,
-      `the time limit was reached before the search for ${gaveUp.join(', ')} was complete`,
+      `the timeout was reached before the search for ${gaveUp.join(', ')} was complete`,
     );
   if (analysis.graph.dataEdgeCount === 0 && !options.allowIndependent)
     return unknownResult(about, 'no transaction depends on another, so there is nothing to check');

@@ -95,7 +95,7 @@ function duplicateAppend(
   return {
     kind: 'fault',
     line,
-    why: `cannot be judged: ${show(value)} ${twiceAt}: elements must be unique`,
+    why: `cannot be checked: ${show(value)} ${twiceAt}: elements must be unique`,
   };
 }
 

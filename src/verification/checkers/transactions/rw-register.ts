@@ -77,7 +77,7 @@ function duplicateWrite(
   return {
     kind: 'fault',
     line,
-    why: `cannot be judged: ${show(value)} ${twiceAt}: values must be unique`,
+    why: `cannot be checked: ${show(value)} ${twiceAt}: values must be unique`,
   };
 }
 

@@ -122,9 +122,9 @@ export function findMalformed(operations: readonly Operation[]): Malformed | nul
     if (outcome !== 'ok' || !isList(input) || !isList(output) || !input.every(isStep)) continue;
     const at = input.findIndex((step, position) => !fits(step, output[position]));
     if (at >= 0)
-      return malformed(line, `an answer to ${show(input[at] ?? null)}`, show(output[at] ?? null));
+      return malformed(line, `a response to ${show(input[at] ?? null)}`, show(output[at] ?? null));
     if (input.length !== output.length)
-      return malformed(line, `an answer with ${input.length} steps`, show(output));
+      return malformed(line, `a response with ${input.length} steps`, show(output));
   }
   return null;
 }

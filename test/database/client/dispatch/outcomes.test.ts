@@ -27,7 +27,7 @@ test('a write without a response has an unknown outcome', async () => {
   script(() => null);
   await expect(cluster.db.put('k', 'v', { timeoutMs: 150 })).rejects.toMatchObject({
     code: 'outcome-unknown',
-    message: expect.stringContaining('no answer arrived in 150 ms'),
+    message: expect.stringContaining('no response arrived in 150 ms'),
     outcome: 'unknown',
     retryable: false,
   });

@@ -89,7 +89,7 @@ test('an error names the node that contradicts the others', async () => {
   play(says('a'), says('b'));
   await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
     message:
-      'get: only 2 of 4 nodes answered in 150 ms; node1 and node2 gave different answers (key "k")',
+      'get: only 2 of 4 nodes answered in 150 ms; node1 and node2 gave different responses (key "k")',
   });
 });
 

@@ -48,7 +48,7 @@ afterEach(() => {
 /** Each node answers starting with a certain request: 1 is the first one. */
 function busyDb(responsesFrom: Readonly<Record<string, number>>): Db {
   let asked = 0;
-  const silent = new DsysError({ code: 'timeout', message: 'no answer' });
+  const silent = new DsysError({ code: 'timeout', message: 'no response' });
   return {
     status: async () => {
       asked += 1;

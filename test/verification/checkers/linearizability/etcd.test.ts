@@ -77,7 +77,7 @@ describe('etcd', () => {
     const { verdict, why, witness = [] } = check([...calls, old]);
     expect(verdict).toBe('invalid');
     expect(why).toBe(
-      'no possible state explains the answer to client 9: range "a" → 0 keys, revision 1',
+      'no possible state explains the response to client 9: range "a" → 0 keys, revision 1',
     );
     expect(witness.length).toBe(2);
   });

@@ -291,7 +291,7 @@ describe('the verdict is unknown', () => {
     );
     expect(verdict).toBe('unknown');
     expect(why).toBe(
-      'cannot be judged: 1 was appended to key x twice (lines 1 and 2): elements must be unique',
+      'cannot be checked: 1 was appended to key x twice (lines 1 and 2): elements must be unique',
     );
   });
 
