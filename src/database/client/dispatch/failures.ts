@@ -71,7 +71,9 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
       `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
       `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
     hint: [
-      advice`start a node (${dsys`start ${missing}`}) or end a split (${dsys`heal`})`,
+      advice`start a node (${dsys`start ${missing}`})`,
+      // Commands know the active faults, and replace the hint if there are any.
+      notation === flags ? '' : advice` or end a split (${dsys`heal`})`,
       alternativeTo(call, refusal, notation),
     ],
     details: { needed, replicas, reachable, partition: call.group },
