@@ -4,6 +4,7 @@
 import type { Command } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
+import { faultName } from '../../verification/checkers/evidence.ts';
 import { count, durationText, type Palette } from './text.ts';
 
 export interface TimeFacts {
@@ -120,7 +121,7 @@ function wrapped(heading: string, items: readonly string[]): string[] {
 }
 
 function namedCounts(counts: Readonly<Record<string, number>>): string[] {
-  return Object.entries(counts).map(([name, count]) => `${name} ${formatCount(count)}`);
+  return Object.entries(counts).map(([name, count]) => `${faultName(name)} ${formatCount(count)}`);
 }
 
 /** Adds thousands separators, independent of the locale. */
