@@ -2,8 +2,8 @@
 // the simulator, for `--bug`. The bugs come from test/mutants. The programs themselves have none of them.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
+import { basename, join } from 'node:path';
+import { type BuildOptions, context, type Plugin, transform } from 'esbuild';
 import { packageRoot } from '../src/foundation/package.ts';
 import { nodeBundle, simulatorBundle } from './bundle.ts';
 
@@ -54,24 +54,28 @@ const root = packageRoot();
 /** An installed package has no sources, and needs none. */
 const folder = join(root, 'test/mutants/bugs');
 if (existsSync(folder)) {
-  const entries = await Promise.all(
-    Object.entries(bugs).map(async ([name, { id, workload }]) => {
-      const bug = JSON.parse(readFileSync(join(folder, `${id}.json`), 'utf8')) as Description;
-      const [node, simulator] = await Promise.all(
-        [nodeBundle, simulatorBundle].map(async (bundle) =>
-          difference(readFileSync(bundle.outfile ?? '', 'utf8'), await programWith(bug, bundle)),
-        ),
-      );
-      return [name, { story: bug.story, workload, node, simulator }] as const;
-    }),
+  const described = Object.entries(bugs).map(([name, { id, workload }]) => {
+    const bug = JSON.parse(readFileSync(join(folder, `${id}.json`), 'utf8')) as Description;
+    return { name, workload, ...bug };
+  });
+  const modules = await Promise.all(described.map(moduleWith));
+  const [node, simulator] = await Promise.all(
+    [nodeBundle, simulatorBundle].map((bundle) => differencesIn(bundle, modules)),
   );
+  const entries = described.map(({ name, story, workload }, at) => [
+    name,
+    { story, workload, node: node?.[at], simulator: simulator?.[at] },
+  ]);
   writeFileSync(join(root, 'dist/bugs.json'), `${JSON.stringify(Object.fromEntries(entries))}\n`);
 }
 
-async function programWith(
-  { file, replace, by }: Description,
-  bundle: BuildOptions,
-): Promise<string> {
+/** A compiled file with a bug. */
+interface Module {
+  readonly path: string;
+  readonly contents: string;
+}
+
+async function moduleWith({ file, replace, by }: Description): Promise<Module> {
   const source = readFileSync(join(root, file), 'utf8');
   const text = replace.join('\n');
   if (!source.includes(text))
@@ -81,17 +85,34 @@ async function programWith(
     { loader: 'ts' },
   );
   const path = join(root, 'dist', file.replace(/\.ts$/, '.js'));
+  return { path, contents: code.replace(/\.ts(?=['"])/g, '.js') };
+}
+
+/** Bundles the program once with each module. The builds share a context, so other files are parsed once. */
+async function differencesIn(bundle: BuildOptions, modules: readonly Module[]) {
+  let current: Module | undefined;
+  const names = modules.map(({ path }) => basename(path, '.js'));
   const insert: Plugin = {
     name: 'bug',
     setup: ({ onLoad }) => {
-      onLoad({ filter: /\.js$/ }, (loaded) =>
-        loaded.path === path ? { contents: code.replace(/\.ts(?=['"])/g, '.js') } : undefined,
+      onLoad({ filter: new RegExp(`/(${names.join('|')})\\.js$`) }, ({ path }) =>
+        path === current?.path ? { contents: current.contents } : undefined,
       );
     },
   };
   const { plugins = [], ...options } = bundle;
-  const result = await build({ ...options, plugins: [insert, ...plugins], write: false });
-  return result.outputFiles?.[0]?.text ?? '';
+  const builds = await context({ ...options, plugins: [insert, ...plugins], write: false });
+  const correct = readFileSync(bundle.outfile ?? '', 'utf8');
+  const differences = [];
+  try {
+    for (current of modules) {
+      const { outputFiles } = await builds.rebuild();
+      differences.push(difference(correct, outputFiles?.[0]?.text ?? ''));
+    }
+  } finally {
+    await builds.dispose();
+  }
+  return differences;
 }
 
 /** Replacing `removed` characters at `at` by `text` turns one program into the other. */
