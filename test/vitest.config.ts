@@ -1,58 +1,52 @@
 // Configuration of vitest. It runs all *.test.ts files in test/, except for those with .long unless
-// DSYS_TEST_ALL is set (`npm run test:all`). docs/internals/architecture.md explains the suffixes.
+// DSYS_TEST_ALL is set (`npm run test:all`). docs/CONTRIBUTING.md explains the suffixes.
+//
+// Loading the modules takes longer than most test files, so the files share their processes. A test must
+// therefore undo what it changes in the process; test/setup.ts does that for the environment and for timers.
 
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 
-const long = process.env.DSYS_TEST_ALL === undefined ? ['test/**/*.long.*.test.ts'] : [];
-const never = ['test/peers/**', 'test/browser/**', 'node_modules/**', ...long];
+const root = join(import.meta.dirname, '..');
+const isLong = (path: string): boolean => path.includes('.long.');
 
-/** Files without side effects can share a process, so that modules are loaded only once. */
-const pure = [
-  'core',
-  'foundation/wire',
-  'database/host',
-  'database/faults',
-  'verification',
-  'simulation/cluster',
-  'lab/lessons',
-  'lab/maelstrom',
-].map((folder) => `test/${folder}/**/*.test.ts`);
+const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith('.test.ts') && !/^(peers|browser)\//.test(path))
+  .filter((path) => process.env.DSYS_TEST_ALL !== undefined || !isLong(path))
+  .map((path) => `test/${path}`);
+
+/**
+ * Files that need a process of their own: they replace modules, use the deterministic runtime, which replaces
+ * functions of Node, or configure ZeroMQ before its first use. For long tests, sharing would save too little.
+ */
+const isolated = files.filter(
+  (path) =>
+    isLong(path) ||
+    /^test\/(simulation\/(runtime|api)|database\/transport)\//.test(path) ||
+    /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8')),
+);
 
 /** Ends tests that hang. It is long enough for any machine. */
 const hangsMs = 300_000;
-const limits = { testTimeout: hangsMs, hookTimeout: hangsMs };
 
-/** Otherwise all hints would begin with npx. */
-const installed = new URL('installed', import.meta.url).pathname;
-const setupFiles = ['test/seeded.ts'];
-const env = { PATH: `${installed}:${process.env.PATH}` };
+const common = {
+  testTimeout: hangsMs,
+  hookTimeout: hangsMs,
+  setupFiles: ['test/setup.ts'],
+  // Otherwise all hints would begin with npx.
+  env: { PATH: `${join(root, 'test/installed')}:${process.env.PATH}` },
+};
+
+const shared = files.filter((path) => !isolated.includes(path));
 
 export default defineConfig({
   test: {
-    root: new URL('..', import.meta.url).pathname,
+    root,
     maxWorkers: 2,
     projects: [
-      {
-        test: {
-          name: 'pure',
-          include: pure,
-          exclude: never,
-          isolate: false,
-          env,
-          setupFiles,
-          ...limits,
-        },
-      },
-      {
-        test: {
-          name: 'whole',
-          include: ['test/**/*.test.ts'],
-          exclude: [...never, ...pure],
-          env,
-          setupFiles,
-          ...limits,
-        },
-      },
+      { test: { ...common, name: 'isolated', include: isolated } },
+      { test: { ...common, name: 'shared', include: shared, isolate: false } },
     ],
   },
 });

@@ -10,7 +10,6 @@ import { runCommand } from './run-command.ts';
 const commands = readdirSync(new URL('../../commands', import.meta.url))
   .filter((name) => name.endsWith('.ts'))
   .map((name) => name.slice(0, -3));
-const before = { ...process.env };
 let home: string;
 
 beforeAll(() => {
@@ -20,7 +19,6 @@ beforeAll(() => {
 });
 
 afterAll(() => {
-  process.env = before;
   rmSync(home, { recursive: true, force: true });
 });
 

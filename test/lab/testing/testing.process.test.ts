@@ -62,7 +62,7 @@ describe('a cluster in a test', () => {
     await using unknown = await connectUnrecorded(cluster.home);
     await unknown.del('a');
     await db.get('a');
-    await expect(cluster.check()).rejects.toMatchObject({
+    await expect(cluster.check({ simulateMs: 0 })).rejects.toMatchObject({
       code: 'not-as-expected',
       message: expect.stringContaining('key "a": client 1 read'),
     });

@@ -169,8 +169,10 @@ describe('the command line of a node', () => {
     const args = ['-e', 'setInterval(() => {}, 1000)', 'node.cjs', ...nodeArguments(cluster, 'a')];
     const node = spawn(process.execPath, args, { stdio: 'ignore' });
     try {
-      const command = processCommand(node.pid ?? 0) ?? '';
-      expect(nodeOfCommand(command)).toEqual({ clusterRoot: cluster, node: 'a' });
+      // The command line is empty until the kernel has loaded the program.
+      const commandOfNode = () => nodeOfCommand(processCommand(node.pid ?? 0) ?? '');
+      const found = await vi.waitUntil(commandOfNode, { timeout: 120_000, interval: 5 });
+      expect(found).toEqual({ clusterRoot: cluster, node: 'a' });
       const root = join(cluster, 'a');
       const log = join(root, 'node.log');
       mkdirSync(root, { recursive: true });

@@ -1,0 +1,17 @@
+// Runs before each test file. Property-based tests generate the same examples in every run, or others with
+// FAST_CHECK_SEED=N. Afterwards, the next file in the same process gets the original environment and timers.
+
+import fc from 'fast-check';
+import { afterAll, vi } from 'vitest';
+
+fc.configureGlobal({ seed: Number(process.env.FAST_CHECK_SEED ?? 1) });
+
+const environment = { ...process.env };
+
+afterAll(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
+  Object.assign(process.env, environment);
+});
