@@ -62,5 +62,5 @@ test('a user who may not count the keys still sees the servers', async () => {
   const { db, first } = await startFakes(1);
   first.on('range', 'permission denied');
   const [response] = await db.status();
-  expect(response).toMatchObject({ ok: true, response: { hidesKeys: true } });
+  expect(response).toMatchObject({ ok: true, answer: { hidesKeys: true } });
 });
