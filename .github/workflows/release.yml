@@ -1,5 +1,5 @@
 # Publishes a version when its tag is pushed: the package to npm, and the archive as a release of the repository.
-# npm must know this workflow as a trusted publisher. See docs/guide/installing.md.
+# npm must know this workflow as a trusted publisher. See docs/CONTRIBUTING.md.
 name: release
 
 on:

@@ -33,8 +33,9 @@ test.each(files)('%s', async (name) => {
   const bug = name.slice(8, -5);
   const { code, stdout } = await lab.run(['replay', path, '--json', '--', 'node', program, bug]);
   expect(code).toBe(1);
-  const { verdict, traceHash } = JSON.parse(stdout);
-  expect(verdict).toBe('fails-as-before');
+  const { failure, traceHash } = JSON.parse(stdout);
+  const kindOf = (why: string) => why.split('\n')[0]?.replaceAll(/\d+/g, '#');
+  expect(kindOf(failure.message)).toBe(kindOf(stored.why));
   // The client and the workloads have changed since the oldest release, and with them the traces.
   if (!name.startsWith('d06040a')) expect(traceHash).toBe(stored.traceHash);
 });

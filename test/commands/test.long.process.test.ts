@@ -87,7 +87,7 @@ it.each([
 );
 
 it.each([
-  [`console.log('hello'), {}`, /^n\d has printed a line that is no message.*\n {2}hello/],
+  [`console.log('hello'), {}`, /^n\d has printed a line that is not a message.*\n {2}hello/],
   [`console.error('boom'), process.exit(3)`, /^n\d has ended \(exit code 3\)\n.*log:\n {2}boom/],
   ['{ in_reply_to: 1 }', /has answered a request that c\d has never sent\n.*"in_reply_to":1/],
   ['{ in_reply_to: undefined }', /has answered a request that c\d has never sent/],

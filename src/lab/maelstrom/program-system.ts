@@ -337,7 +337,7 @@ function silent(
 
 function garbage(node: string, line: string, why: string): ProtocolViolation {
   const hint = 'print one {"src":…,"dest":…,"body":{…}} on each line, and log to stderr';
-  return { node, what: `has printed a line that is no message: ${why}`, line, hint };
+  return { node, what: `has printed a line that is not a message: ${why}`, line, hint };
 }
 
 function unknownReceiver(

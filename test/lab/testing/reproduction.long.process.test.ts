@@ -36,7 +36,7 @@ test('a stale read gets a seed, which fails with the bug and passes without it',
   expect(await lab.run(words)).toMatchObject({ code: 0 });
   expect(await lab.json(['replay', details.scenario])).toMatchObject({
     code: 1,
-    json: { seed: String(details.seed), verdict: 'fails' },
+    json: { value: { seed: String(details.seed), verdict: 'fails' } },
   });
 });
 
@@ -58,7 +58,7 @@ test('a violation that the cluster has not caused gets a scenario, but no seed',
   expect(stderr).toMatch(/slow node.*cut-power node.*get a: "b", \{c\} #ü.*check: ok/s);
   expect(code).toBe(0);
   expect(await lab.json(['replay', details.scenario])).toMatchObject({
-    json: { verdict: 'passes' },
+    json: { value: { verdict: 'passes' } },
   });
   expect(await lab.run(['replay', details.scenario, '--ui'])).toMatchObject({ code: 64 });
 });
