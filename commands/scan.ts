@@ -2,6 +2,7 @@
 // snapshot. Text is printed entry by entry, so memory use does not grow; JSON is collected into one value.
 
 import type { Entry } from '../src/database/client/api.ts';
+import { scanVisible } from '../src/database/redis/storage/effect-log.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { dataFlags, numberFlag } from '../src/ui/cli/flags.ts';
@@ -45,7 +46,7 @@ async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void): Promi
   const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
   const { durationMs } = await runOperation(flags, async (db, options) => {
-    for await (const entry of db.scan({ ...options, ...prefix, ...limit })) onEntry(entry);
+    for await (const entry of scanVisible(db, { ...options, ...prefix, ...limit })) onEntry(entry);
   });
   return durationMs;
 }

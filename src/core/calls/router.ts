@@ -10,6 +10,7 @@ import { hasFeature } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import {
+  isLargeTransaction,
   isOf,
   type LockOperation,
   type NodeQuery,
@@ -187,8 +188,11 @@ export class Router {
     const fault = validateRequest(request, operation, { partitions, groupOf });
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
     const level = replicas.controlRow?.featureLevel ?? 0;
-    if (!needsCoordination(request) || hasFeature(level, 'coordination')) return null;
-    const message = 'this needs all nodes to run a version with transactions and locks';
+    if (!needsCoordination(request)) return null;
+    const isLarge = isLargeTransaction(operation);
+    if (hasFeature(level, isLarge ? 'largeTransactions' : 'coordination')) return null;
+    const missing = isLarge ? 'large transactions' : 'transactions and locks';
+    const message = `this needs all nodes to run a version with ${missing}`;
     return { reason: 'feature-missing', message } as const;
   }
 }

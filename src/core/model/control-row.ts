@@ -81,6 +81,8 @@ export const features = {
   policies: 4,
   /** All partitions are on few sets of nodes. Chosen when a cluster is created. */
   sets: 5,
+  /** Transactions with more than `smallTransactionKeysMax` keys. */
+  largeTransactions: 6,
 } as const;
 
 export type Feature = keyof typeof features;
@@ -93,7 +95,7 @@ declare const DSYS_FEATURE_LEVEL: number | undefined;
 
 /** The highest level that this version supports. */
 export const featureLevelOfThisBuild: number =
-  typeof DSYS_FEATURE_LEVEL === 'number' ? DSYS_FEATURE_LEVEL : features.sets;
+  typeof DSYS_FEATURE_LEVEL === 'number' ? DSYS_FEATURE_LEVEL : features.largeTransactions;
 
 /**
  * Feature levels, which allow rolling upgrades. Every member announces the highest level that its

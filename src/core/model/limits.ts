@@ -139,8 +139,10 @@ export const limits = {
   /** How long others wait for a client whose turn it is to change a key. */
   turnTicks: 25,
   /** Keys of one transaction, and the size of its keys and values. */
-  transactionKeysMax: 128,
+  transactionKeysMax: 16_384,
   transactionBytesMax: 1 << 20,
+  /** Without the feature `largeTransactions`, and on etcd. */
+  smallTransactionKeysMax: 128,
   /** Open transactions that lock keys of a group, and the size of what they write. */
   preparedMax: 1024,
   preparedBytesMax: 16 << 20,

@@ -12,7 +12,7 @@ import type {
   Version,
   VersionVector,
 } from './ids.ts';
-import { utf8Length } from './limits.ts';
+import { limits, utf8Length } from './limits.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
 import {
   type AbortCause,
@@ -495,4 +495,11 @@ export function needsCoordination({
 }: Pick<Request, 'operation' | 'fence'>): boolean {
   if (isOf(operation, 'transaction', 'lock') || fence !== undefined) return true;
   return operation.kind === 'put' && operation.ttlMs !== undefined;
+}
+
+/** True when it needs the feature level `largeTransactions`. */
+export function isLargeTransaction(operation: Operation): boolean {
+  if (operation.kind !== 'transact') return false;
+  const keys = operation.parts.flatMap(({ part }) => [...part.reads, ...part.writes]);
+  return new Set(keys.map(({ key }) => key)).size > limits.smallTransactionKeysMax;
 }

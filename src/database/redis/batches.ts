@@ -8,15 +8,9 @@
 import { limits } from '../../core/model/limits.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Waiters } from './blocking.ts';
+import { Commit, type Storage } from './commit.ts';
 import { Deadline } from './key-order.ts';
-import {
-  BatchAborted,
-  evaluate,
-  type Keyspace,
-  LimitExceeded,
-  type Store,
-  storeKeyOf,
-} from './keyspace.ts';
+import { BatchAborted, type Keyspace, LimitExceeded, storeKeyOf } from './keyspace.ts';
 import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
 
 export interface Job<Result> {
@@ -50,6 +44,8 @@ interface Batch {
   hasBegun: boolean;
 }
 
+/** Commands share a transaction up to this many keys, which every engine accepts. */
+export const sharedKeysMax = limits.smallTransactionKeysMax;
 const entriesMax = 1024;
 /** A guess of how many keys a script uses without naming them. */
 const unnamedKeys = 2;
@@ -57,13 +53,13 @@ const unnamedKeys = 2;
 const computeMsMax = 250;
 
 export class Batches {
-  readonly #db: Store;
+  readonly #storage: Storage;
   readonly #waiters: Waiters;
   /** The latest batch with each key and each owner. */
   readonly #latest = new Map<string | object, Batch>();
 
-  constructor(db: Store, waiters: Waiters) {
-    this.#db = db;
+  constructor(storage: Storage, waiters: Waiters) {
+    this.#storage = storage;
     this.#waiters = waiters;
   }
 
@@ -108,7 +104,7 @@ export class Batches {
       after: new Set(),
       deadline: new Deadline(),
       end: Promise.resolve().then(() => this.#execute(batch)),
-      room: limits.transactionKeysMax,
+      room: sharedKeysMax,
       hasBegun: false,
     };
     return batch;
@@ -125,12 +121,12 @@ export class Batches {
 
   async #settle(entries: readonly Entry[], deadline: Deadline): Promise<void> {
     try {
-      const { space, answers, changed } = await this.#commit(entries, deadline);
+      const { result: responses, changedKeys, afterCommit } = await this.#commit(entries, deadline);
       deadline.renew(performance.now());
-      for (const effect of space.afterCommit) effect();
+      for (const effect of afterCommit) effect();
       // As in Redis, blocked clients are served before the writer can send its next command.
-      void this.#waiters.wake(changed).then(() => {
-        for (const answer of answers) answer();
+      void this.#waiters.wake(changedKeys).then(() => {
+        for (const respond of responses) respond();
       });
     } catch (cause) {
       if (!isOutage(cause)) deadline.renew(performance.now());
@@ -139,16 +135,9 @@ export class Batches {
   }
 
   #commit(entries: readonly Entry[], deadline: Deadline) {
-    const db = this.#db;
     const named = new Set(entries.flatMap(({ keys, use }) => (use === 'write' ? [] : keys)));
     const keys = [...named].slice(0, limits.transactionKeysMax).filter(isStorable);
-    return deadline.limit((limit) =>
-      db.transaction(async (tx) => {
-        const source = { get: (key: string) => tx.get(key), scan: db.scan.bind(db) };
-        const { space, result } = await evaluate(source, keys, (each) => runAll(entries, each));
-        return { space, answers: result, changed: space.writeTo(tx) };
-      }, limit),
-    );
+    return new Commit(this.#storage, keys, (space) => runAll(entries, space)).run(deadline);
   }
 }
 
@@ -182,7 +171,8 @@ function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[
 
 /** A script may have run endlessly only because a key looked absent. */
 function secondChance(entry: Entry, { missedKeys, cause }: BatchAborted): Entry[] {
-  const unknown = missedKeys.filter((key) => !entry.keys.includes(key));
+  const known = new Set(entry.keys);
+  const unknown = missedKeys.filter((key) => !known.has(key));
   const keys = [...entry.keys, ...unknown];
   if (unknown.length > 0 && keys.length <= limits.transactionKeysMax) return [{ ...entry, keys }];
   entry.reject(cause);

@@ -3,8 +3,9 @@
 
 import type { Blocked } from './blocking.ts';
 import type { Channels, Subscriber } from './channels.ts';
+import type { Cursors } from './cursors.ts';
 import type { TimeLimit } from './key-order.ts';
-import type { Cursors, Keyspace, Store } from './keyspace.ts';
+import type { Keyspace, Store } from './keyspace.ts';
 import type { Scripts } from './lua/scripts.ts';
 import { type Protocol, RedisError, type Reply, syntaxError, type Words } from './resp.ts';
 

@@ -4,25 +4,35 @@
 
 import { limits } from '../../core/model/limits.ts';
 import { bytesOf } from '../../foundation/wire/key-pattern.ts';
-import { Batches, type Job } from './batches.ts';
+import { Batches, type Job, sharedKeysMax } from './batches.ts';
 import { Waiter, Waiters, withoutWaiting } from './blocking.ts';
 import { type Call, type Client, type FastPath, keysOf } from './command.ts';
+import { evaluate } from './evaluation.ts';
 import { Deadline, KeyOrder } from './key-order.ts';
-import { evaluate, isExpired, Keyspace, ReadSet, type Store, storeKeyOf } from './keyspace.ts';
+import { isExpired, Keyspace, ReadSet, type Store, storeKeyOf, timeOfDay } from './keyspace.ts';
 import { errorReply, RedisError, type Reply, type Words } from './resp.ts';
+import type { StorageLimits } from './storage/changes.ts';
+import { scanVisible } from './storage/effect-log.ts';
+import { decodeHead } from './storage/encoding.ts';
+import { type LogCache, StaleRead } from './storage/log-cache.ts';
+import { Logs } from './storage/logs.ts';
 
 /** The keys, as all clients share them. */
 export class Database {
   readonly db: Store;
+  readonly limits: StorageLimits;
+  readonly logs: Logs;
   readonly waiters = new Waiters();
   readonly batches: Batches;
   /** For fast paths that have failed. They cannot join `batches`, which may be waiting for them. */
   readonly fallbacks: Batches;
 
-  constructor(db: Store) {
+  constructor(db: Store, limits: StorageLimits) {
     this.db = db;
-    this.batches = new Batches(db, this.waiters);
-    this.fallbacks = new Batches(db, this.waiters);
+    this.limits = limits;
+    this.logs = new Logs(db);
+    this.batches = new Batches(this, this.waiters);
+    this.fallbacks = new Batches(this, this.waiters);
   }
 }
 
@@ -54,8 +64,7 @@ export class Execution {
     const isIdle = this.#jobs.size === 0 && this.#fastPaths.isIdle;
     if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
     if (kind === 'setting') return this.alone(async () => withoutKeys(run));
-    if (kind === 'listing')
-      return this.alone(async () => (await evaluate(this.#database.db, [], run)).result);
+    if (kind === 'listing') return this.alone(() => this.#list(run));
     if (kind === 'flush') return this.alone(() => this.#flush(run));
     if (mayBlock) return this.holdBack(this.#block(call));
     const parts = join === undefined ? [call] : partsOf(call);
@@ -95,9 +104,13 @@ export class Execution {
   async versionOf(key: string): Promise<number> {
     const { db } = this.#database;
     const stored = await new Deadline().limit((limit) => db.get(storeKeyOf(key), limit));
-    const inputs = new ReadSet();
-    inputs.keys.set(key, stored);
-    return new Keyspace(inputs).versionOf(key);
+    return stored.found && !isExpired(stored, timeOfDay()) ? (stored.version?.index ?? 0) : 0;
+  }
+
+  #list(run: Work): Promise<Reply> {
+    const { db, logs } = this.#database;
+    const source = { get: db.get.bind(db), scan: db.scan.bind(db), cache: logs.cache };
+    return evaluate(source, [], run, (_, reply) => reply);
   }
 
   #workOf({ command, args }: Call): Work {
@@ -110,7 +123,9 @@ export class Execution {
     const [key = ''] = keys;
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
     const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
-    const fastPath = isFree && (isRead ? singleRead(key, run) : command.fastPath?.(args));
+    const fastPath =
+      isFree &&
+      (isRead ? singleRead(this.#database.logs.cache, key, run) : command.fastPath?.(args));
     if (!fastPath) return this.transact({ keys, use: useOf([call]), run });
     const { db, fallbacks } = this.#database;
     const deadline = new Deadline();
@@ -155,9 +170,9 @@ export class Execution {
   async #flush(check: Work): Promise<Reply> {
     const reply = withoutKeys(check);
     const all: string[] = [];
-    for await (const { key } of this.#database.db.scan()) all.push(bytesOf(key));
-    for (let at = 0; at < all.length; at += limits.transactionKeysMax) {
-      const keys = all.slice(at, at + limits.transactionKeysMax);
+    for await (const { key } of scanVisible(this.#database.db)) all.push(bytesOf(key));
+    for (let at = 0; at < all.length; at += sharedKeysMax) {
+      const keys = all.slice(at, at + sharedKeysMax);
       const run = (space: Keyspace): void => {
         for (const key of keys) space.set(key, null);
       };
@@ -165,6 +180,7 @@ export class Execution {
         throw at === 0 ? cause : partlyDone('some', cause);
       });
     }
+    void this.#database.logs.sweep();
     return reply;
   }
 }
@@ -181,13 +197,26 @@ function withoutKeys(run: Work): Reply {
   return reply;
 }
 
-function singleRead(key: string, run: Work): FastPath {
+function singleRead(cache: LogCache, key: string, run: Work): FastPath {
   return async (db, storeKey, limit) => {
     const stored = await db.get(storeKey, limit);
-    const inputs = new ReadSet();
-    if (isExpired(stored, inputs.now)) return undefined;
+    const [inputs, head] = [new ReadSet(cache), decodeHead(stored.value)];
+    if (isExpired(stored, inputs.now) || (head !== null && cache.isFarBehind(head)))
+      return undefined;
     inputs.keys.set(key, stored);
-    return run(new Keyspace(inputs));
+    if (head !== null)
+      await cache
+        .load({ key: storeKey, head, version: stored.version?.index ?? 0 })
+        .catch((cause) => {
+          if (!(cause instanceof StaleRead)) throw cause;
+        });
+    const space = new Keyspace(inputs);
+    try {
+      // If a later write is in memory already, the transaction of the fallback reads the key again.
+      return space.has(key) || head === null ? run(space) : undefined;
+    } finally {
+      space.undo();
+    }
   };
 }
 
@@ -216,7 +245,7 @@ function partsOf(call: Call): readonly Call[] {
     const part = parts.at(-1);
     const hasRoom =
       part !== undefined &&
-      part.length < limits.transactionKeysMax * step &&
+      part.length < sharedKeysMax * step &&
       bytes + size <= limits.transactionBytesMax;
     if (hasRoom) part.push(...next);
     else parts.push([...next]);

@@ -1,26 +1,28 @@
-// What commands work on: a private copy of some keys, in memory, so that no command has to await anything.
-// A key that was not loaded looks absent. `evaluate` then loads it and runs the commands again on a new copy,
+// What commands work on: some keys, in memory, so that no command has to await anything. A key that was not
+// loaded looks absent. `evaluate` (evaluation.ts) then loads it, undoes the commands and runs them again,
 // until they have missed nothing. Commands therefore take time and randomness from here, and leave all other
 // effects to `afterCommit`.
 
-import { setImmediate } from 'node:timers/promises';
 import { limits } from '../../core/model/limits.ts';
-import { bytesOf, type Pattern } from '../../foundation/wire/key-pattern.ts';
-import type { Db, Transaction, TransactionValue } from '../client/api.ts';
+import type { Pattern } from '../../foundation/wire/key-pattern.ts';
+import type { Db, TransactionValue } from '../client/api.ts';
+import type { Collection, Effect } from './collections/collection.ts';
 import { Aborted, RedisError } from './resp.ts';
+import { type EncodedValue, type EncodingOptions, encodeChange } from './storage/changes.ts';
+import { internalPrefix, isInternal } from './storage/effect-log.ts';
+import { decodeHead, decodeValue, type LogHead } from './storage/encoding.ts';
+import type { LogCache } from './storage/log-cache.ts';
 import {
+  type CollectionType,
   type Contents,
-  decodeValue,
   emptyValue,
-  encodeValue,
   hasEnded,
   type Type,
-  typeOf,
   type Value,
 } from './values.ts';
 
 /** What the gateway needs of the client library. */
-export type Store = Pick<Db, 'get' | 'put' | 'incr' | 'scan' | 'transaction'>;
+export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction'>;
 
 /** How far the time of the cluster has jumped. A process serves only one. */
 export const jumps = { aheadMs: (): number => 0 };
@@ -39,6 +41,8 @@ export function storeKeyOf(key: string): string {
     throw new RedisError(
       `ERR the key has ${key.length} bytes; at most ${limits.keyBytesMax} are allowed`,
     );
+  if (isInternal(key))
+    throw new RedisError(`ERR keys that begin with ${internalPrefix} belong to dsys`);
   try {
     return /[\x80-\xff]/.test(key) ? utf8.decode(Buffer.from(key, 'latin1')) : key;
   } catch {
@@ -46,13 +50,30 @@ export function storeKeyOf(key: string): string {
   }
 }
 
-type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt'>;
+export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt'>;
 
 interface Slot {
   value: Value | null;
   expiresAt: number | null;
-  /** `edited`: perhaps changed. `written`: counts as changed, even if it is the same as before. */
-  state: 'read' | 'edited' | 'written';
+  /** Also if it is the same as before. */
+  isChanged: boolean;
+}
+
+/** A large collection as it was read, and what has happened to it since. */
+interface Origin {
+  readonly head: LogHead;
+  readonly content: Collection;
+  readonly effects: Effect[];
+}
+
+/** What a transaction must write to a key. */
+export interface Change {
+  readonly key: string;
+  /** null: it is deleted. */
+  readonly value: EncodedValue | null;
+  readonly ttl: { readonly ttlMs?: number | 'keep' };
+  /** The log that the key no longer needs. */
+  readonly replacedLog: string | null;
 }
 
 export interface KeyRange {
@@ -63,7 +84,7 @@ export interface KeyRange {
   readonly limit?: number;
 }
 
-interface Page {
+export interface Page {
   readonly types: ReadonlyMap<string, Type>;
   /** null: no page follows. */
   readonly last: string | null;
@@ -75,6 +96,12 @@ export class ReadSet {
   readonly seed = Math.floor(Math.random() * 2 ** 32);
   readonly keys = new Map<string, Stored>();
   readonly pages = new Map<string, Page>();
+  /** Absent: no key has a log. */
+  readonly cache: LogCache | undefined;
+
+  constructor(cache?: LogCache) {
+    this.cache = cache;
+  }
 }
 
 export class Keyspace {
@@ -84,6 +111,9 @@ export class Keyspace {
   readonly afterCommit: (() => void)[] = [];
   readonly #inputs: ReadSet;
   readonly #slots = new Map<string, Slot>();
+  readonly #origins = new Map<string, Origin>();
+  /** For the collections that other transactions share. */
+  readonly #undos: (() => void)[] = [];
   #seed: number;
 
   constructor(inputs = new ReadSet()) {
@@ -124,22 +154,22 @@ export class Keyspace {
   }
 
   /** Like `read`, for changes in place. An empty collection is deleted when its key is next used. */
-  edit<Of extends Exclude<Type, 'string'>>(key: string, type: Of): Contents[Of] {
+  edit<Of extends CollectionType>(key: string, type: Of): Contents[Of] {
     const content = this.read(key, type);
     const slot = this.#slot(key);
+    if (slot.value === null) this.#watch(slot, content);
     slot.value = { type, content };
-    if (slot.state === 'read') slot.state = 'edited';
     return content;
   }
 
   /** Needs no read of the key. null deletes it, as does a time that has passed. */
   set(key: string, value: Value | null, expiresAt: number | null = null): void {
     const isOver = value === null || (expiresAt !== null && expiresAt <= this.now);
-    this.#add(key, isOver ? deleted() : { value, expiresAt, state: 'written' });
+    this.#add(key, isOver ? deleted() : { value, expiresAt, isChanged: true });
   }
 
   /** Keeps the TTL. */
-  replace<Of extends Type>(key: string, type: Of, content: Contents[Of]): void {
+  replace(key: string, type: 'string', content: string): void {
     this.set(key, { type, content }, this.expiryOf(key));
   }
 
@@ -158,7 +188,7 @@ export class Keyspace {
   versionOf(key: string): number {
     const slot = this.#slot(key);
     if (slot.value === null) return 0;
-    if (this.#changeOf(key, slot) !== undefined) return Number.NaN;
+    if (slot.isChanged) return Number.NaN;
     return this.#inputs.keys.get(key)?.version?.index ?? 0;
   }
 
@@ -177,30 +207,37 @@ export class Keyspace {
     return { types, last };
   }
 
-  /** Returns the keys that have changed. */
-  writeTo(tx: Transaction): string[] {
-    return [...this.#slots.keys()].filter((key) => {
+  /** Call it before `undo`. */
+  changes(options: EncodingOptions): Change[] {
+    return [...this.#slots.keys()].flatMap((key): Change[] => {
       const slot = this.#slot(key);
-      const bytes = this.#changeOf(key, slot);
-      if (bytes === null) tx.del(storeKeyOf(key));
-      else if (bytes !== undefined) tx.put(storeKeyOf(key), bytes, this.#ttlOf(key, slot));
-      return bytes !== undefined;
+      const before = this.#inputs.keys.get(key)?.value;
+      if (!slot.isChanged || (slot.value === null && before === null)) return [];
+      const origin = this.#origins.get(key);
+      const from = origin !== undefined && origin.content === slot.value?.content ? origin : null;
+      const value = slot.value && encodeChange(slot.value, from, options);
+      const log = decodeHead(before ?? null)?.log ?? null;
+      const replacedLog = log === value?.log?.name ? null : log;
+      return [{ key, value, ttl: this.#ttlOf(key, slot), replacedLog }];
     });
+  }
+
+  /** Puts the shared collections back as they were. Nothing may be awaited between a command and this. */
+  undo(): void {
+    for (const { content } of this.#origins.values()) content.onChange = null;
+    for (const undo of this.#undos.splice(0).reverse()) undo();
+  }
+
+  /** Instead of `undo` after a script was stopped, which can happen in the middle of a change. */
+  discard(): void {
+    for (const { head } of this.#origins.values()) this.#inputs.cache?.forget(head.log);
+    this.#undos.length = 0;
   }
 
   #ttlOf(key: string, { expiresAt }: Slot): { ttlMs?: number | 'keep' } {
     if (expiresAt === null) return {};
     if (expiresAt === this.#inputs.keys.get(key)?.expiresAt?.getTime()) return { ttlMs: 'keep' };
     return { ttlMs: Math.min(expiresAt - this.now, limits.ttlMsMax) };
-  }
-
-  /** The new bytes of the key; null: it is deleted; undefined: nothing has changed. */
-  #changeOf(key: string, { value, state }: Slot): Buffer | null | undefined {
-    if (state === 'read') return undefined;
-    const before = this.#inputs.keys.get(key)?.value;
-    if (value === null) return before === null ? undefined : null;
-    const bytes = encodeValue(value);
-    return state === 'edited' && before && bytes.equals(before) ? undefined : bytes;
   }
 
   #slot(key: string): Slot {
@@ -212,11 +249,26 @@ export class Keyspace {
     const stored = this.#inputs.keys.get(key);
     // The cluster deletes it a moment later. Until then, a plain INCR would find it again.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
-    const value = stored?.value ? decodeValue(stored.value) : null;
+    const head = decodeHead(stored?.value ?? null);
+    const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
+    const value = head === null ? whole : (this.#inputs.cache?.valueAt(head) ?? null);
     const expiresAt = stored?.expiresAt?.getTime() ?? null;
-    const slot = this.#add(key, { value, expiresAt, state: 'read' });
-    if (stored === undefined) this.missedKeys.add(key);
+    const slot = this.#add(key, { value, expiresAt, isChanged: false });
+    if (stored === undefined || (head !== null && value === null)) this.missedKeys.add(key);
+    if (value === null || typeof value.content === 'string') return slot;
+    const origin = head && { head, content: value.content, effects: [] };
+    if (origin !== null) this.#origins.set(key, origin);
+    this.#watch(slot, value.content, origin);
     return slot;
+  }
+
+  #watch(slot: Slot, content: Collection, origin: Origin | null = null): void {
+    content.onChange = (effect, undo) => {
+      slot.isChanged = true;
+      if (origin === null) return;
+      origin.effects.push(effect);
+      this.#undos.push(undo);
+    };
   }
 
   #add(key: string, slot: Slot): Slot {
@@ -245,93 +297,9 @@ export class BatchAborted extends Error {
 }
 
 function deleted(): Slot {
-  return { value: null, expiresAt: null, state: 'written' };
+  return { value: null, expiresAt: null, isChanged: true };
 }
 
 export function isExpired({ expiresAt }: Pick<Stored, 'expiresAt'>, now: number): boolean {
   return expiresAt !== undefined && expiresAt.getTime() <= now;
-}
-
-interface Source {
-  readonly get: (key: string) => Promise<Stored>;
-  readonly scan: Store['scan'];
-}
-
-/** Runs `work` until it has missed nothing. `keys` are loaded first, which usually makes one run enough. */
-export async function evaluate<Result>(
-  source: Source,
-  keys: Iterable<string>,
-  work: (space: Keyspace) => Result,
-): Promise<{ space: Keyspace; result: Result }> {
-  const inputs = new ReadSet();
-  const load = async (key: string) => inputs.keys.set(key, await source.get(storeKeyOf(key)));
-  await Promise.all([...keys].map(load));
-  // The reads may have waited for an election.
-  inputs.now = timeOfDay();
-  for (let run = 0; run < runsMax; run++) {
-    const space = new Keyspace(inputs);
-    try {
-      const result = work(space);
-      if (space.isComplete) return { space, result };
-    } catch (cause) {
-      // With the true values, it may not fail.
-      if (space.isComplete || (cause instanceof BatchAborted && space.missedPages.size === 0))
-        throw cause;
-    }
-    for (const [name, range] of space.missedPages)
-      inputs.pages.set(name, await readPage(source, range));
-    await Promise.all([...space.missedKeys].map(load));
-  }
-  throw new LimitExceeded(
-    `ERR a transaction can read ${runsMax} pages of keys in dsys: nothing was changed`,
-  );
-}
-
-const runsMax = 256;
-
-/** Other clients are served at least this often. */
-const sliceMs = 5;
-
-async function readPage(source: Source, { pattern, ...range }: KeyRange): Promise<Page> {
-  const types = new Map<string, Type>();
-  const now = timeOfDay();
-  let [count, sliceEndsAt] = [0, performance.now() + sliceMs];
-  for await (const entry of source.scan({ ...range, prefix: pattern.prefix })) {
-    const key = bytesOf(entry.key);
-    if (pattern.matches(key) && !isExpired(entry, now)) types.set(key, typeOf(entry.value));
-    if (++count === range.limit) return { types, last: entry.key };
-    if (performance.now() < sliceEndsAt) continue;
-    await setImmediate();
-    sliceEndsAt = performance.now() + sliceMs;
-  }
-  return { types, last: null };
-}
-
-const cursorsMax = 10_000;
-
-/** Where the latest incomplete scans continue. Redis clients can only store a number. */
-export class Cursors {
-  /** In both directions, because a command that runs again must get the same cursor. */
-  readonly #keys = new Map<string, string>();
-  readonly #cursors = new Map<string, string>();
-  /** No cursor of an earlier gateway is among them. */
-  #next = timeOfDay() * 1000;
-
-  /** `key`: the last one that was read. */
-  open(key: string): string {
-    const cursor = this.#cursors.get(key) ?? String(this.#next++);
-    this.#keys.set(cursor, key);
-    this.#cursors.set(key, cursor);
-    const [oldest] = this.#keys;
-    if (this.#keys.size > cursorsMax && oldest !== undefined) {
-      this.#keys.delete(oldest[0]);
-      this.#cursors.delete(oldest[1]);
-    }
-    return cursor;
-  }
-
-  /** undefined: it is 0, or was forgotten. */
-  keyOf(cursor: string): string | undefined {
-    return this.#keys.get(cursor);
-  }
 }

@@ -16,6 +16,7 @@ import { RedisServer } from './server.ts';
 import { Gateway } from './session.ts';
 
 const tickMs = 500;
+const sweepMs = 10_000;
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { port: text, home: text, node: text } });
@@ -23,7 +24,8 @@ const { port = '', home = '', node = '' } = values;
 
 jumps.aheadMs = followJumps(home, Date.now);
 const db = await openClient({ cluster: basename(home), home: dirname(home), name: gatewayClient });
-const server = new RedisServer(new Gateway(db), new GatewayFaults(node, lossesIn(home)));
+const gateway = new Gateway(db);
+const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)));
 const faults = new FaultPlayer({
   home,
   self: nodeId(node),
@@ -40,6 +42,7 @@ faults.read();
 log(`listening at 127.0.0.1:${port}`);
 setInterval(() => faults.onTick(), tickMs);
 setInterval(() => server.listen(), tickMs);
+setInterval(() => void gateway.database.logs.sweep(), sweepMs);
 
 function log(line: string): void {
   console.log(`${new Date().toISOString()} ${line}`);

@@ -1,5 +1,6 @@
 // Numbers as Redis reads and writes them: integers of 64 bits, doubles, and the long doubles of INCRBYFLOAT.
 
+import type { Indexed } from './collections/collection.ts';
 import { RedisError, type Reply } from './resp.ts';
 
 export const longMax = 2n ** 63n - 1n;
@@ -54,11 +55,11 @@ export function sliceOf(first: number, last: number, length: number): [number, n
 }
 
 /** The first position at which a condition holds that holds for all later items, too. */
-export function firstWhere<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+export function firstWhere<Item>(items: Indexed<Item>, holds: (item: Item) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (holds(items[middle] as Item)) high = middle;
+    if (holds(items.at(middle) as Item)) high = middle;
     else low = middle + 1;
   }
   return low;

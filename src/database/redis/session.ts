@@ -4,8 +4,9 @@ import { withoutWaiting } from './blocking.ts';
 import { Channels } from './channels.ts';
 import { assertAllowed, type Call, type Client, keysOf, type SharedState } from './command.ts';
 import { callOf } from './commands/commands.ts';
+import { Cursors } from './cursors.ts';
 import { Database, Execution, useOf } from './execution.ts';
-import { Cursors, type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import { type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
 import { Scripts } from './lua/scripts.ts';
 import {
   errorReply,
@@ -17,6 +18,7 @@ import {
   replyOf,
   type Words,
 } from './resp.ts';
+import { type StorageLimits, storageLimits } from './storage/changes.ts';
 
 export class Gateway implements SharedState {
   readonly database: Database;
@@ -27,8 +29,8 @@ export class Gateway implements SharedState {
   readonly parameters = new Map<string, string>();
   lastClientId = 0;
 
-  constructor(db: Store) {
-    this.database = new Database(db);
+  constructor(db: Store, limits: StorageLimits = storageLimits) {
+    this.database = new Database(db, limits);
   }
 }
 

@@ -1,11 +1,11 @@
-// A store in memory for tests of the gateway: it can be told not to answer, and counts what it is asked.
+// A store in memory for tests of the gateway. Its transactions are optimistic, as those of a cluster. It can
+// be told not to answer or to fail, and counts what it is asked.
 
 import type { ReadResult, Transaction } from '../../../src/database/client/api.ts';
 import type { Store } from '../../../src/database/redis/keyspace.ts';
 import { inProtocol, type Reply, type Words } from '../../../src/database/redis/resp.ts';
 import { type Gateway, Session } from '../../../src/database/redis/session.ts';
-
-const version = { index: 1, term: 1, vector: {}, hlc: { wall: 0, logical: 0 } } as never;
+import { DsysError } from '../../../src/foundation/errors.ts';
 
 export class MemoryStore implements Store {
   readonly values = new Map<string, Uint8Array>();
@@ -13,55 +13,96 @@ export class MemoryStore implements Store {
   readonly asked: string[] = [];
   /** The number of keys of each transaction. */
   readonly transactionKeys: number[] = [];
+  writtenBytes = 0;
   /** Requests wait for it. */
   gate: Promise<unknown> = Promise.resolve();
+  /** Every write passes it. It may fail, and call `write` before that, later, or never. */
+  onWrite = async <Result>(write: () => Result, _keys: readonly string[]): Promise<Result> =>
+    write();
+  readonly #versions = new Map<string, number>();
+  #index = 1;
 
   async get(key: string): Promise<ReadResult> {
     await this.#ask(`get ${key}`);
     const value = this.values.get(key) ?? null;
     const text = value === null ? null : new TextDecoder().decode(value);
-    return { found: value !== null, value, text, version, via: 'node1' };
+    return { found: value !== null, value, text, version: this.#versionOf(key), via: 'node1' };
   }
 
   async put(key: string, value: string | Uint8Array) {
     await this.#ask(`put ${key}`);
-    this.values.set(key, Buffer.from(value));
-    return { version, acks: [], via: 'node1' };
+    return this.onWrite(() => this.#write(key, Buffer.from(value)), [key]);
+  }
+
+  async del(key: string) {
+    await this.#ask(`del ${key}`);
+    return this.onWrite(() => this.#write(key, null), [key]);
   }
 
   async incr(key: string, delta = 1) {
     await this.#ask(`incr ${key}`);
     const value = Number(new TextDecoder().decode(this.values.get(key))) + delta;
-    this.values.set(key, Buffer.from(String(value)));
-    return { value, version, acks: [], via: 'node1' };
+    return { value, ...this.#write(key, Buffer.from(String(value))) };
   }
 
   async *scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
     await this.#ask(`scan ${prefix}`);
     const keys = [...this.values.keys()].filter((key) => key.startsWith(prefix) && key > after);
-    for (const key of keys.sort().slice(0, limit))
-      yield { key, value: this.values.get(key) ?? Buffer.of(), text: null, version };
+    for (const key of keys.sort().slice(0, limit)) {
+      const value = this.values.get(key);
+      if (value !== undefined) yield { key, value, text: null, version: this.#versionOf(key) };
+    }
   }
 
   async transaction<Result>(
     callback: (tx: Transaction) => Promise<Result> | Result,
   ): Promise<Result> {
-    const keys = new Set<string>();
-    const noted = (key: string): string => {
-      keys.add(key);
-      return key;
-    };
-    const tx: Transaction = {
-      id: null,
-      get: (key) => this.get(noted(key)),
-      put: (key, value) => void this.values.set(noted(key), Buffer.from(value)),
-      del: (key) => void this.values.delete(noted(key)),
-      incr: async (key, delta) => (await this.incr(noted(key), delta)).value,
-    };
     await this.#ask('transaction');
-    const result = await callback(tx);
-    this.transactionKeys.push(keys.size);
+    const [reads, writes] = [
+      new Map<string, Promise<ReadResult>>(),
+      new Map<string, Buffer | null>(),
+    ];
+    const result = await callback({
+      id: null,
+      get: (key) => reads.set(key, reads.get(key) ?? this.get(key)).get(key) as never,
+      put: (key, value) => void writes.set(key, Buffer.from(value)),
+      del: (key) => void writes.set(key, null),
+      incr: () => Promise.reject(new Error('the gateway does not use it')),
+    });
+    const bytes = [...writes].reduce(
+      (sum, [key, value]) => sum + key.length + (value?.length ?? 0),
+      0,
+    );
+    if (bytes > 1 << 20) throw new DsysError({ code: 'invalid-argument', message: 'too large' });
+    const seen = await Promise.all(
+      [...reads].map(async ([key, read]) => [key, await read] as const),
+    );
+    const commit = (): boolean => {
+      if (seen.some(([key, { version }]) => version?.index !== this.#versionOf(key).index))
+        return false;
+      for (const [key, value] of writes) this.#write(key, value);
+      return true;
+    };
+    if (!(await this.onWrite(commit, [...writes.keys()]))) return this.transaction(callback);
+    this.transactionKeys.push(new Set([...reads.keys(), ...writes.keys()]).size);
     return result;
+  }
+
+  #versionOf(key: string) {
+    return {
+      index: this.#versions.get(key) ?? 1,
+      term: 1,
+      vector: {},
+      hlc: {},
+    } as never as NonNullable<ReadResult['version']>;
+  }
+
+  #write(key: string, value: Buffer | null) {
+    if (value === null) this.values.delete(key);
+    else this.values.set(key, value);
+    this.writtenBytes += value?.length ?? 0;
+    this.#versions.set(key, ++this.#index);
+    return { version: this.#versionOf(key), acks: [], via: 'node1' };
   }
 
   async #ask(what: string): Promise<void> {

@@ -262,9 +262,9 @@ describe('scripts', () => {
         `for i = 1, ${count} do redis.pcall('incr', '${name}' .. i) end return 1`,
         '0',
       ]);
-    expect(await Promise.all([fill('a', 100), fill('b', 129), fill('c', 100)])).toEqual([
+    expect(await Promise.all([fill('a', 100), fill('b', 16_385), fill('c', 100)])).toEqual([
       1,
-      expect.stringContaining('128 keys'),
+      expect.stringContaining('16384 keys'),
       1,
     ]);
     expect(store.values.size).toBe(200);

@@ -35,10 +35,18 @@ it.each(['', '\xff', mark, `${mark}l-\x05a`, `${mark}hzgarbage`])(
   },
 );
 
-it('large collections are compressed, and have a limit', async () => {
-  const element = 'x'.repeat(5 << 20);
-  expect(await send(['rpush', 'large', element])).toBe(1);
-  expect(stored('large').length).toBeLessThan(1 << 20);
-  expect(await send(['rpush', 'large', element])).toContain('8 MiB');
-  expect(await send(['lpos', 'large', element, 'count', '0'])).toEqual([0]);
+it('a collection of long elements is compressed', async () => {
+  await send(['rpush', 'long', 'x'.repeat(100_000)]);
+  expect(stored('long').length).toBeLessThan(10_000);
+  expect(await send(['lpos', 'long', 'x'.repeat(100_000)])).toBe(0);
+});
+
+it('a log has fixed bytes', async () => {
+  const head = `${mark}lg\x01L\x01S\x017\x07\x06\x01i\x010\x01a`;
+  store.values.set('queue', Buffer.from(head, 'latin1'));
+  store.values.set(
+    '~dsys-redis/segments/L/S',
+    Buffer.from('\x00\x07\x06\x01i\x010\x01b', 'latin1'),
+  );
+  expect(await send('lrange queue 0 -1')).toEqual(['a', 'b']);
 });

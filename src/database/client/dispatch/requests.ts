@@ -13,6 +13,7 @@ import { limits, utf8Length } from '../../../core/model/limits.ts';
 import {
   type Consistency,
   consistencies,
+  isLargeTransaction,
   needsCoordination,
   type Operation,
   type Topology,
@@ -35,12 +36,17 @@ interface RequestOptions extends ReadOptions {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+const featureNames = {
+  coordination: 'transactions, locks and expiring values',
+  largeTransactions: `transactions of more than ${limits.smallTransactionKeysMax} keys`,
+};
+
 export class Requests {
   readonly platform: ClientPlatform;
   readonly engine: Engine;
   readonly #routing: RoutingTable;
-  /** Do all nodes know transactions and locks? Once they do, they always will. */
-  #hasCoordination = false;
+  /** The highest one that the cluster was seen to have. It never falls. */
+  #featureLevel = 0;
 
   constructor(platform: ClientPlatform, engine: Engine, routing: RoutingTable) {
     this.platform = platform;
@@ -62,9 +68,10 @@ export class Requests {
       fence,
       signal,
     };
-    const isReady =
-      this.#hasCoordination || !needsCoordination(fence ? { operation, fence } : { operation });
-    return isReady ? this.engine.submit(call) : this.#runWithCoordination(call);
+    const isCoordinated = needsCoordination(fence ? { operation, fence } : { operation });
+    const feature = isLargeTransaction(operation) ? 'largeTransactions' : 'coordination';
+    const isReady = !isCoordinated || hasFeature(this.#featureLevel, feature);
+    return isReady ? this.engine.submit(call) : this.#runWithFeature(call, feature);
   }
 
   /** The node may have joined since the members were last learned. */
@@ -85,19 +92,19 @@ export class Requests {
   }
 
   /** A node of an older version would ignore the options that it does not know. */
-  async #runWithCoordination(call: CallOptions): Promise<Success> {
+  async #runWithFeature(call: CallOptions, feature: keyof typeof featureNames): Promise<Success> {
     this.engine.assertSupported?.(call);
     const { timeoutMs } = call;
     const query = { consistency: 'one', group: null, via: null, timeoutMs } as const;
     const answer = await this.engine.submit({ ...query, operation: { kind: 'control' } });
-    this.#hasCoordination = hasFeature(
+    this.#featureLevel = Math.max(
+      this.#featureLevel,
       expectKind(answer, 'control').row.featureLevel,
-      'coordination',
     );
-    if (this.#hasCoordination) return this.engine.submit(call);
+    if (hasFeature(this.#featureLevel, feature)) return this.engine.submit(call);
     throw new DsysError({
       code: 'feature-missing',
-      message: 'some nodes run a version without transactions, locks and expiring values',
+      message: `some nodes run a version without ${featureNames[feature]}`,
       hint: 'wait until all nodes run the same version of dsys',
     });
   }
@@ -277,6 +284,11 @@ export function checkSize({ reads, writes }: Pick<Part, 'reads' | 'writes'>): vo
   const bytes = partBytes({ reads: [], writes, fences: [] });
   if (bytes > limits.transactionBytesMax)
     throw invalid(`a transaction can write ${limits.transactionBytesMax} bytes, not ${bytes}`);
+  const readBytes = partBytes({ reads, writes: [], fences: [] });
+  if (readBytes > limits.transactionBytesMax)
+    throw invalid(
+      `the keys that a transaction reads can have ${limits.transactionBytesMax} bytes in total`,
+    );
 }
 
 export function checkDelta(delta: number): void {

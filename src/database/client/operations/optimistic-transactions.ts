@@ -6,6 +6,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
 import type {
   AbortCause,
   GroupPart,
@@ -14,6 +15,7 @@ import type {
   TransactionRead,
   TransactionWrite,
 } from '../../../core/model/transaction.ts';
+import { partBytes } from '../../../core/model/transaction.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import type {
@@ -271,6 +273,10 @@ type Read = Omit<ReadValue, 'key'>;
 const encoder = new TextEncoder();
 const wholeNumber = /^-?\d+$/;
 
+function bytesOf(write: TransactionWrite | undefined): number {
+  return write === undefined ? 0 : partBytes({ reads: [], writes: [write], fences: [] });
+}
+
 /** 0 when the key does not exist, even if it was deleted. */
 function versionOf({ value, version }: Read): LogIndex {
   return logIndex(value === null ? 0 : (version?.index ?? 0));
@@ -290,6 +296,8 @@ class Attempt implements Transaction {
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #versions = new Map<string, TransactionRead>();
   readonly #writes = new Map<string, TransactionWrite>();
+  readonly #usedKeys = new Set<string>();
+  #writtenBytes = 0;
   #hasEnded = false;
 
   constructor(options: AttemptOptions) {
@@ -378,8 +386,9 @@ class Attempt implements Transaction {
   #write(write: TransactionWrite): void {
     this.#assertOpen();
     checkKey(write.key);
+    this.#writtenBytes += bytesOf(write) - bytesOf(this.#writes.get(write.key));
     this.#writes.set(write.key, write);
-    checkSize(this);
+    this.#count(write.key);
   }
 
   #read(key: string): Promise<Read> {
@@ -393,8 +402,14 @@ class Attempt implements Transaction {
   async #fetch(key: string): Promise<Read> {
     const read = this.#seen.get(key) ?? (await this.#ask(key));
     this.#versions.set(key, { key, version: versionOf(read) });
-    checkSize(this);
+    this.#count(key);
     return read;
+  }
+
+  /** Fails as early as possible, but looks at all keys only then. */
+  #count(key: string): void {
+    const hasTooManyKeys = this.#usedKeys.add(key).size > limits.transactionKeysMax;
+    if (hasTooManyKeys || this.#writtenBytes > limits.transactionBytesMax) checkSize(this);
   }
 
   async #ask(key: string): Promise<Read> {

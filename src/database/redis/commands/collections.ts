@@ -3,6 +3,8 @@
 
 import { patternOf } from '../../../foundation/wire/key-pattern.ts';
 import { Blocked } from '../blocking.ts';
+import { compare, type Indexed } from '../collections/collection.ts';
+import type { Hash, MemberSet } from '../collections/dictionary.ts';
 import { type Command, countedKeys, Options, oneOf, reads, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, doubleOf, integerOf, longMax, signedCountOf } from '../numbers.ts';
@@ -32,46 +34,76 @@ export function scanOptionsOf(cursor: string, words: Words, hasTypes = false) {
   return { count, pattern: patternOf(pattern), type };
 }
 
-/** The whole value is read anyway, so it is one page. A row is a member and what belongs to it. */
-export function scanOf<Of extends Type>(
+/** As in Redis, a small collection is one page, in its usual order. */
+const onePageMax = 128;
+
+/** `rowOf`: a member and what belongs to it. `namesOf`: all members in their usual order. */
+export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
   type: Of,
-  rowsOf: (content: Contents[Of]) => (readonly [string, ...string[]])[],
+  rowOf: (content: Contents[Of], name: string) => readonly string[],
+  namesOf: (content: Contents[Of]) => Words,
 ): Command {
-  return reads(-3, (space, [key, cursor, ...words]) => {
-    const { pattern } = scanOptionsOf(cursor, space.get(key)?.type === type ? words : []);
-    const rows = rowsOf(space.read(key, type));
-    return ['0', rows.filter(([member]) => pattern.matches(member)).flat()];
+  return reads(-3, (space, [key, cursor, ...words], { shared: { cursors } }) => {
+    const { pattern, count } = scanOptionsOf(cursor, space.get(key)?.type === type ? words : []);
+    const content = space.read(key, type);
+    const rowsOf = (names: Words) =>
+      names.filter(pattern.matches).flatMap((name) => rowOf(content, name));
+    if (content.size <= onePageMax) return ['0', rowsOf(namesOf(content))];
+    // A forgotten scan begins again: as in Redis, members may come twice, but none is missing.
+    const [after, { sortedNames }] = [cursors.keyOf(cursor), content];
+    const start = after === undefined ? 0 : sortedNames.bisectRight(after);
+    const names = sortedNames.slice(start, start + count);
+    const isLast = start + count >= sortedNames.length;
+    return [isLast ? '0' : cursors.open(names.at(-1) ?? ''), rowsOf(names)];
   });
 }
 
 const drawsMax = 1 << 20;
 
 /** Different items in their order; for a negative count, any items. */
-export function sample<Item>(space: Keyspace, items: readonly Item[], count: number): Item[] {
-  if (count >= 0 || items.length === 0) {
-    let wanted = count;
-    return items.filter((_, at) => space.random(items.length - at) < wanted && wanted-- > 0);
+export function sample<Item>(space: Keyspace, items: Indexed<Item>, count: number): Item[] {
+  const { length } = items;
+  const itemAt = (index: number) => items.at(index) as Item;
+  if (count >= 0 || length === 0) {
+    // Floyd's algorithm, which takes time for the chosen items only.
+    const chosen = new Set<number>();
+    for (let last = Math.max(0, length - Math.abs(count)); last < length; last++) {
+      const index = space.random(last + 1);
+      chosen.add(chosen.has(index) ? last : index);
+    }
+    return [...chosen].sort(compare).map(itemAt);
   }
   if (-count > drawsMax)
-    throw new RedisError(`ERR value is out of range: dsys draws up to ${drawsMax} members`);
-  return Array.from({ length: -count }, () => items[space.random(items.length)] as Item);
+    throw new RedisError(
+      `ERR value is out of range: dsys returns up to ${drawsMax} random members`,
+    );
+  return Array.from({ length: -count }, () => itemAt(space.random(length)));
 }
 
 /** HRANDFIELD and ZRANDMEMBER. `option` asks for both parts of each pair. */
 export function randomPairs(
   option: string,
-  pairsAt: (space: Keyspace, key: string) => readonly Pair[],
+  pairsAt: (space: Keyspace, key: string, count: number) => readonly Pair[],
 ): Command {
   return reads(-2, (space, [key, word, ...words]) => {
-    if (word === undefined) return sample(space, pairsAt(space, key), -1)[0]?.[0] ?? null;
+    if (word === undefined) return pairsAt(space, key, -1)[0]?.[0] ?? null;
     const [count, options] = [signedCountOf(word), new Options(words)];
     const wantsBoth = options.take(option);
     options.end();
     if (wantsBoth && Math.abs(count) > longMax / 2n)
       throw new RedisError('ERR value is out of range');
-    const pairs = sample(space, pairsAt(space, key), count);
+    const pairs = pairsAt(space, key, count);
     return wantsBoth ? pairList(pairs) : pairs.map(([name]) => name);
   });
+}
+
+/** For `sample`: those of a small collection in their usual order, without a copy of a large one. */
+export function namesToSample(
+  content: Hash | MemberSet,
+  usual: () => Words,
+  sizeMax = onePageMax,
+): Indexed<string> {
+  return content.size <= sizeMax ? usual() : content.sortedNames;
 }
 
 /** The option of SINTERCARD and ZINTERCARD. */

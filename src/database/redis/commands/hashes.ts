@@ -5,7 +5,7 @@ import type { Keyspace } from '../keyspace.ts';
 import { floatSumOf, longDoubleOf, longOf, sumOf } from '../numbers.ts';
 import { ok, RedisError, type Words, wrongArity } from '../resp.ts';
 import { pairsOf } from '../values.ts';
-import { randomPairs, scanOf } from './collections.ts';
+import { namesToSample, randomPairs, sample, scanOf } from './collections.ts';
 
 /** Returns the number of new fields. */
 function setFields(space: Keyspace, key: string, words: Words, command: string): number {
@@ -57,6 +57,18 @@ export const hashCommands: Commands = {
   hlen: reads(2, (space, [key]) => space.read(key, 'hash').size),
   hexists: reads(3, (space, [key, field]) => Number(space.read(key, 'hash').has(field))),
   hstrlen: reads(3, (space, [key, field]) => space.read(key, 'hash').get(field)?.length ?? 0),
-  hrandfield: randomPairs('WITHVALUES', (space, key) => [...space.read(key, 'hash')]),
-  hscan: scanOf('hash', (hash) => [...hash]),
+  hrandfield: randomPairs('WITHVALUES', (space, key, count) => {
+    const hash = space.read(key, 'hash');
+    const fields = sample(
+      space,
+      namesToSample(hash, () => [...hash.keys()]),
+      count,
+    );
+    return fields.map((field) => [field, hash.get(field) ?? '']);
+  }),
+  hscan: scanOf(
+    'hash',
+    (hash, field) => [field, hash.get(field) ?? ''],
+    (hash) => [...hash.keys()],
+  ),
 };

@@ -15,7 +15,7 @@ import {
 import type { Keyspace } from '../keyspace.ts';
 import { integerOf, isLong, longOf } from '../numbers.ts';
 import { noSuchKey, ok, RedisError, type Reply, syntaxError, type Words } from '../resp.ts';
-import { copyOf, encodeValue } from '../values.ts';
+import { copyOf } from '../values.ts';
 import { scanOptionsOf } from './collections.ts';
 
 const counting = {
@@ -192,7 +192,11 @@ export const keyCommands: Commands = {
     -3,
     (space, [, key]) => {
       const value = space.get(key);
-      return value && key.length + encodeValue(value).length;
+      return (
+        value &&
+        key.length +
+          (typeof value.content === 'string' ? value.content.length : value.content.bytes)
+      );
     },
     { keys: [2, 2, 1] },
   ),

@@ -1,5 +1,6 @@
 // Commands of lists.
 
+import type { List } from '../collections/list.ts';
 import { type Command, type Commands, Options, oneOf, reads, twoKeys, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, countOf, integerOf, sliceOf } from '../numbers.ts';
@@ -17,23 +18,16 @@ import { blocking, blockingPop, multiplePops, popFirst, timeoutMsOf } from './co
 const ends = ['LEFT', 'RIGHT'] as const;
 type End = (typeof ends)[number];
 
-/** A function call cannot take many more arguments. */
-const spreadMax = 10_000;
-
-function push(list: string[], end: End, elements: Words): number {
-  for (let at = 0; at < elements.length; at += spreadMax) {
-    const some = elements.slice(at, at + spreadMax);
-    if (end === 'LEFT') list.unshift(...some.reverse());
-    else list.push(...some);
-  }
+function push(list: List, end: End, elements: Words): number {
+  for (const element of elements) list.insert(end === 'LEFT' ? 0 : list.length, element);
   return list.length;
 }
 
 function take(space: Keyspace, key: string, end: End, count: number): string[] {
   const list = space.edit(key, 'list');
   return end === 'LEFT'
-    ? list.splice(0, count)
-    : list.splice(Math.max(0, list.length - count)).reverse();
+    ? list.remove(0, count)
+    : list.remove(Math.max(0, list.length - count), count).reverse();
 }
 
 function pusher(end: End, { mustExist = false } = {}): Command {
@@ -68,12 +62,29 @@ function rotate(space: Keyspace, args: Words) {
   return move(space, args.toSpliced(2, 0, 'RIGHT', 'LEFT'));
 }
 
-/** From the left, or from the right if `direction` is negative. */
-function positionsOf(list: Words, element: string, direction: number): number[] {
+/** Up to `count` of them, among the first `lengthMax` elements; from the right if `count` is negative. */
+function positionsOf(list: List, element: string, count: number, lengthMax = Infinity): number[] {
   const positions: number[] = [];
-  for (let at = list.indexOf(element); at >= 0; at = list.indexOf(element, at + 1))
-    positions.push(at);
-  return direction < 0 ? positions.reverse() : positions;
+  const [steps, wanted] = [Math.min(list.length, lengthMax), Math.abs(count)];
+  for (let step = 0; step < steps && positions.length < wanted; step++) {
+    const at = count < 0 ? list.length - 1 - step : step;
+    if (list.at(at) === element) positions.push(at);
+  }
+  return positions;
+}
+
+/** Each removal moves the later elements, so many of them are cheaper as one removal and insertions. */
+const singleRemovalsMax = 64;
+
+function removeAt(list: List, positions: readonly number[]): void {
+  const descending = positions.toSorted((a, b) => b - a);
+  if (positions.length <= singleRemovalsMax) {
+    for (const at of descending) list.remove(at, 1);
+    return;
+  }
+  const [first = 0, removed] = [descending.at(-1), new Set(positions)];
+  const kept = list.remove(first, list.length).filter((_, at) => !removed.has(first + at));
+  push(list, 'RIGHT', kept);
 }
 
 function rankOf(word: string): number {
@@ -94,11 +105,10 @@ const lpos = reads(-3, (space, [key, element, ...words]) => {
       lengthMax = atLeast(0, options.word(), "MAXLEN can't be negative");
     else throw syntaxError();
   }
-  const list = space.read(key, 'list');
-  const positions = positionsOf(list, element, rank)
-    .filter((at) => (rank < 0 ? list.length - 1 - at : at) < (lengthMax || Infinity))
-    .slice(Math.abs(rank) - 1);
-  return count === null ? (positions[0] ?? null) : positions.slice(0, count || Infinity);
+  const [list, skipped] = [space.read(key, 'list'), Math.abs(rank) - 1];
+  const wanted = Math.sign(rank) * (skipped + (count === null ? 1 : count || Infinity));
+  const positions = positionsOf(list, element, wanted, lengthMax || Infinity).slice(skipped);
+  return count === null ? (positions[0] ?? null) : positions;
 });
 
 function range(space: Keyspace, key: string, from: string, to: string): string[] {
@@ -128,31 +138,31 @@ export const listCommands: Commands = {
   lrange: reads(4, (space, [key, from, to]) => range(space, key, from, to)),
   lpos,
   ltrim: writes(4, (space, [key, from, to]) => {
-    space.replace(key, 'list', range(space, key, from, to));
+    const [first, last, list] = [integerOf(from), integerOf(to), space.edit(key, 'list')];
+    const [start, end] = sliceOf(first, last, list.length);
+    list.remove(Math.min(end, list.length), list.length);
+    list.remove(0, start);
     return ok;
   }),
   lset: writes(4, (space, [key, word, element]) => {
     if (!space.has(key)) throw noSuchKey();
     const [list, index] = [space.edit(key, 'list'), integerOf(word)];
     if (list.at(index) === undefined) throw new RedisError('ERR index out of range');
-    list.splice(index, 1, element);
+    list.replace(index < 0 ? index + list.length : index, element);
     return ok;
   }),
   linsert: writes(5, (space, [key, side, pivot, element]) => {
     const offset = oneOf(side, 'BEFORE', 'AFTER') === 'AFTER' ? 1 : 0;
     const list = space.edit(key, 'list');
-    const at = list.indexOf(pivot);
-    if (at < 0) return list.length === 0 ? 0 : -1;
-    list.splice(at + offset, 0, element);
+    const [at] = positionsOf(list, pivot, 1);
+    if (at === undefined) return list.length === 0 ? 0 : -1;
+    list.insert(at + offset, element);
     return list.length;
   }),
   lrem: writes(4, (space, [key, word, element]) => {
-    const [count, list] = [integerOf(word), space.read(key, 'list')];
-    const removed = new Set(
-      positionsOf(list, element, count).slice(0, Math.abs(count) || Infinity),
-    );
-    const kept = list.filter((_, at) => !removed.has(at));
-    if (removed.size > 0) space.replace(key, 'list', kept);
-    return removed.size;
+    const [count, list] = [integerOf(word), space.edit(key, 'list')];
+    const positions = positionsOf(list, element, count || Infinity);
+    removeAt(list, positions);
+    return positions.length;
   }),
 };

@@ -1,5 +1,7 @@
 // Commands of sets.
 
+import { compare } from '../collections/collection.ts';
+import { MemberSet } from '../collections/dictionary.ts';
 import {
   allKeys,
   type Command,
@@ -13,8 +15,7 @@ import {
 import type { Keyspace } from '../keyspace.ts';
 import { countOf, parseLong, signedCountOf } from '../numbers.ts';
 import { RedisError, syntaxError, type Words } from '../resp.ts';
-import { compare } from '../values.ts';
-import { keyCountOf, limitOf, sample, scanOf } from './collections.ts';
+import { keyCountOf, limitOf, namesToSample, sample, scanOf } from './collections.ts';
 
 const sortedMax = 512;
 
@@ -25,7 +26,15 @@ function membersOf(set: Iterable<string>): string[] {
   return isSorted ? members.map(BigInt).sort(compare).map(String) : members;
 }
 
-type Members = Pick<ReadonlySet<string>, 'has' | 'keys'>;
+function randomMembers(space: Keyspace, set: MemberSet, count: number): string[] {
+  return sample(
+    space,
+    namesToSample(set, () => membersOf(set.keys()), sortedMax),
+    count,
+  );
+}
+
+type Members = Pick<MemberSet, 'has' | 'keys'>;
 
 /** Also for sorted sets. */
 export const combinations = {
@@ -51,7 +60,7 @@ function stored(how: Combination): Command {
   return writes(
     -3,
     (space, [target, ...keys]) => {
-      const content = new Set(combine(space, how, keys));
+      const content = new MemberSet(combine(space, how, keys));
       space.set(target, { type: 'set', content });
       return content.size;
     },
@@ -85,18 +94,18 @@ export const setCommands: Commands = {
   spop: writes(-2, (space, [key, word, extra]) => {
     if (extra !== undefined) throw syntaxError();
     const [count, set] = [countOf(word ?? '1'), space.edit(key, 'set')];
-    const members = sample(space, membersOf(set), count);
+    const members = randomMembers(space, set, count);
     for (const member of members) set.delete(member);
     return word === undefined ? (members[0] ?? null) : { set: members };
   }),
   srandmember: reads(-2, (space, [key, word, extra]) => {
     if (extra !== undefined) throw syntaxError();
     const count = signedCountOf(word ?? '-1');
-    const members = sample(space, membersOf(space.read(key, 'set')), count);
+    const members = randomMembers(space, space.read(key, 'set'), count);
     return word === undefined ? (members[0] ?? null) : members;
   }),
   scard: reads(2, (space, [key]) => space.read(key, 'set').size),
-  smembers: reads(2, (space, [key]) => ({ set: membersOf(space.read(key, 'set')) })),
+  smembers: reads(2, (space, [key]) => ({ set: membersOf(space.read(key, 'set').keys()) })),
   sismember: reads(3, (space, [key, member]) => Number(space.read(key, 'set').has(member))),
   smismember: reads(-3, (space, [key, ...members]) => {
     const set = space.read(key, 'set');
@@ -119,5 +128,9 @@ export const setCommands: Commands = {
     },
     { keys: countedKeys(0) },
   ),
-  sscan: scanOf('set', (set) => membersOf(set).map((member) => [member])),
+  sscan: scanOf(
+    'set',
+    (_, member) => [member],
+    (set) => membersOf(set.keys()),
+  ),
 };

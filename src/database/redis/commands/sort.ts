@@ -1,10 +1,11 @@
 // SORT, which orders a list, a set or a sorted set, also by the values of other keys.
 
+import { compare } from '../collections/collection.ts';
+import { List } from '../collections/list.ts';
 import { type Commands, Options, reads, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { doubleOf, integerOf } from '../numbers.ts';
 import { type Reply, syntaxError, type Words } from '../resp.ts';
-import { compare } from '../values.ts';
 import { stringOrNull } from './strings.ts';
 
 interface Sorting {
@@ -34,8 +35,14 @@ function sortingOf(options: Options, mayStore: boolean): Sorting {
 
 function elementsOf(space: Keyspace, key: string): Words {
   const type = space.get(key)?.type;
-  if (type === 'zset') return space.read(key, type).ranked.map(([member]) => member);
-  return type === 'set' ? [...space.read(key, type)].sort() : space.read(key, 'list');
+  if (type === 'zset')
+    return space
+      .read(key, type)
+      .ranked.slice()
+      .map(([member]) => member);
+  return type === 'set'
+    ? [...space.read(key, type).keys()].sort()
+    : space.read(key, 'list').slice();
 }
 
 /** `#` is the element, `weight:*` a string, and `user:*->age` a field of a hash. */
@@ -71,7 +78,7 @@ function sort(space: Keyspace, key: string, sorting: Sorting): Reply {
       gets.length === 0 ? element : gets.map((get) => lookUp(space, get, element)),
     );
   if (target === undefined) return found;
-  space.set(target, { type: 'list', content: found.map((each) => each ?? '') });
+  space.set(target, { type: 'list', content: new List(found.map((each) => each ?? '')) });
   return found.length;
 }
 

@@ -1,5 +1,7 @@
 // Commands of sorted sets.
 
+import { compare } from '../collections/collection.ts';
+import { type Scored, SortedSet } from '../collections/dictionary.ts';
 import {
   type Command,
   type Commands,
@@ -22,8 +24,8 @@ import {
   sliceOf,
 } from '../numbers.ts';
 import { type Pair, pairList, RedisError, type Reply, syntaxError, type Words } from '../resp.ts';
-import { compare, pairsOf, type Scored, SortedSet } from '../values.ts';
-import { blockingPop, limitOf, multiplePops, randomPairs, scanOf } from './collections.ts';
+import { pairsOf } from '../values.ts';
+import { blockingPop, limitOf, multiplePops, randomPairs, sample, scanOf } from './collections.ts';
 import { type Combination, combinations } from './sets.ts';
 
 function withScores(members: readonly Scored[]): Pair[] {
@@ -40,7 +42,7 @@ function show({ members, hasScores }: Selection): Reply {
 }
 
 function store(space: Keyspace, key: string, { members }: Selection): number {
-  space.set(key, { type: 'zset', content: SortedSet.of(members) });
+  space.set(key, { type: 'zset', content: new SortedSet(members) });
   return members.length;
 }
 
@@ -115,25 +117,41 @@ function boundOf(word: string, by: Measure): Bound {
   throw new RedisError('ERR min or max not valid string range item');
 }
 
-/** Checks the bounds, and returns what finds the members between them. */
+/** The first rank, and the one after the last. */
+type Ranks = readonly [start: number, end: number];
+
+/** Checks the bounds, and returns what finds the ranks between them. */
 function rangeOf(
   by: Measure,
   from: string,
   to: string,
   isReversed = false,
-): (set: SortedSet) => Scored[] {
+): (set: SortedSet) => Ranks {
   if (by === 'BYRANK') {
     const [first, last] = [integerOf(from), integerOf(to)];
-    return ({ ranked, size }) =>
-      (isReversed ? ranked.toReversed() : ranked).slice(...sliceOf(first, last, size));
+    return ({ size }) => {
+      const [start = 0, end = 0] = sliceOf(first, last, size).map((rank) => Math.min(rank, size));
+      return isReversed ? [size - end, size - start] : [start, end];
+    };
   }
   const [min, max] = [boundOf(isReversed ? to : from, by), boundOf(isReversed ? from : to, by)];
   return ({ ranked }) => {
     const start = firstWhere(ranked, (each) => min.sideOf(each) >= (min.isOpen ? 1 : 0));
     const end = firstWhere(ranked, (each) => max.sideOf(each) >= (max.isOpen ? 0 : 1));
-    const members = ranked.slice(start, end);
-    return isReversed ? members.reverse() : members;
+    return [start, Math.max(start, end)];
   };
+}
+
+function membersIn(
+  { ranked }: SortedSet,
+  [start, end]: Ranks,
+  { isReversed = false, offset = 0, count = Infinity } = {},
+): Scored[] {
+  const length = Math.min(count, end - start - offset);
+  if (length <= 0) return [];
+  const first = isReversed ? end - offset - length : start + offset;
+  const members = ranked.slice(first, first + length);
+  return isReversed ? members.reverse() : members;
 }
 
 /** What the name of a command says. The rest can be chosen with options. */
@@ -165,10 +183,11 @@ function select(
     );
   if (hasScores && by === 'BYLEX')
     throw new RedisError('ERR syntax error, WITHSCORES not supported in combination with BYLEX');
-  const members = rangeOf(by, from, to, isReversed)(space.read(key, 'zset'));
-  if (by === 'BYRANK') return { members, hasScores };
+  const [range, set] = [rangeOf(by, from, to, isReversed), space.read(key, 'zset')];
+  const page =
+    by === 'BYRANK' ? {} : { offset, count: offset < 0 ? 0 : count < 0 ? Infinity : count };
   return {
-    members: offset < 0 ? [] : members.slice(offset, count < 0 ? Infinity : offset + count),
+    members: membersIn(set, range(set), { isReversed: isReversed ?? false, ...page }),
     hasScores,
   };
 }
@@ -178,16 +197,16 @@ function ranger(form: RangeForm): Command {
 }
 
 function counter(by: Measure): Command {
-  return reads(
-    4,
-    (space, [key, from, to]) => rangeOf(by, from, to)(space.read(key, 'zset')).length,
-  );
+  return reads(4, (space, [key, from, to]) => {
+    const [start, end] = rangeOf(by, from, to)(space.read(key, 'zset'));
+    return end - start;
+  });
 }
 
 function remover(by: Measure): Command {
   return writes(4, (space, [key, from, to]) => {
     const [range, set] = [rangeOf(by, from, to), space.edit(key, 'zset')];
-    return range(set).filter(([member]) => set.delete(member)).length;
+    return membersIn(set, range(set)).filter(([member]) => set.delete(member)).length;
   });
 }
 
@@ -196,16 +215,17 @@ type End = (typeof ends)[number];
 
 function ranker(from: End): Command {
   return reads(3, (space, [key, member]) => {
-    const { ranked, size } = space.read(key, 'zset');
-    const rank = ranked.findIndex(([each]) => each === member);
-    if (rank < 0) return null;
-    return from === 'MIN' ? rank : size - 1 - rank;
+    const set = space.read(key, 'zset');
+    const score = set.get(member);
+    if (score === undefined) return null;
+    const rank = set.ranked.bisectLeft([member, score]);
+    return from === 'MIN' ? rank : set.size - 1 - rank;
   });
 }
 
 function take(space: Keyspace, key: string, end: End, count: number): Pair[] {
   const set = space.edit(key, 'zset');
-  const members = (end === 'MIN' ? set.ranked : set.ranked.toReversed()).slice(0, count);
+  const members = membersIn(set, [0, set.size], { isReversed: end === 'MAX', count });
   for (const [member] of members) set.delete(member);
   return withScores(members);
 }
@@ -228,7 +248,7 @@ function operandsOf(space: Keyspace, [word = '', ...words]: Words, command: stri
     .slice(0, count)
     .map((key) =>
       space.get(key)?.type === 'set'
-        ? SortedSet.of([...space.read(key, 'set')].map((member) => [member, 1]))
+        ? new SortedSet([...space.read(key, 'set').keys()].map((member) => [member, 1]))
         : space.read(key, 'zset'),
     );
   return { sets, options: new Options(words.slice(count)) };
@@ -266,7 +286,7 @@ function combine(space: Keyspace, args: Words, how: Combination, isStored: boole
       const [before, weighted] = [result.get(member), zeroForNaN(score * weight)];
       result.set(member, before === undefined ? weighted : aggregate(before, weighted));
     }
-  return { members: result.ranked, hasScores };
+  return { members: result.ranked.slice(), hasScores };
 }
 
 function combined(how: Combination): Command {
@@ -334,10 +354,12 @@ export const sortedSetCommands: Commands = {
     },
     { keys: countedKeys(0) },
   ),
-  zrandmember: randomPairs('WITHSCORES', (space, key) =>
-    withScores(space.read(key, 'zset').ranked),
+  zrandmember: randomPairs('WITHSCORES', (space, key, count) =>
+    withScores(sample(space, space.read(key, 'zset').ranked, count)),
   ),
-  zscan: scanOf('zset', ({ ranked }) =>
-    ranked.map(([member, score]) => [member, formatDouble(score)]),
+  zscan: scanOf(
+    'zset',
+    (set, member) => [member, formatDouble(set.get(member) ?? 0)],
+    ({ ranked }) => ranked.slice().map(([member]) => member),
   ),
 };

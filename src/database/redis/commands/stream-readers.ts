@@ -1,6 +1,14 @@
 // Commands that follow streams: XREAD, and consumer groups, which remember what was delivered to whom.
 
 import { Blocked } from '../blocking.ts';
+import { compare } from '../collections/collection.ts';
+import {
+  type ConsumerGroup,
+  type Delivery,
+  type EntryId,
+  pendingKey,
+  type Stream,
+} from '../collections/stream.ts';
 import { allWith, type Commands, Options, reads, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { atLeast, integerOf } from '../numbers.ts';
@@ -16,13 +24,6 @@ import {
   syntaxError,
   type Words,
 } from '../resp.ts';
-import {
-  type ConsumerGroup,
-  compare,
-  type Delivery,
-  type EntryId,
-  type Stream,
-} from '../values.ts';
 import {
   blockEntries,
   boundOf,
@@ -47,14 +48,28 @@ function placeOf(space: Keyspace, key: string, name: string, where = ''): ReadPo
   throw new RedisError(`NOGROUP No such key '${key}' or consumer group '${name}'${where}`);
 }
 
-/** By id. */
-function pendingOf({ pending }: ConsumerGroup, consumer?: string): Delivery[] {
-  return [...pending.values()]
-    .filter((each) => (consumer ?? each.consumer) === each.consumer)
-    .sort((a, b) => compare(a.id, b.id));
+interface PendingQuery {
+  readonly first?: EntryId;
+  readonly last?: EntryId;
+  readonly count?: number;
+  readonly matches?: (delivery: Delivery) => boolean;
 }
 
-function byName<Item>(items: ReadonlyMap<string, Item>): [string, Item][] {
+/** By id. */
+function pendingOf({ pending }: ConsumerGroup, query: PendingQuery): Delivery[] {
+  const { first = 0n, last = idMax, count = Infinity, matches = () => true } = query;
+  const { sortedNames } = pending;
+  const found: Delivery[] = [];
+  if (first > idMax) return found;
+  for (const name of sortedNames.islice(sortedNames.bisectLeft(pendingKey(first)))) {
+    const delivery = pending.get(name);
+    if (delivery === undefined || delivery.id > last || found.length >= count) break;
+    if (matches(delivery)) found.push(delivery);
+  }
+  return found;
+}
+
+function byName<Item>(items: Iterable<[string, Item]>): [string, Item][] {
   return [...items].sort(([a], [b]) => compare(a, b));
 }
 
@@ -66,14 +81,18 @@ function pendingCounts({ pending }: ConsumerGroup): Map<string, number> {
 }
 
 /** Has XDEL left a gap at this id or after it? Then positions cannot be counted. */
-function hasGapFrom({ entries: [first], deletedIdMax }: Stream, id: EntryId): boolean {
+function hasGapFrom({ entries, counters: { deletedIdMax } }: Stream, id: EntryId): boolean {
+  const first = entries.at(0);
   return first !== undefined && deletedIdMax >= first.id && deletedIdMax >= id;
 }
 
 /** How many entries were added up to this id. It is only known at the ends of the stream. */
 function positionOf(stream: Stream, id: EntryId): number {
-  const { added, lastId, entries } = stream;
-  const [first] = entries;
+  const {
+    counters: { added, lastId },
+    entries,
+  } = stream;
+  const first = entries.at(0);
   if (added === 0 || id === lastId || (first === undefined && id < lastId)) return added;
   if (first === undefined || id > first.id || hasGapFrom(stream, 0n)) return unknown;
   return added - entries.length + Number(id === first.id);
@@ -127,7 +146,7 @@ export function readingOf(args: Words, isInGroup: boolean): Reading {
 type Reader = (space: Keyspace) => Reply[] | null;
 
 function plainReader(space: Keyspace, key: string, position: string, { count }: Reading): Reader {
-  const { lastId } = space.read(key, 'stream');
+  const { lastId } = space.read(key, 'stream').counters;
   if (position === '>')
     throw new RedisError(
       'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
@@ -135,7 +154,7 @@ function plainReader(space: Keyspace, key: string, position: string, { count }: 
   const after = position === '$' ? lastId : idOf(position);
   return (present) => {
     if (present.get(key)?.type !== 'stream') return null;
-    const entries = entriesIn(present.read(key, 'stream'), after + 1n, idMax).slice(0, count);
+    const entries = entriesIn(present.read(key, 'stream'), after + 1n, idMax, count);
     return entries.length === 0 ? null : entries.map(entryReply);
   };
 }
@@ -174,12 +193,12 @@ function deliver(
   { consumer, count, isAcknowledged }: Reading & Member,
   at: number,
 ): Reply[] | null {
-  const entries = entriesIn(stream, group.lastId + 1n, idMax).slice(0, count);
+  const entries = entriesIn(stream, group.lastId + 1n, idMax, count);
   for (const { id } of entries) {
-    group.read =
+    const read =
       group.read === unknown || hasGapFrom(stream, id) ? positionOf(stream, id) : group.read + 1;
-    group.lastId = id;
-    if (!isAcknowledged) group.pending.set(String(id), { id, consumer, at, count: 1 });
+    stream.setPosition(group.name, { lastId: id, read });
+    if (!isAcknowledged) group.pending.set(pendingKey(id), { id, consumer, at, count: 1 });
   }
   return entries.length === 0 ? null : entries.map(entryReply);
 }
@@ -190,11 +209,15 @@ function deliverAgain(
   after: EntryId,
   at: number,
 ): Reply[] {
-  const deliveries = pendingOf(group, reading.consumer).filter(({ id }) => id > after);
-  return deliveries.slice(0, reading.count).map(({ id, consumer, count }) => {
+  const deliveries = pendingOf(group, {
+    first: after + 1n,
+    count: reading.count,
+    matches: ({ consumer }) => consumer === reading.consumer,
+  });
+  return deliveries.map(({ id, consumer, count }) => {
     const [entry] = entriesIn(stream, id, id);
     if (entry === undefined) return [idText(id), nullArray];
-    group.pending.set(String(id), { id, consumer, at, count: count + 1 });
+    group.pending.set(pendingKey(id), { id, consumer, at, count: count + 1 });
     return entryReply(entry);
   });
 }
@@ -228,7 +251,7 @@ function streamKeys(isInGroup: boolean): (args: Words) => Words {
 }
 
 function summaryOf(group: ConsumerGroup): Reply {
-  const ids = pendingOf(group).map(({ id }) => idText(id));
+  const ids = pendingOf(group, {}).map(({ id }) => idText(id));
   const counts = byName(pendingCounts(group)).map(([name, count]) => [name, String(count)]);
   return [ids.length, ids[0] ?? null, ids.at(-1) ?? null, ids.length === 0 ? nullArray : counts];
 }
@@ -240,10 +263,12 @@ const xpending = reads(-3, (space, [key, name, ...words]) => {
   const idleMsMin = options.take('IDLE') ? integerOf(options.word()) : 0;
   const [from, to, limit] = [options.word(), options.word(), integerOf(options.word())];
   const [first, last] = [boundOf(from, 'start'), boundOf(to, 'end')];
-  return pendingOf(placeOf(space, key, name).group, options.rest()[0])
-    .filter(({ id, at }) => id >= first && id <= last && idleMs(space, at) >= idleMsMin)
-    .slice(0, Math.max(0, limit))
-    .map(({ id, consumer, at, count }) => [idText(id), consumer, idleMs(space, at), count]);
+  const [owner] = options.rest();
+  const matches = ({ consumer, at }: Delivery) =>
+    (owner ?? consumer) === consumer && idleMs(space, at) >= idleMsMin;
+  return pendingOf(placeOf(space, key, name).group, { first, last, count: limit, matches }).map(
+    ({ id, consumer, at, count }) => [idText(id), consumer, idleMs(space, at), count],
+  );
 });
 
 function idleMs({ now }: Keyspace, since: number): number {
@@ -267,15 +292,15 @@ function claim(
   id: EntryId,
   wanted: Claim,
 ): Reply[] | null {
-  const [[entry], before] = [entriesIn(stream, id, id), group.pending.get(String(id))];
+  const [[entry], before] = [entriesIn(stream, id, id), group.pending.get(pendingKey(id))];
   if (entry === undefined) {
-    group.pending.delete(String(id));
+    group.pending.delete(pendingKey(id));
     return null;
   }
   if (before ? idleMs(space, before.at) < wanted.idleMsMin : !wanted.isForced) return [];
   const { consumer, at, isIdOnly, count: given = -1 } = wanted;
   const count = given >= 0 ? given : (before?.count ?? 1) + (isIdOnly ? 0 : 1);
-  group.pending.set(String(id), { id, consumer, at, count });
+  group.pending.set(pendingKey(id), { id, consumer, at, count });
   group.consumers.set(consumer, space.now);
   return [isIdOnly ? idText(id) : entryReply(entry)];
 }
@@ -299,7 +324,8 @@ const xclaim = writes(-6, (space, [key, name, consumer, idle, ...words]) => {
     else throw new RedisError(`ERR Unrecognized XCLAIM option '${options.word()}'`);
   }
   if (wanted.at < 0 || wanted.at > space.now) wanted.at = space.now;
-  if (wanted.lastId && wanted.lastId > place.group.lastId) place.group.lastId = wanted.lastId;
+  if (wanted.lastId && wanted.lastId > place.group.lastId)
+    place.stream.setPosition(name, { lastId: wanted.lastId, read: place.group.read });
   return ids.flatMap((id) => claim(space, place, idOf(id), wanted) ?? []);
 });
 
@@ -318,7 +344,7 @@ const xautoclaim = writes(-6, (space, [key, name, consumer, idle, from, ...words
   }
   const place = placeOf(space, key, name);
   const [claimed, deleted]: [Reply[], Reply[]] = [[], []];
-  const deliveries = pendingOf(place.group).filter(({ id }) => id >= first);
+  const deliveries = pendingOf(place.group, { first, count: count * looksPerClaim + 1 });
   for (const [looks, { id }] of deliveries.entries()) {
     if (claimed.length + deleted.length === count || looks === count * looksPerClaim)
       return [idText(id), claimed, deleted];
@@ -370,7 +396,7 @@ function groupIn({ groups }: Stream, key: string, name: string): ConsumerGroup {
 
 function groupFacts(stream: Stream, name: string, group: ConsumerGroup): Reply {
   const { read, lastId } = group;
-  const isCounted = stream.added > 0 && read !== unknown && !hasGapFrom(stream, lastId);
+  const isCounted = stream.counters.added > 0 && read !== unknown && !hasGapFrom(stream, lastId);
   const position = isCounted ? read : positionOf(stream, lastId);
   return mapOf({
     name,
@@ -378,12 +404,13 @@ function groupFacts(stream: Stream, name: string, group: ConsumerGroup): Reply {
     pending: group.pending.size,
     'last-delivered-id': idText(lastId),
     'entries-read': read === unknown ? null : read,
-    lag: position === unknown ? null : stream.added - position,
+    lag: position === unknown ? null : stream.counters.added - position,
   });
 }
 
-function streamFacts({ entries, lastId, deletedIdMax, added, groups }: Stream): Reply {
-  const [first, last] = [entries[0], entries.at(-1)];
+function streamFacts({ entries, counters, groups }: Stream): Reply {
+  const { lastId, deletedIdMax, added } = counters;
+  const [first, last] = [entries.at(0), entries.at(-1)];
   const blocks = Math.ceil(entries.length / blockEntries);
   return mapOf({
     length: entries.length,
@@ -404,24 +431,22 @@ const subcommands: Commands = {
   'xgroup|create': writes(-5, (space, [subcommand, key, name, position, ...words]) => {
     const { mayCreate, read } = groupOptionsOf(subcommand, words);
     const stream = mayCreate ? space.read(key, 'stream') : streamToChange(space, key);
-    const lastId = position === '$' ? stream.lastId : idOf(position);
+    const lastId = position === '$' ? stream.counters.lastId : idOf(position);
     if (stream.groups.has(name))
       throw new RedisError('BUSYGROUP Consumer Group name already exists');
-    space
-      .edit(key, 'stream')
-      .groups.set(name, { lastId, read, consumers: new Map(), pending: new Map() });
+    space.edit(key, 'stream').setPosition(name, { lastId, read });
     return ok;
   }),
   'xgroup|setid': writes(-5, (space, [subcommand, key, name, position, ...words]) => {
     const { read } = groupOptionsOf(subcommand, words);
     const stream = streamToChange(space, key);
-    const group = groupIn(stream, key, name);
-    group.lastId = position === '$' ? stream.lastId : boundOf(position, 'start');
-    group.read = read;
+    groupIn(stream, key, name);
+    const lastId = position === '$' ? stream.counters.lastId : boundOf(position, 'start');
+    stream.setPosition(name, { lastId, read });
     return ok;
   }),
   'xgroup|destroy': writes(4, (space, [, key, name]) =>
-    Number(streamToChange(space, key).groups.delete(name)),
+    Number(streamToChange(space, key).destroyGroup(name)),
   ),
   'xgroup|createconsumer': writes(5, (space, [, key, name, consumer]) => {
     const { consumers } = groupIn(streamToChange(space, key), key, name);
@@ -432,7 +457,9 @@ const subcommands: Commands = {
   'xgroup|delconsumer': writes(5, (space, [, key, name, consumer]) => {
     const group = groupIn(streamToChange(space, key), key, name);
     group.consumers.delete(consumer);
-    return pendingOf(group, consumer).filter(({ id }) => group.pending.delete(String(id))).length;
+    return pendingOf(group, { matches: (each) => each.consumer === consumer }).filter(({ id }) =>
+      group.pending.delete(pendingKey(id)),
+    ).length;
   }),
   'xinfo|stream': reads(-3, (space, [subcommand, key, option]) => {
     const stream = streamToShow(space, key);
@@ -464,7 +491,7 @@ export const streamReaderCommands: Commands = {
   xack: writes(-4, (space, [key, name, ...words]) => {
     if (!space.read(key, 'stream').groups.has(name)) return 0;
     const { pending } = placeOf(space, key, name).group;
-    return words.map((word) => idOf(word)).filter((id) => pending.delete(String(id))).length;
+    return words.map((word) => idOf(word)).filter((id) => pending.delete(pendingKey(id))).length;
   }),
   xpending,
   xclaim,

@@ -1,6 +1,7 @@
 // Commands that add, read and remove the entries of streams. Reading with a position or in a group is in
 // stream-readers.ts.
 
+import type { EntryId, Stream, StreamEntry } from '../collections/stream.ts';
 import { type Command, type Commands, Options, reads, writes } from '../command.ts';
 import { firstWhere, integerOf } from '../numbers.ts';
 import {
@@ -12,7 +13,7 @@ import {
   syntaxError,
   wrongArity,
 } from '../resp.ts';
-import { type EntryId, pack, type Stream, type StreamEntry, unpack } from '../values.ts';
+import { pack, unpack } from '../storage/packing.ts';
 
 const partMax = 2n ** 64n - 1n;
 export const idMax = 2n ** 128n - 1n;
@@ -44,11 +45,17 @@ export function boundOf(word: string, side: 'start' | 'end'): EntryId {
   return id;
 }
 
-export function entriesIn({ entries }: Stream, first: EntryId, last: EntryId): StreamEntry[] {
-  return entries.slice(
-    firstWhere(entries, ({ id }) => id >= first),
-    firstWhere(entries, ({ id }) => id > last),
-  );
+/** Up to `count` entries; with a negative count the last ones, in reverse. */
+export function entriesIn(
+  { entries }: Stream,
+  first: EntryId,
+  last: EntryId,
+  count = Infinity,
+): StreamEntry[] {
+  const start = firstWhere(entries, ({ id }) => id >= first);
+  const end = firstWhere(entries, ({ id }) => id > last);
+  if (count < 0) return entries.slice(Math.max(start, end + count), end).reverse();
+  return entries.slice(start, Math.min(end, start + count));
 }
 
 export function entryReply({ id, fields }: StreamEntry): Reply {
@@ -98,7 +105,8 @@ function assertLimit({ limit, isRough }: Trimming): void {
 /** With `~`, Redis removes only whole blocks of entries. */
 export const blockEntries = 100;
 
-function trim({ entries }: Stream, trimming: Trimming): number {
+function trim(stream: Stream, trimming: Trimming): number {
+  const { entries } = stream;
   const { lengthMax = Infinity, idMin = 0n, isRough, limit = 100 * blockEntries } = trimming;
   let count = Math.max(
     entries.length - lengthMax,
@@ -106,7 +114,7 @@ function trim({ entries }: Stream, trimming: Trimming): number {
   );
   if (isRough) count = Math.min(count, limit || Infinity);
   if (isRough && count < entries.length) count -= count % blockEntries;
-  return entries.splice(0, count).length;
+  return stream.remove(0, count);
 }
 
 /** The smallest and the largest id that `*`, `5-*` or `5-1` allows. */
@@ -125,19 +133,20 @@ const xadd = writes(-5, (space, [key, ...words]) => {
   if (last === 0n) throw new RedisError('ERR The ID specified in XADD must be greater than 0-0');
   if (trimming.mustExist && !space.has(key)) return null;
   const stream = space.edit(key, 'stream');
-  if (stream.lastId === idMax)
+  const { lastId, added } = stream.counters;
+  if (lastId === idMax)
     throw new RedisError(
       'ERR The stream has exhausted the last possible ID, unable to add more items',
     );
-  if (last <= stream.lastId)
+  if (last <= lastId)
     throw new RedisError(
       'ERR The ID specified in XADD is equal or smaller than the target stream top item',
     );
-  stream.lastId = first > stream.lastId ? first : stream.lastId + 1n;
-  stream.entries.push({ id: stream.lastId, fields: pack(options.rest()) });
-  stream.added += 1;
+  const id = first > lastId ? first : lastId + 1n;
+  stream.append({ id, fields: pack(options.rest()) });
+  stream.update({ lastId: id, added: added + 1 });
   trim(stream, trimming);
-  return idText(stream.lastId);
+  return idText(id);
 });
 
 function ranger({ isReversed }: { isReversed: boolean }): Command {
@@ -148,9 +157,9 @@ function ranger({ isReversed }: { isReversed: boolean }): Command {
     let count = Infinity;
     while (options.take('COUNT')) count = integerOf(options.word());
     options.end();
-    const entries = entriesIn(space.read(key, 'stream'), first, last);
+    const stream = space.read(key, 'stream');
     if (count <= 0 && space.has(key)) return nullArray;
-    return (isReversed ? entries.reverse() : entries).slice(0, count).map(entryReply);
+    return entriesIn(stream, first, last, isReversed ? -count : count).map(entryReply);
   });
 }
 
@@ -172,9 +181,11 @@ const xsetid = writes(-3, (space, [key, word, ...words]) => {
   if (lastId < (stream.entries.at(-1)?.id ?? 0n)) throw tooSmall('ID', 'target stream top item');
   if ((added ?? Infinity) < stream.entries.length)
     throw tooSmall('entries_added', 'target stream length');
-  stream.lastId = lastId;
-  stream.added = added ?? stream.added;
-  stream.deletedIdMax = deletedIdMax || stream.deletedIdMax;
+  stream.update({
+    lastId,
+    ...(added !== undefined && { added }),
+    ...(deletedIdMax > 0n && { deletedIdMax }),
+  });
   return ok;
 });
 
@@ -193,11 +204,13 @@ export const streamCommands: Commands = {
   xdel: writes(-3, (space, [key, ...words]) => {
     if (!space.has(key)) return 0;
     const stream = space.edit(key, 'stream');
-    const ids = new Set(words.map((word) => idText(idOf(word))));
-    const deleted = new Set(stream.entries.filter(({ id }) => ids.has(idText(id))));
-    stream.entries = stream.entries.filter((entry) => !deleted.has(entry));
-    for (const { id } of deleted) if (id > stream.deletedIdMax) stream.deletedIdMax = id;
-    return deleted.size;
+    const remove = (id: EntryId): boolean => {
+      const index = firstWhere(stream.entries, (entry) => entry.id >= id);
+      if (stream.entries.at(index)?.id !== id) return false;
+      if (id > stream.counters.deletedIdMax) stream.update({ deletedIdMax: id });
+      return stream.remove(index, 1) > 0;
+    };
+    return words.map((word) => idOf(word)).filter(remove).length;
   }),
   xsetid,
 };

@@ -24,7 +24,8 @@ import {
   sumOf,
 } from '../numbers.ts';
 import { ok, RedisError, type Reply, syntaxError, type Words, wrongArity } from '../resp.ts';
-import { encodeValue, pairsOf, type Value } from '../values.ts';
+import { encodeValue } from '../storage/encoding.ts';
+import { pairsOf, type Value } from '../values.ts';
 import { assertTtl, invalidExpireTime, type TimeUnit, timeOf } from './keys.ts';
 import { lcs } from './subsequence.ts';
 

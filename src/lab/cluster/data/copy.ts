@@ -3,6 +3,9 @@
 
 import type { BatchOperation, Db, Entry } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
+import { isInternal, registrationPrefix } from '../../../database/redis/storage/effect-log.ts';
+import { decodeHead } from '../../../database/redis/storage/encoding.ts';
+import { type ExportedEntry, exportEntries } from '../../../database/redis/storage/export.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { readJump } from '../../../foundation/home/clock-file.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
@@ -35,8 +38,16 @@ export async function copyEntries(
 ): Promise<number> {
   const copy = new Copy(destination);
   let count = 0;
-  for await (const entry of entries) if (await copy.add(entry)) count += 1;
-  await copy.end();
+  const registrations: CopiedEntry[] = [];
+  for await (const entry of entries) {
+    // The parts of a large Redis collection must arrive in their order (redis/storage/export.ts).
+    if (decodeHead(entry.value) !== null) await copy.flush();
+    if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
+    else if ((await copy.add(entry)) && !isInternal(entry.key)) count += 1;
+  }
+  await copy.flush();
+  for (const entry of registrations) await copy.add(entry);
+  await copy.flush();
   return count;
 }
 
@@ -70,9 +81,10 @@ class Copy {
     return true;
   }
 
-  async end(): Promise<void> {
+  async flush(): Promise<void> {
     const { db } = this.#destination;
     for (const batch of this.#batches.values()) await this.#start(db.batch(batch, { timeoutMs }));
+    this.#batches.clear();
     await Promise.all(this.#open);
     if (this.#failure !== null) throw this.#failure.cause;
   }
@@ -121,7 +133,7 @@ export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Prom
   const { file } = to;
   const hasSiblings = can(kindOf(to), 'siblings');
   const copy = (source: Db) => (db: Db) => {
-    const entries = onMachineTime(from, source.scan({ prefix }));
+    const entries = onMachineTime(from, exportEntries(source, prefix));
     return copyEntries(hasSiblings ? entries : withoutSiblings(entries), { db, file });
   };
   return withConnection(from, (source) => withConnection(to, copy(source)));
@@ -130,8 +142,8 @@ export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Prom
 /** The time of the cluster may have jumped. In a copy, each value keeps the time that it has left. */
 export async function* onMachineTime(
   { paths }: Cluster,
-  entries: AsyncIterable<Entry>,
-): AsyncGenerator<Entry> {
+  entries: AsyncIterable<ExportedEntry>,
+): AsyncGenerator<ExportedEntry> {
   const { aheadMs } = readJump(paths.root);
   for await (const entry of entries) {
     const { expiresAt } = entry;
@@ -141,7 +153,9 @@ export async function* onMachineTime(
   }
 }
 
-async function* withoutSiblings(entries: AsyncIterable<Entry>): AsyncGenerator<Entry> {
+async function* withoutSiblings(
+  entries: AsyncIterable<ExportedEntry>,
+): AsyncGenerator<ExportedEntry> {
   for await (const entry of entries) {
     if (entry.siblings !== undefined)
       throw new DsysError({

@@ -43,7 +43,12 @@ export function formatHeader(header: Header): string {
   return JSON.stringify({ format, ...header });
 }
 
-export function formatEntry({ key, expiresAt, siblings, ...value }: Entry): string {
+export function formatEntry({
+  key,
+  expiresAt,
+  siblings,
+  ...value
+}: Omit<Entry, 'version'>): string {
   return JSON.stringify({ key, ...encoded(value), expiresAt, siblings: siblings?.map(encoded) });
 }
 

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from
 import { dirname, join } from 'node:path';
 import type { Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
+import { exportEntries } from '../../../database/redis/storage/export.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import {
@@ -77,7 +78,8 @@ export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snap
 
 async function linesOf(cluster: Cluster, db: Db): Promise<string[]> {
   const lines: string[] = [];
-  for await (const entry of onMachineTime(cluster, db.scan())) lines.push(formatEntry(entry));
+  for await (const entry of onMachineTime(cluster, exportEntries(db)))
+    lines.push(formatEntry(entry));
   return lines;
 }
 

@@ -11,7 +11,7 @@ const copied = ['bin', 'package.json', 'src', 'dist/src', 'dist/commands', 'dist
 
 /** The differences of an old build: the file below dist/src, the old text, and the current text. */
 const older: readonly (readonly [string, string, string])[] = [
-  ['core/model/control-row.js', ': features.sets;', ': features.elasticity;'],
+  ['core/model/control-row.js', ': features.largeTransactions;', ': features.elasticity;'],
   ['foundation/wire/peer-message.js', 'transaction: [15,', 'transaction: [1015,'],
   ['foundation/wire/client-message.js', 'transact: [15,', 'transact: [1015,'],
   ['foundation/wire/client-message.js', "'lease-begin': [17,", "'lease-begin': [1017,"],
