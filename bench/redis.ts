@@ -90,9 +90,8 @@ async function compareQueues(
     concurrency: 50,
   };
   const { workMs, obliterateMs } = await runQueue(bullmq, delayed);
-  bench.report(
-    `bullmq: ${delayed.jobs} delayed jobs worked in ${seconds(workMs)}, obliterated in ${seconds(obliterateMs)}`,
-  );
+  const times = `worked in ${seconds(workMs)}, obliterated in ${seconds(obliterateMs)}`;
+  bench.report(`bullmq: ${delayed.jobs} delayed jobs ${times}`);
   bench.expect('keys after obliterate()', await bench.client.dbsize(), 0);
 }
 

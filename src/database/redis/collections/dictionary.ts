@@ -18,7 +18,7 @@ export interface ValueCodec<Value> {
   readonly bytesOf: (value: Value) => number;
 }
 
-export const texts: ValueCodec<string> = {
+const texts: ValueCodec<string> = {
   encode: (text) => text,
   decode: (text) => text,
   bytesOf: ({ length }) => length,
