@@ -517,7 +517,7 @@ function linksOf({ from, to, oneWay }: Extract<Effect, { oneWay: boolean; to: un
 }
 
 function lossOf({ nodes, key, operation, times, before }: LossRule): string {
-  const what = `${times} ${before ? 'request' : 'answer'}${times === 1 ? '' : 's'}`;
+  const what = `${times} ${before ? 'request' : 'response'}${times === 1 ? '' : 's'}`;
   return `${what} (${operation ?? 'write'} ${key})${nodes.length === 0 ? '' : ` at ${nodes}`}`;
 }
 

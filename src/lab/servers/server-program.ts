@@ -159,7 +159,7 @@ async function obstacleOf(
   if (path === undefined) return null;
   const status = await statusOf(port, path);
   if (status !== null && status >= 200 && status < 300) return null;
-  const what = `GET ${path} ${status === null ? 'gets no HTTP answer' : `answers ${status}`}`;
+  const what = `GET ${path} ${status === null ? 'gets no HTTP response' : `answers ${status}`}`;
   return { node, what, hint: 'give --ready a path that answers 200' };
 }
 

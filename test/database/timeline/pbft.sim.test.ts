@@ -92,7 +92,7 @@ it('explains the path of the latest write', () => {
         'node1, node3 and node4 agreed \\(prepare\\).',
         'node1, node2, node3 and node4 committed it; 3 of 4 nodes are enough.',
         'node1, node2 and node3 gave the same response. The client needs 2 equal responses.',
-        'node4 is corrupt, so it may have given another answer.$',
+        'node4 is corrupt, so it may have given another response.$',
       ].join('\n'),
     ),
   );

@@ -92,7 +92,7 @@ describe('a rule', () => {
     ]);
     expect((await dsys('events')).stdout).toContain('typo:*');
     expect((await dsys('heal')).stderr).toBe(
-      'warning: no operation has matched f2 clients lose 1 answer (write typo:*)',
+      'warning: no operation has matched f2 clients lose 1 response (write typo:*)',
     );
   });
 

@@ -59,8 +59,8 @@ export class ReplyQuorum {
       return `${[...this.answered].sort(compareIds).join(' and ')} gave different responses`;
     const different = others.flatMap(({ nodes }) => nodes);
     return different.length === 1
-      ? `${different[0]} gave another answer than the others`
-      : `${different.join(' and ')} gave other answers than ${most.nodes.join(' and ')}`;
+      ? `${different[0]} gave another response than the others`
+      : `${different.join(' and ')} gave other responses than ${most.nodes.join(' and ')}`;
   }
 }
 

@@ -154,7 +154,7 @@ function responseSentences(
   const needed = `The client needs ${liarsMax(clusterState.nodes.size) + 1} equal responses.`;
   return [
     ...(honest.length === 0 ? [] : [`${listOf(honest)} gave the same response. ${needed}`]),
-    ...corrupt.map((node) => `${node} is corrupt, so it may have given another answer.`),
+    ...corrupt.map((node) => `${node} is corrupt, so it may have given another response.`),
   ];
 }
 

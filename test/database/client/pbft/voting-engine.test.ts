@@ -101,7 +101,7 @@ test('of seven nodes, two may lie', () => {
     null,
     null,
   ]);
-  expect(quorum.disagreement).toBe('node2 gave another answer than the others');
+  expect(quorum.disagreement).toBe('node2 gave another response than the others');
   expect(answer('node2', 'a')).toBeNull();
   expect(answer('node4', 'a')).toMatchObject({ via: 'node1' });
 });
