@@ -1,8 +1,16 @@
 // Commands that wait for a key, such as BLPOP. They hold nothing in the cluster while they wait: each time
 // that one of their keys changes, they try again, in the order in which they came.
 
+import { DsysError } from '../../foundation/errors.ts';
 import { type Keyspace, timeOfDay } from './keyspace.ts';
-import { hadNoEffect, nullArray, type RedisError, type Reply, type Words } from './resp.ts';
+import {
+  hadNoEffect,
+  isOutage,
+  nullArray,
+  type RedisError,
+  type Reply,
+  type Words,
+} from './resp.ts';
 
 /** undefined: there is still nothing. */
 export type Retry = (space: Keyspace) => Reply | undefined;
@@ -28,7 +36,10 @@ export function withoutWaiting(result: Reply | Blocked): Reply {
 
 /** Finds what nobody announces: changes by other programs, writes with unknown outcome, jumps in time. */
 const lookMs = 1000;
+/** The pause after an attempt that found the cluster down. */
+const outageMs = 100;
 
+type Attempt = (space: Keyspace) => Reply | Blocked | undefined;
 type Transact = <Result>(work: (space: Keyspace) => Result) => Promise<Result>;
 
 /** One blocking command. An attempt that has begun always counts, so a timeout loses no element. */
@@ -40,22 +51,36 @@ export class Waiter {
   #endSleep: (() => void) | null = null;
   #onAttempted: (() => void) | null = null;
 
-  async run(first: (space: Keyspace) => Reply | Blocked, transact: Transact): Promise<Reply> {
-    const blocked = await transact(first);
-    if (!(blocked instanceof Blocked)) return blocked;
+  /** `timeoutMsOf` tells how long to wait if the cluster is down at first; undefined: not at all. */
+  async run(
+    first: Attempt,
+    transact: Transact,
+    timeoutMsOf: () => number | undefined,
+  ): Promise<Reply> {
+    const startedAt = timeOfDay();
+    const result = await tryOnce(first, transact);
+    if (!(result instanceof Blocked || result instanceof Outage)) return result ?? null;
+    const timeoutMs = result instanceof Blocked ? result.timeoutMs : timeoutMsOf();
+    if (timeoutMs === undefined) throw (result as Outage).cause;
     this.isBlocked = true;
-    const deadline = timeOfDay() + (blocked.timeoutMs || Infinity);
-    const retry: Retry = (space) => (this.#stop === null ? blocked.retry(space) : undefined);
+    const deadline = startedAt + (timeoutMs || Infinity);
+    if (result instanceof Outage) return this.#wait(first, transact, deadline, outageMs);
+    return this.#wait(result.retry, transact, deadline, lookMs);
+  }
+
+  async #wait(first: Attempt, transact: Transact, deadline: number, firstPauseMs: number) {
+    let [next, pauseMs] = [first, firstPauseMs];
+    const attempt: Attempt = (space) => (this.#stop === null ? next(space) : undefined);
     for (;;) {
-      if (!this.#hasNews) await this.#sleep(Math.min(lookMs, deadline - timeOfDay()));
+      if (!this.#hasNews) await this.#sleep(Math.min(pauseMs, deadline - timeOfDay()));
       this.#hasNews = false;
       try {
         if (this.#stop?.error) throw this.#stop.error;
         if (this.#stop !== null || timeOfDay() >= deadline) return nullArray;
-        const reply = await transact(retry);
-        if (reply !== undefined) return reply;
-      } catch (cause) {
-        if (!hadNoEffect(cause)) throw cause;
+        const result = await tryOnce(attempt, transact);
+        pauseMs = result instanceof Outage ? outageMs : lookMs;
+        if (result instanceof Blocked) next = result.retry;
+        else if (result !== undefined && !(result instanceof Outage)) return result;
       } finally {
         this.#onAttempted?.();
       }
@@ -86,6 +111,31 @@ export class Waiter {
       };
       const timer = setTimeout(this.#endSleep, Math.max(1, ms));
     });
+  }
+}
+
+/** An attempt has failed, and has certainly taken nothing. */
+class Outage {
+  readonly cause: unknown;
+
+  constructor(cause: unknown) {
+    this.cause = cause;
+  }
+}
+
+async function tryOnce(attempt: Attempt, transact: Transact) {
+  let hasFound = false;
+  try {
+    return await transact((space) => {
+      const result = attempt(space);
+      hasFound ||= result !== undefined && !(result instanceof Blocked);
+      return result;
+    });
+  } catch (cause) {
+    const isRefused = cause instanceof DsysError && cause.retryable && cause.outcome !== 'unknown';
+    // If it has found nothing, an unknown outcome only concerns the other commands of its transaction.
+    if (isRefused || (hasFound ? hadNoEffect(cause) : isOutage(cause))) return new Outage(cause);
+    throw cause;
   }
 }
 

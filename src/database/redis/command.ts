@@ -33,7 +33,8 @@ export interface Command {
   readonly run: (space: Keyspace, args: Words, client: Client) => Reply | Blocked;
   /** Besides those that it names. */
   readonly usesOtherKeys?: true;
-  readonly mayBlock?: true;
+  /** Only for commands that can block. 0: without limit; undefined: not with these arguments. */
+  readonly timeoutMsOf?: (args: Words) => number | undefined;
   readonly isNotForScripts?: true;
   /** It reads none of its keys. */
   readonly isBlind?: true;

@@ -59,14 +59,14 @@ export class Execution {
   }
 
   run(call: Call): Reply | Promise<Reply> {
-    const { kind, mayBlock, join } = call.command;
+    const { kind, timeoutMsOf, join } = call.command;
     const run = this.#workOf(call);
     const isIdle = this.#jobs.size === 0 && this.#fastPaths.isIdle;
     if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
     if (kind === 'setting') return this.alone(async () => withoutKeys(run));
     if (kind === 'listing') return this.alone(() => this.#list(run));
     if (kind === 'flush') return this.alone(() => this.#flush(run));
-    if (mayBlock) return this.holdBack(this.#block(call));
+    if (timeoutMsOf) return this.holdBack(this.#block(call));
     const parts = join === undefined ? [call] : partsOf(call);
     return parts.length > 1 ? this.holdBack(this.#inParts(call, parts)) : this.#once(call);
   }
@@ -148,6 +148,7 @@ export class Execution {
       return await waiter.run(
         (space) => call.command.run(space, call.args, this.#client),
         (run) => this.transact({ keys, run }),
+        () => call.command.timeoutMsOf?.(call.args),
       );
     } finally {
       this.#database.waiters.remove(waiter, keys);

@@ -118,7 +118,10 @@ export function keyCountOf(word: string): number {
   return atLeast(1, word, 'numkeys should be greater than 0');
 }
 
-export const blocking = { mayBlock: true, isNotForScripts: true } as const;
+export const blocking = {
+  timeoutMsOf: (args: Words): number => timeoutMsOf(args.at(-1) ?? ''),
+  isNotForScripts: true,
+} as const;
 
 export function timeoutMsOf(seconds: string): number {
   const ms = Math.ceil(doubleOf(seconds, 'timeout is not a float or out of range') * 1000);
@@ -185,7 +188,7 @@ export function multiplePops<End extends string>(
       -5,
       (space, [timeout, count, ...words]) =>
         popFirst(space, popOf(count, words), timeoutMsOf(timeout)),
-      { mayBlock: true, keys: countedKeys(1) },
+      { timeoutMsOf: ([timeout = '']) => timeoutMsOf(timeout), keys: countedKeys(1) },
     ),
   ];
 }

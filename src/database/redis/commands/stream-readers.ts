@@ -481,11 +481,11 @@ const subcommands: Commands = {
 
 export const streamReaderCommands: Commands = {
   xread: reads(-4, (space, args) => read(space, readingOf(args, false)), {
-    mayBlock: true,
+    timeoutMsOf: (args) => readingOf(args, false).timeoutMs,
     keys: streamKeys(false),
   }),
   xreadgroup: writes(-7, (space, args) => read(space, readingOf(args, true)), {
-    mayBlock: true,
+    timeoutMsOf: (args) => readingOf(args, true).timeoutMs,
     keys: streamKeys(true),
   }),
   xack: writes(-4, (space, [key, name, ...words]) => {
