@@ -62,6 +62,11 @@ export class Channels {
       for (const name of each.namesOf(subscriber)) each.remove(subscriber, name);
   }
 
+  publish(kind: ChannelKind, channel: string, message: string): void {
+    for (const [each, words] of this.audience(kind, channel))
+      each.push({ push: [...words, message] });
+  }
+
   /** Who gets a message of this channel, and the words before the message. */
   *audience(kind: ChannelKind, channel: string): Generator<[Subscriber, string[]]> {
     const title = kind === 'shard' ? 'smessage' : 'message';

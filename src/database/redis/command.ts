@@ -7,6 +7,7 @@ import type { Cursors } from './cursors.ts';
 import type { TimeLimit } from './key-order.ts';
 import type { Keyspace, Store } from './keyspace.ts';
 import type { Scripts } from './lua/scripts.ts';
+import type { Notifications } from './notifications.ts';
 import { type Protocol, RedisError, type Reply, syntaxError, type Words } from './resp.ts';
 
 export interface Command {
@@ -78,6 +79,7 @@ export interface Client extends Subscriber {
 export interface SharedState {
   readonly clients: Set<Client>;
   readonly channels: Channels;
+  readonly notifications: Notifications;
   readonly scripts: Scripts;
   readonly cursors: Cursors;
   /** What CONFIG SET has changed. */

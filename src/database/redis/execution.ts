@@ -63,6 +63,7 @@ export class Execution {
     const run = this.#workOf(call);
     const isIdle = this.#jobs.size === 0 && this.#fastPaths.isIdle;
     if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
+    if (call.name === 'config|set') return this.alone(() => this.#configure(run));
     if (kind === 'setting') return this.alone(async () => withoutKeys(run));
     if (kind === 'listing') return this.alone(() => this.#list(run));
     if (kind === 'flush') return this.alone(() => this.#flush(run));
@@ -107,6 +108,13 @@ export class Execution {
     return stored.found && !isExpired(stored, timeOfDay()) ? (stored.version?.index ?? 0) : 0;
   }
 
+  /** Keys that expire right after the response already get their event. */
+  async #configure(run: Work): Promise<Reply> {
+    const reply = withoutKeys(run);
+    await this.#client.shared.notifications.expiries.ready;
+    return reply;
+  }
+
   #list(run: Work): Promise<Reply> {
     const { db, logs } = this.#database;
     const source = { get: db.get.bind(db), scan: db.scan.bind(db), cache: logs.cache };
@@ -123,8 +131,12 @@ export class Execution {
     const [key = ''] = keys;
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
     const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
+    const { notifications } = this.#client.shared;
+    // Only transactions publish events.
+    const hasEvents = isRead ? notifications.wants('m') : notifications.isOn;
     const fastPath =
       isFree &&
+      !hasEvents &&
       (isRead ? singleRead(this.#database.logs.cache, key, run) : command.fastPath?.(args));
     if (!fastPath) return this.transact({ keys, use: useOf([call]), run });
     const { db, fallbacks } = this.#database;

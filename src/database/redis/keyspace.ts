@@ -22,7 +22,7 @@ import {
 } from './values.ts';
 
 /** What the gateway needs of the client library. */
-export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction'>;
+export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction' | 'watch'>;
 
 /** How far the time of the cluster has jumped. A process serves only one. */
 export const jumps = { aheadMs: (): number => 0 };

@@ -8,6 +8,7 @@ import { Cursors } from './cursors.ts';
 import { Database, Execution, useOf } from './execution.ts';
 import { type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
 import { Scripts } from './lua/scripts.ts';
+import { Notifications } from './notifications.ts';
 import {
   errorReply,
   nullArray,
@@ -24,6 +25,7 @@ export class Gateway implements SharedState {
   readonly database: Database;
   readonly clients = new Set<Client>();
   readonly channels = new Channels();
+  readonly notifications: Notifications;
   readonly scripts = new Scripts();
   readonly cursors = new Cursors();
   readonly parameters = new Map<string, string>();
@@ -31,6 +33,7 @@ export class Gateway implements SharedState {
 
   constructor(db: Store, limits: StorageLimits = storageLimits) {
     this.database = new Database(db, limits);
+    this.notifications = new Notifications(db, this.channels);
   }
 }
 

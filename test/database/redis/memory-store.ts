@@ -1,11 +1,16 @@
 // A store in memory for tests of the gateway. Its transactions are optimistic, as those of a cluster. It can
 // be told not to answer or to fail, and counts what it is asked.
 
-import type { ReadResult, Transaction } from '../../../src/database/client/api.ts';
-import type { Store } from '../../../src/database/redis/keyspace.ts';
+import { EventEmitter, on } from 'node:events';
+import type { Change, Changes, ReadResult, Transaction } from '../../../src/database/client/api.ts';
+import { type Store, timeOfDay } from '../../../src/database/redis/keyspace.ts';
 import { inProtocol, type Reply, type Words } from '../../../src/database/redis/resp.ts';
 import { type Gateway, Session } from '../../../src/database/redis/session.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
+
+interface Ttl {
+  readonly ttlMs?: number | 'keep';
+}
 
 export class MemoryStore implements Store {
   readonly values = new Map<string, Uint8Array>();
@@ -20,18 +25,21 @@ export class MemoryStore implements Store {
   onWrite = async <Result>(write: () => Result, _keys: readonly string[]): Promise<Result> =>
     write();
   readonly #versions = new Map<string, number>();
+  readonly #ttls = new Map<string, { expiresAt: Date }>();
+  readonly #changes = new EventEmitter();
   #index = 1;
 
   async get(key: string): Promise<ReadResult> {
     await this.#ask(`get ${key}`);
     const value = this.values.get(key) ?? null;
     const text = value === null ? null : new TextDecoder().decode(value);
-    return { found: value !== null, value, text, version: this.#versionOf(key), via: 'node1' };
+    const version = this.#versionOf(key);
+    return { found: value !== null, value, text, version, via: 'node1', ...this.#ttls.get(key) };
   }
 
-  async put(key: string, value: string | Uint8Array) {
+  async put(key: string, value: string | Uint8Array, options: Ttl = {}) {
     await this.#ask(`put ${key}`);
-    return this.onWrite(() => this.#write(key, Buffer.from(value)), [key]);
+    return this.onWrite(() => this.#write(key, Buffer.from(value), options), [key]);
   }
 
   async del(key: string) {
@@ -42,7 +50,7 @@ export class MemoryStore implements Store {
   async incr(key: string, delta = 1) {
     await this.#ask(`incr ${key}`);
     const value = Number(new TextDecoder().decode(this.values.get(key))) + delta;
-    return { value, ...this.#write(key, Buffer.from(String(value))) };
+    return { value, ...this.#write(key, Buffer.from(String(value)), { ttlMs: 'keep' }) };
   }
 
   async *scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
@@ -50,7 +58,8 @@ export class MemoryStore implements Store {
     const keys = [...this.values.keys()].filter((key) => key.startsWith(prefix) && key > after);
     for (const key of keys.sort().slice(0, limit)) {
       const value = this.values.get(key);
-      if (value !== undefined) yield { key, value, text: null, version: this.#versionOf(key) };
+      if (value !== undefined)
+        yield { key, value, text: null, version: this.#versionOf(key), ...this.#ttls.get(key) };
     }
   }
 
@@ -62,10 +71,14 @@ export class MemoryStore implements Store {
       new Map<string, Promise<ReadResult>>(),
       new Map<string, Buffer | null>(),
     ];
+    const ttls = new Map<string, Ttl | undefined>();
     const result = await callback({
       id: null,
       get: (key) => reads.set(key, reads.get(key) ?? this.get(key)).get(key) as never,
-      put: (key, value) => void writes.set(key, Buffer.from(value)),
+      put: (key, value, options) => {
+        writes.set(key, Buffer.from(value));
+        ttls.set(key, options);
+      },
       del: (key) => void writes.set(key, null),
       incr: () => Promise.reject(new Error('the gateway does not use it')),
     });
@@ -80,12 +93,34 @@ export class MemoryStore implements Store {
     const commit = (): boolean => {
       if (seen.some(([key, { version }]) => version?.index !== this.#versionOf(key).index))
         return false;
-      for (const [key, value] of writes) this.#write(key, value);
+      for (const [key, value] of writes) this.#write(key, value, ttls.get(key));
       return true;
     };
     if (!(await this.onWrite(commit, [...writes.keys()]))) return this.transaction(callback);
     this.transactionKeys.push(new Set([...reads.keys(), ...writes.keys()]).size);
     return result;
+  }
+
+  /** From now on. */
+  watch(): Changes {
+    const events = on(this.#changes, 'change');
+    const changes: Changes = {
+      ready: this.#ask('watch'),
+      cursor: '',
+      next: async () => {
+        const { done, value } = await events.next();
+        return done ? { done, value } : { value: value[0] as Change };
+      },
+      return: async () => (await events.return?.()) as IteratorResult<Change>,
+      [Symbol.asyncIterator]: () => changes,
+    };
+    return changes;
+  }
+
+  /** Deletes the keys whose TTL is over, as a leader does. */
+  expire(): void {
+    for (const [key, { expiresAt }] of this.#ttls)
+      if (expiresAt.getTime() <= timeOfDay()) this.#write(key, null);
   }
 
   #versionOf(key: string) {
@@ -97,11 +132,15 @@ export class MemoryStore implements Store {
     } as never as NonNullable<ReadResult['version']>;
   }
 
-  #write(key: string, value: Buffer | null) {
+  #write(key: string, value: Buffer | null, { ttlMs }: Ttl = {}) {
+    if (value === null || ttlMs === undefined) this.#ttls.delete(key);
+    else if (ttlMs !== 'keep') this.#ttls.set(key, { expiresAt: new Date(timeOfDay() + ttlMs) });
     if (value === null) this.values.delete(key);
     else this.values.set(key, value);
     this.writtenBytes += value?.length ?? 0;
     this.#versions.set(key, ++this.#index);
+    const version = { ...this.#versionOf(key), hlc: { wallMs: timeOfDay(), logical: 0 } };
+    this.#changes.emit('change', { key, value, version, cursor: '' });
     return { version: this.#versionOf(key), acks: [], via: 'node1' };
   }
 
@@ -132,5 +171,6 @@ function plain(given: Reply): unknown {
     return typeof reply === 'bigint' ? Number(reply) : reply;
   if ('length' in reply) return reply.map(plain);
   if ('status' in reply) return reply.status;
+  if ('push' in reply) return reply.push.map(plain);
   return 'error' in reply ? reply.error : null;
 }

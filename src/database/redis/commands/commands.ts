@@ -3,6 +3,7 @@
 import { type Call, type Command, isWrite, keyless, keysOf, noKeys } from '../command.ts';
 import { RedisError, type Reply, type Words, wrongArity } from '../resp.ts';
 import { connectionCommands } from './connection.ts';
+import { withEvents } from './events.ts';
 import { hashCommands } from './hashes.ts';
 import { keyCommands } from './keys.ts';
 import { listCommands } from './lists.ts';
@@ -37,7 +38,7 @@ export const commands: ReadonlyMap<string, Command> = new Map(
     'command|list': keyless(-2, () => names),
     'command|docs': keyless(-2, () => ({ pairs: [] })),
     'command|getkeys': keyless(-4, (_, [, ...words]) => keysOf(callOf(words))),
-  }),
+  }).map(([name, command]) => [name, withEvents(name, command)]),
 );
 
 const firstWord = (name: string): string => name.replace(/\|.*/, '');

@@ -11,6 +11,7 @@ import {
   type SharedState,
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
+import { assertFlags, notificationsParameter } from '../notifications.ts';
 import { atLeast, integerOf } from '../numbers.ts';
 import {
   mapOf,
@@ -134,7 +135,6 @@ const parameters: Readonly<Record<string, string>> = {
   'maxmemory-policy': 'noeviction',
   'maxmemory-samples': '5',
   'min-replicas-to-write': '0',
-  'notify-keyspace-events': '',
   'proto-max-bulk-len': String(16 << 20),
   replicaof: '',
   requirepass: '',
@@ -161,7 +161,8 @@ const tuning = new Map<string, string>([
 
 /** A name is answered as it was asked; a pattern, with the names that match. */
 function parametersNamed(names: Words, shared: SharedState): Map<string, string> {
-  const visible = [...Object.entries(parameters), ...tuning, ...shared.parameters];
+  const flags: [string, string] = [notificationsParameter, shared.notifications.flags];
+  const visible = [...Object.entries(parameters), flags, ...tuning, ...shared.parameters];
   const all = new Map([...visible, ...Object.entries(hiddenParameters)]);
   const found = new Map<string, string>();
   for (const name of names) {
@@ -176,11 +177,14 @@ const setParameters = keyless(-4, (_, [, ...words], { shared }) => {
   if (words.length % 2 !== 0) throw syntaxError();
   const pairs = pairsOf(words).map(([name, value]) => [name.toLowerCase(), value] as const);
   for (const [name, value] of pairs)
-    if (!tuning.has(name) && parameters[name] !== value)
+    if (name === notificationsParameter) assertFlags(value);
+    else if (!tuning.has(name) && parameters[name] !== value)
       throw new RedisError(
         `ERR CONFIG SET failed (possibly related to argument '${name}') - dsys cannot change it`,
       );
-  for (const pair of pairs) shared.parameters.set(...pair);
+  for (const [name, value] of pairs)
+    if (name === notificationsParameter) shared.notifications.configure(value);
+    else shared.parameters.set(name, value);
   return ok;
 });
 
@@ -261,7 +265,7 @@ const notForScripts: Commands = {
   'config|get': keyless(-3, (_, [, ...names], { shared }) => ({
     pairs: [...parametersNamed(names, shared)],
   })),
-  'config|set': setParameters,
+  'config|set': { ...setParameters, kind: 'setting' },
 };
 
 export const connectionCommands: Commands = {

@@ -26,10 +26,7 @@ function subscriber(title: string, kind: ChannelKind, change: 'add' | 'remove'):
 
 function publisher(kind: ChannelKind): Command {
   return keyless(3, (space, [channel, message], { shared: { channels } }) => {
-    space.afterCommit.push(() => {
-      for (const [each, words] of channels.audience(kind, channel))
-        each.push({ push: [...words, message] });
-    });
+    space.afterCommit.push(() => channels.publish(kind, channel, message));
     return [...channels.audience(kind, channel)].length;
   });
 }

@@ -17,7 +17,7 @@ interface Sorting {
   readonly gets: string[];
 }
 
-function sortingOf(options: Options, mayStore: boolean): Sorting {
+export function sortingOf(options: Options, mayStore: boolean): Sorting {
   const sorting: Sorting = { limit: [0, -1], gets: [] };
   while (options.left > 0) {
     if (options.take('ASC')) sorting.isDescending = false;

@@ -75,7 +75,7 @@ interface Assignment {
   expected?: string;
 }
 
-function assignmentOf([, text = '', ...words]: Words): Assignment {
+export function assignmentOf([, text = '', ...words]: Words): Assignment {
   const wanted: Assignment = { text, expiry: null };
   for (const options = new Options(words); options.left > 0; ) {
     const condition = options.takeAny('NX', 'XX', 'IFEQ');
