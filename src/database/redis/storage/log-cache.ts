@@ -79,12 +79,15 @@ export class LogCache {
     }
     const cached = this.#logs.get(head.log) ?? { value: emptyValue(head.type), bytes: 0, version };
     if (cached.bytes >= head.sealedBytes) return this.#replay(stored, cached, [], head.sealedBytes);
-    const loaded = this.#read(stored, cached.bytes).then(({ segments, start }) =>
-      this.#replay(stored, cached, segments, start),
-    );
+    const loaded = this.#read(stored, cached.bytes).then(({ segments, start }) => {
+      // A collection that was forgotten meanwhile may hold the changes of an aborted script.
+      const isUsable = cached.bytes === 0 || this.#logs.get(head.log) === cached;
+      if (isUsable) this.#replay(stored, cached, segments, start);
+      return isUsable;
+    });
     const release = () => this.#loading.delete(head.log);
     this.#loading.set(head.log, loaded.then(release, release));
-    return loaded;
+    if (!(await loaded)) return this.load(stored);
   }
 
   /** Saves reading it back. A segment never changes. */
@@ -138,11 +141,16 @@ export class LogCache {
     this.#logs.delete(head.log);
     let [skipped, rest] = [cached.bytes - start, ''];
     for (const piece of [...segments.map(({ bytes }) => bytes), head.tail]) {
-      const complete = unpackComplete(rest + piece.slice(skipped));
+      const complete = unpackComplete(rest + (skipped > 0 ? copyFrom(piece, skipped) : piece));
       for (const effect of complete.items) cached.value.content.replay(unpack(effect));
       [skipped, rest] = [0, complete.rest];
     }
     for (const { name } of segments) this.#drop(name);
     this.#logs.set(head.log, Object.assign(cached, { bytes: sizeOfLog(head), version }));
   }
+}
+
+/** A slice of a string keeps all of it in memory, so each element would keep a whole tail. */
+function copyFrom(bytes: string, start: number): string {
+  return Buffer.from(bytes.slice(start), 'latin1').toString('latin1');
 }
