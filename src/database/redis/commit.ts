@@ -36,6 +36,8 @@ export class Commit<Result> {
   readonly #work: (space: Keyspace) => Result;
   /** The new logs of all attempts. */
   readonly #created = new Set<string>();
+  /** The keys of the existing logs to which any attempt has added segments, by log. */
+  readonly #extended = new Map<string, string>();
   #isBulk = false;
 
   /** `keys`: those that `work` is known to read. */
@@ -51,7 +53,11 @@ export class Commit<Result> {
       const { changes, ...committed } = await this.#untilCommitted(deadline);
       for (const { replacedLog } of changes) if (replacedLog !== null) unused.add(replacedLog);
       for (const { value } of changes) if (value?.log) inUse.add(value.log.name);
-      return { ...committed, changedKeys: changes.map(({ key }) => key) };
+      const changedKeys = changes.map(({ key }) => key);
+      // The log may have been collected before the segments arrived, and then no sweep finds them.
+      for (const [log, key] of this.#extended)
+        if (!inUse.has(log) && changedKeys.includes(key)) unused.add(log);
+      return { ...committed, changedKeys };
     } finally {
       for (const log of this.#created) if (!inUse.has(log)) unused.add(log);
       this.#storage.logs.release(this.#created, unused);
@@ -93,6 +99,7 @@ export class Commit<Result> {
       if (value === null) tx.del(storeKeyOf(key));
       else tx.put(storeKeyOf(key), value.bytes, ttl);
       if (value?.log?.isNew) this.#created.add(value.log.name);
+      else if (value?.log?.segments.length) this.#extended.set(value.log.name, key);
       if (value?.log) writes.set(storeKeyOf(key), value.log);
     }
     if (writes.size > 0) await logs.prepare(tx, writes, timeoutMs);

@@ -65,9 +65,11 @@ export async function evaluate<Outcome, Result>(
       inputs.pages.set(name, await readPage(source, range));
     await loadKeys(source, inputs, [...space.missedKeys]);
   }
-  throw new LimitExceeded(
-    `ERR a transaction can read ${runsMax} pages of keys in dsys: nothing was changed`,
-  );
+  const limit =
+    inputs.pages.size > runsMax / 2
+      ? `a transaction can read ${runsMax} pages of keys in dsys`
+      : `a script can find keys in ${runsMax} steps in dsys, so pass its keys in KEYS`;
+  throw new LimitExceeded(`ERR ${limit}: nothing was changed`);
 }
 
 async function loadKeys(source: Source, inputs: ReadSet, keys: string[]): Promise<void> {

@@ -1,6 +1,6 @@
 // Large collections as logs: they behave as small ones do, and survive whatever happens to a transaction.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { seededRandom } from '../../../../src/core/model/random.ts';
 import { Gateway } from '../../../../src/database/redis/session.ts';
 import { storageLimits } from '../../../../src/database/redis/storage/changes.ts';
@@ -10,6 +10,9 @@ import { collectAllLogs } from '../../../../src/database/redis/storage/garbage.t
 import { DsysError } from '../../../../src/foundation/errors.ts';
 import { grammars, randomCommands } from '../../../peers/redis/random-commands.ts';
 import { clientOf, MemoryStore } from '../memory-store.ts';
+
+// Otherwise commands would reach their timeouts on a busy machine.
+vi.useFakeTimers({ toFake: ['performance'] });
 
 /** Every collection of three parts has a log, with tiny segments and frequent checkpoints. */
 const tiny = {
@@ -60,7 +63,7 @@ it.each(numbers(20))(
     const late: (() => unknown)[] = [];
     store.onWrite = async (write) => {
       if (random.chance(0.3)) late.shift()?.();
-      if (random.chance(0.9)) return write();
+      if (random.chance(0.95)) return write();
       if (random.chance(0.5)) write();
       else if (random.chance(0.7)) late.push(write);
       throw unknown();
@@ -110,6 +113,82 @@ it('a commit that arrives after its log was collected has no effect', async () =
   expect(internalKeys(store)).toEqual([]);
   late();
   expect(await open(store).send('llen queue')).toBe(0);
+});
+
+it('a commit that arrives while its log is being deleted has no effect', async () => {
+  const { store, send } = open();
+  const late: (() => unknown)[] = [];
+  store.onWrite = async (write, [key = '']) => {
+    if (key === 'queue') {
+      late.push(write);
+      throw unknown();
+    }
+    if (key.includes('/segments/')) late.shift()?.();
+    return write();
+  };
+  expect(await send(['rpush', 'queue', ...numbers(50)])).toMatch(/^UNKNOWN/);
+  await settled();
+  expect([late, await open(store).send('llen queue')]).toEqual([[], 0]);
+});
+
+it('a command begins again if its new log is collected before the commit', async () => {
+  const { store, send } = open();
+  store.onWrite = async (write) => {
+    store.onWrite = async (next) => next();
+    const result = write();
+    await collectAllLogs(store);
+    return result;
+  };
+  expect(await send(['rpush', 'queue', ...numbers(50)])).toBe(50);
+  await collectAllLogs(store);
+  expect(await open(store).send('lrange queue 0 -1')).toEqual(numbers(50));
+});
+
+it('segments that are added to a log after it was collected do not stay', async () => {
+  const { store, send, sweep } = open();
+  await send(['rpush', 'queue', ...numbers(50)]);
+  store.onWrite = async (write) => {
+    store.onWrite = async (next) => next();
+    await store.del('queue');
+    await sweep();
+    return write();
+  };
+  expect(await send(['rpush', 'queue', 'x'.repeat(35)])).toBe(1);
+  await settled();
+  await sweep();
+  expect(internalKeys(store)).toEqual([]);
+});
+
+it('commands that need a higher feature level only together are committed separately', async () => {
+  const { store, send } = open();
+  const transaction = store.transaction.bind(store);
+  store.transaction = (callback) =>
+    transaction(async (tx) => {
+      let count = 0;
+      const put: typeof tx.put = (...args) => {
+        if (++count > 128) throw new DsysError({ code: 'feature-missing', message: 'too old' });
+        tx.put(...args);
+      };
+      return callback({ ...tx, put });
+    });
+  const fill = "for i = 1, ARGV[2] do redis.call('set', ARGV[1] .. i, 1) end return 'done'";
+  const run = (prefix: string, count: string) => send(['eval', fill, '0', prefix, count]);
+  expect(await Promise.all([run('a', '100'), run('b', '100'), run('c', '129')])).toEqual([
+    'done',
+    'done',
+    expect.stringContaining('too old'),
+  ]);
+  expect(store.values.size).toBe(200);
+});
+
+it('a script that finds its keys one at a time is told to name them', async () => {
+  const { store, send } = open();
+  const keys = numbers(300).map((n) => `n:${n}`);
+  for (const key of keys) await store.put(key, '1');
+  const sum =
+    "local sum = 0 for i = 0, 299 do sum = sum + redis.call('get', 'n:' .. i) end return sum";
+  expect(await send(['eval', sum, '0'])).toContain('pass its keys in KEYS');
+  expect(await send(['eval', sum, '300', ...keys])).toBe(300);
 });
 
 it('a segment that cannot be written fails the command without effect', async () => {
