@@ -7,6 +7,7 @@ import { limits } from '../../../core/model/limits.ts';
 import type { Entry } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { checkKey, checkValue, invalid } from '../../../database/client/dispatch/requests.ts';
+import { isInternal } from '../../../database/redis/storage/effect-log.ts';
 import { jsonObjectIn } from '../../../foundation/atomic-files.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { DsysError } from '../../../foundation/errors.ts';
@@ -29,6 +30,7 @@ const format = 1;
 
 export interface Header {
   readonly cluster: string;
+  /** Without the internal keys of large Redis collections. */
   readonly keys: number;
   /** ISO 8601, UTC. */
   readonly savedAt: string;
@@ -66,8 +68,9 @@ export async function validateSnapshot(path: string): Promise<Header> {
     if (first !== undefined) throw damaged(path, `line ${line} repeats the key of line ${first}`);
     lines.set(key, line);
   }
-  if (lines.size === header.keys) return header;
-  throw damaged(path, `it has ${lines.size} of ${header.keys} keys that its first line announces`);
+  const count = [...lines.keys()].filter((key) => !isInternal(key)).length;
+  if (count === header.keys) return header;
+  throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
 }
 
 export async function readHeader(path: string): Promise<Header> {

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from
 import { dirname, join } from 'node:path';
 import type { Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
+import { isInternal } from '../../../database/redis/storage/effect-log.ts';
 import { exportEntries } from '../../../database/redis/storage/export.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
@@ -57,10 +58,10 @@ export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snap
     throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
   const draft = `${path}.${process.pid}.tmp`;
   try {
-    const lines = await withConnection(cluster, (db) => linesOf(cluster, db));
+    const { lines, keys } = await withConnection(cluster, (db) => linesOf(cluster, db));
     const header: Header = {
       cluster: cluster.paths.name,
-      keys: lines.length,
+      keys,
       savedAt: new Date(wallMs()).toISOString(),
       settings: settingsOf(cluster),
       basePort: cluster.file.basePort,
@@ -76,11 +77,14 @@ export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snap
   return describe(name);
 }
 
-async function linesOf(cluster: Cluster, db: Db): Promise<string[]> {
+async function linesOf(cluster: Cluster, db: Db): Promise<{ lines: string[]; keys: number }> {
   const lines: string[] = [];
-  for await (const entry of onMachineTime(cluster, exportEntries(db)))
+  let keys = 0;
+  for await (const entry of onMachineTime(cluster, exportEntries(db))) {
     lines.push(formatEntry(entry));
-  return lines;
+    if (!isInternal(entry.key)) keys += 1;
+  }
+  return { lines, keys };
 }
 
 /** For a cluster with the same shape as this one has now. */
