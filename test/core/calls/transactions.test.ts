@@ -1,7 +1,9 @@
-// Tests that a partition puts every step of a transaction into its log once, however often it is asked.
+// Tests that a partition puts every step of a transaction into its log once, however often it is asked,
+// and that large transactions need their feature level.
 
 import { expect, it } from 'vitest';
-import { clientId, groupId, type NodeId } from '../../../src/core/model/ids.ts';
+import { features } from '../../../src/core/model/control-row.ts';
+import { clientId, groupId, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import type { TransactionMessage } from '../../../src/core/transactions/coordinator.ts';
 import { World } from '../node/world.ts';
 
@@ -29,4 +31,23 @@ it.each(messages)('a repeated $kind is written once', (message) => {
     world.node(led).step({ kind: 'message', from: led, message: mail });
   }
   expect(lastIndex()).toBe(before + 1);
+});
+
+it.each([
+  [features.sets, 128, { kind: 'transacted', why: null }],
+  [features.sets, 129, { kind: 'refused', refusal: { reason: 'feature-missing' } }],
+  [features.largeTransactions, 129, { kind: 'transacted', why: null }],
+])('at feature level %i, a transaction of %i keys gets %j', (featureLevel, count, expected) => {
+  // A member that never announces its version keeps the level from rising.
+  const world = new World({ featureLevel, partitions: 1, absent: [nodeId('node3')] });
+  world.runUntilLed();
+  world.run(100);
+  const writes = Array.from({ length: count }, (_, at) => ({
+    key: `k${at}`,
+    value: null,
+    ttlMs: 0,
+  }));
+  const parts = [{ group: anchor, part: { ...part, writes } }];
+  const led = world.leaderOf(anchor) as NodeId;
+  expect(world.call(led, { kind: 'transact', parts })).toMatchObject(expected);
 });

@@ -1,7 +1,7 @@
 // Changes of the members while a client is connected.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { Member } from '../../../../src/core/model/control-row.ts';
+import { features, type Member } from '../../../../src/core/model/control-row.ts';
 import { logIndex, nodeId, storageId } from '../../../../src/core/model/ids.ts';
 import type { Result } from '../../../../src/core/model/operation.ts';
 import type { FakeCluster } from '../fake-cluster.ts';
@@ -170,4 +170,13 @@ test.each([
     outcome: 'failed',
   });
   expect(member.node).toBe(nodeId('node4'));
+});
+
+test('a large transaction is not sent to a cluster whose feature level is too low', async () => {
+  const control = controlOf(cluster.nodes, 20);
+  if (control.kind !== 'control') throw new Error(control.kind);
+  tell(() => ({ ...control, row: { ...control.row, featureLevel: features.sets } }));
+  const puts = Array.from({ length: 129 }, (_, at) => ({ put: `key${at}`, value: 'x' }));
+  await expect(cluster.db.batch(puts)).rejects.toMatchObject({ code: 'feature-missing' });
+  expect(cluster.nodes.flatMap((node) => node.of('transact'))).toEqual([]);
 });
