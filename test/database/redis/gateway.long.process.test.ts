@@ -63,8 +63,13 @@ test('a scan continues where it has ended', async () => {
 test('what dsys cannot store is refused, and the connection goes on', async () => {
   await expect(redis.set('big', Buffer.alloc(2 << 20))).rejects.toThrow(/^ERR .*at most 1048576/);
   await expect(redis.get(Buffer.from([0xff]))).rejects.toThrow('ERR a key must be valid UTF-8');
-  await expect(redis.rpush('big', randomBytes(2 << 20))).rejects.toThrow(/^ERR .*at most 1048576/);
   expect(await redis.ping()).toBe('PONG');
+});
+
+test('an element of a collection can be larger than a value', async () => {
+  const element = randomBytes(2 << 20);
+  await redis.rpush('big', element);
+  expect((await redis.lpopBuffer('big'))?.equals(element)).toBe(true);
 });
 
 test('fifty clients that change one key all succeed', async () => {
