@@ -125,7 +125,7 @@ test.each([
   ['d.mjs', 'process.exit(3)', /exit code 3/],
   ['e.mjs', '\nlet = = 1', /e.mjs.*\(2:/],
   ['f.mjs', 'import "./missing.mjs"', /cannot find the module .\/missing.mjs/],
-  ['g.mjs', 'console.log("hello")', /no message/],
+  ['g.mjs', 'console.log("hello")', /not a message/],
   ['h.mjs', serving('process.cpuUsage().user'), /not deterministic.*first run.*second run/s],
   [
     'i.mjs',
