@@ -74,9 +74,7 @@ export function sample<Item>(space: Keyspace, items: Indexed<Item>, count: numbe
     return [...chosen].sort(compare).map(itemAt);
   }
   if (-count > drawsMax)
-    throw new RedisError(
-      `ERR value is out of range: dsys returns up to ${drawsMax} random members`,
-    );
+    throw new RedisError(`ERR value is out of range: the limit is ${drawsMax} random members`);
   return Array.from({ length: -count }, () => itemAt(space.random(length)));
 }
 
