@@ -10,7 +10,7 @@ let lab: Lab;
 
 beforeAll(async () => {
   lab = await Lab.open();
-  const up = await lab.up('--nodes', '4', '--zones', 'a,b', '--dead-node-timeout', '1s');
+  const up = await lab.up('--nodes', '4', '--zones', 'a,b');
   expect(up.code).toBe(0);
   expect((await lab.run(['put', 'k', 'v'])).code).toBe(0);
 });
@@ -55,7 +55,9 @@ describe('a node that is dead for longer than the timeout', () => {
     onlyAtNode4 = await writeAtOne('node4');
     expect((await lab.run(['kill', 'node4'])).code).toBe(0);
     expect((await lab.run(['start', 'node1,node2,node3'])).code).toBe(0);
-    const seen: number[] = [];
+    const seen = [Number((await status()).at('data', 'underReplicated'))];
+    // The timeout is short only for this removal, because it also removes a node that starts slowly.
+    await lab.succeed(['configure', '--dead-node-timeout', '1s']);
     const whole = await waitUntil({
       everyMs: 50,
       timeoutMs: 200_000,
@@ -67,6 +69,7 @@ describe('a node that is dead for longer than the timeout', () => {
       },
     });
     expect(whole).not.toBeNull();
+    await lab.succeed(['configure', '--dead-node-timeout', '10m']);
     expect(Math.max(...seen)).toBeGreaterThan(0);
     expect(whole?.at('nodes', 3, 'state')).toBe('killed');
     expect((await lab.run(['get', 'k', '--consistency', 'all'])).stdout).toBe('v');

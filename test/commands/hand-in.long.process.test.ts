@@ -11,21 +11,25 @@ let lab: Lab;
 
 beforeEach(async () => {
   lab = await Lab.open();
-  const size = ['--nodes', '4', '--partitions', '4'];
-  const up = await lab.up('--name', 'lab', ...size, '--dead-node-timeout', '1s');
+  const up = await lab.up('--name', 'lab', '--nodes', '4', '--partitions', '4');
   expect(up.code).toBe(0);
 });
 afterEach(() => lab.close());
 
+async function setDeadNodeTimeout(time: string): Promise<void> {
+  await lab.succeed(['configure', '--dead-node-timeout', time]);
+}
+
 /**
  * Loses node4 (`kill` or `pause`) with a write that no other node has. Returns the key when node4
- * has been removed.
+ * has been removed. The timeout is short only until then, because it also removes a node that starts slowly.
  */
 async function loseNode4(how: 'kill' | 'pause'): Promise<string> {
   expect((await lab.run(['kill', 'node1,node2,node3'])).code).toBe(0);
   const key = await writeAtNode4();
   expect((await lab.run([how, 'node4'])).code).toBe(0);
   expect((await lab.run(['start', 'node1,node2,node3'])).code).toBe(0);
+  await setDeadNodeTimeout('1s');
   const removed = await waitUntil({
     everyMs: 50,
     timeoutMs: 200_000,
@@ -35,6 +39,7 @@ async function loseNode4(how: 'kill' | 'pause'): Promise<string> {
     },
   });
   expect(removed).toBe(true);
+  await setDeadNodeTimeout('10m');
   return key;
 }
 
@@ -48,7 +53,21 @@ async function writeAtNode4(): Promise<string> {
 
 it('replace recovers writes from the old disk', async () => {
   const key = await loseNode4('kill');
-  expect((await lab.run(['replace', 'node4'])).code).toBe(0);
+  await lab.succeed(['replace', 'node4']);
+  expect((await lab.run(['get', key])).stdout).toBe('acknowledged');
+});
+
+it('replace reports that the new node was removed before it had joined, and can be repeated', async () => {
+  const key = await loseNode4('kill');
+  await lab.succeed(['isolate', 'node4']);
+  await setDeadNodeTimeout('1s');
+  const { json } = await lab.json(['replace', 'node4']);
+  expect(json.at('error', 'code')).toBe('member-removed');
+  expect(json.at('error', 'hint')).toContain('--dead-node-timeout');
+  await setDeadNodeTimeout('10m');
+  await lab.succeed(['kill', 'node4']);
+  await lab.succeed(['heal']);
+  await lab.succeed(['replace', 'node4']);
   expect((await lab.run(['get', key])).stdout).toBe('acknowledged');
 });
 

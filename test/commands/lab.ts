@@ -65,6 +65,13 @@ export class Lab {
     return { code: run.exitCode ?? -1, stdout: run.stdout, stderr: run.stderr, ms };
   }
 
+  /** Runs a command that must succeed. Otherwise the test fails with its output. */
+  async succeed(args: readonly string[]): Promise<Ran> {
+    const run = await this.run(args);
+    if (run.code === 0) return run;
+    throw new Error(`dsys ${args.join(' ')} exited with ${run.code}:\n${run.stdout}${run.stderr}`);
+  }
+
   /** Runs a line of bash in which `dsys` is the tested build. */
   async shell(line: string): Promise<{ code: number; stdout: string; stderr: string }> {
     const script = `dsys() { "${process.execPath}" "${this.#entry}" "$@"; }\n${line}`;

@@ -10,7 +10,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Member } from '../../../core/model/control-row.ts';
+import type { ControlRow, Member } from '../../../core/model/control-row.ts';
 import { type ClusterId, incarnation, nodeId, storageId } from '../../../core/model/ids.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
@@ -173,6 +173,7 @@ async function waitInPlace(
   let moves: NodeMoves = { node: name, moved: 0, total: 0 };
   let reported = -1;
   const state = await waitForPlacement(db, limit, ({ row, views }) => {
+    if (isGivenUp(row, draft.member)) throw removedWhileJoining(cluster, name, row);
     moves = nodeMoves(row, views, name);
     const { moved, total } = moves;
     progress.count(`replicas moved to ${name}`, moved, total);
@@ -187,6 +188,29 @@ async function waitInPlace(
   throw waitFailed(limit, {
     message: `${name} has ${moved} of its ${total} replicas, and the move continues`,
     hint: advice`keep waiting: ${dsys`join ${name} --timeout 5m`}, or ${dsys`wait --for converged`}`,
+  });
+}
+
+function isGivenUp({ removed }: ControlRow, { storageId }: Member): boolean {
+  return removed.some((member) => member.storageId === storageId);
+}
+
+/** The join cannot be continued with this storage, so its mark is deleted. */
+function removedWhileJoining(
+  { paths }: Cluster,
+  node: string,
+  { settings }: ControlRow,
+): DsysError {
+  markJoined(paths, node);
+  const timeout = `${settings.deadNodeTimeoutMs / 1000} s`;
+  return new DsysError({
+    code: 'member-removed',
+    message: `${node} was removed while it was joining; a node is removed after ${timeout} without a response`,
+    hint: [
+      advice`allow more time: ${dsys`configure --dead-node-timeout 10m`}; `,
+      advice`then add it again: ${dsys`replace ${node}`}`,
+    ],
+    details: { node },
   });
 }
 
