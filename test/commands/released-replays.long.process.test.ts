@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, expect, test } from 'vitest';
+import { formatCheckedFile } from '../../src/foundation/wire/json-file.ts';
 import { decodePlan, encodePlan } from '../../src/simulation/search/stored-plan.ts';
 import { Lab } from './lab.ts';
 
@@ -23,19 +24,34 @@ writeFileSync(
 
 const files = readdirSync(lab.home).filter((name) => /^\w{7}-.*\.json$/.test(name));
 
+/** `name` is the release, a hyphen, and the sample's bug. */
+async function replay(path: string, name: string) {
+  const { caller } = JSON.parse(readFileSync(path, 'utf8'));
+  const program = caller ? usersTest : inProject('templates/samples/textbook-raft.cjs');
+  const bug = name.slice(8, -5);
+  const { code, stdout } = await lab.run(['replay', path, '--json', '--', 'node', program, bug]);
+  expect(code).toBe(1);
+  return JSON.parse(stdout);
+}
+
 test('all files were unpacked', () => expect(files).toHaveLength(8));
 
 test.each(files)('%s', async (name) => {
   const path = join(lab.home, name);
   const stored = JSON.parse(readFileSync(path, 'utf8'));
   expect(encodePlan(decodePlan(stored.plan))).toEqual(stored.plan);
-  const program = stored.caller ? usersTest : inProject('templates/samples/textbook-raft.cjs');
-  const bug = name.slice(8, -5);
-  const { code, stdout } = await lab.run(['replay', path, '--json', '--', 'node', program, bug]);
-  expect(code).toBe(1);
-  const { failure, traceHash } = JSON.parse(stdout);
-  const kindOf = (why: string) => why.split('\n')[0]?.replaceAll(/\d+/g, '#');
-  expect(kindOf(failure.message)).toBe(kindOf(stored.why));
+  const { verdict, traceHash } = await replay(path, name);
+  expect(verdict).toBe('fails-as-before');
   // The client and the workloads have changed since the oldest release, and with them the traces.
   if (!name.startsWith('d06040a')) expect(traceHash).toBe(stored.traceHash);
 });
+
+test.each(['35a7222-payment.json', 'd06040a-forget-vote.json'])(
+  '%s fails differently if it records another failure',
+  async (name) => {
+    const { checksum: _, ...stored } = JSON.parse(readFileSync(join(lab.home, name), 'utf8'));
+    const path = join(lab.home, `other-${name}`);
+    writeFileSync(path, formatCheckedFile({ ...stored, why: 'an acknowledged write was lost' }));
+    expect((await replay(path, name)).verdict).toBe('fails-otherwise');
+  },
+);

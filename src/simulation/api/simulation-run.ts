@@ -21,7 +21,7 @@ import { globalTimeMs } from '../cluster/machines/machine.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
 import { locationIn } from '../runtime/source-locations.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
-import { baselineSeed, type RunResult } from '../search/search.ts';
+import { baselineSeed, type RunResult, withoutNumbers } from '../search/search.ts';
 import type { FaultPlan } from '../search/stored-plan.ts';
 import { counterexampleOf, passagesOf, traceOf } from '../trace/counterexample.ts';
 import { roleOf, type Step } from '../trace/steps.ts';
@@ -273,9 +273,4 @@ function comesFromFaults(error: unknown, seen = new Set<unknown>()): boolean {
   const { cause, errors } = error as Partial<AggregateError>;
   const inner = Array.isArray(errors) && errors.length > 0 ? errors : [cause];
   return inner.every((each) => comesFromFaults(each, path));
-}
-
-/** For an error without a location. With fewer faults, the same violation has other counts and times. */
-function withoutNumbers(message: string): string {
-  return message.split('\n')[0]?.replaceAll(/\d+/g, '#') ?? '';
 }

@@ -209,3 +209,8 @@ async function shrinkFailure<Plan extends SearchPlan, Run extends RunResult>(
   await shrink(failure.plan, [simpler, fewerFaults], { fails, runsMax: shrinkRunsMax });
   return best;
 }
+
+/** The first line of a message without its numbers, which differ between runs with the same violation. */
+export function withoutNumbers(message: string): string {
+  return message.split('\n')[0]?.replaceAll(/\d+/g, '#') ?? '';
+}

@@ -20,7 +20,7 @@ import {
   type RecordedResult,
   saveProgramReplay,
 } from '../../../simulation/search/replay-file.ts';
-import { hashOf } from '../../../simulation/search/search.ts';
+import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
@@ -129,12 +129,10 @@ export function presentProgramReplay(
   before: ProgramReplay,
   run: RecordedResult,
 ): CommandResult {
-  const { why, story, symptom, evidence } = run;
+  const { why, story, evidence } = run;
   const { seed } = before.plan;
   const traceHash = hashOf(run);
-  // Older files may have one of these two symptoms, which stand for many violations.
-  const isAlike = [symptom, 'invalid', 'error'].includes(before.symptom);
-  const failing = isAlike ? 'fails-as-before' : 'fails-otherwise';
+  const failing = failsAsBefore(before, run) ? 'fails-as-before' : 'fails-otherwise';
   const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[
     run.verdict
   ];
@@ -158,6 +156,16 @@ export function presentProgramReplay(
     names: [verdict],
     exitCode: verdictCodes[run.verdict],
   };
+}
+
+/**
+ * The symptom of a failed assertion is its location, which changes when the program is edited or moved; its
+ * message does not. Older files may have the symptom `invalid` or `error`, so only their message can tell.
+ */
+function failsAsBefore(before: ProgramReplay, run: RecordedResult): boolean {
+  if (run.symptom === before.symptom || run.why === before.why) return true;
+  const isGeneric = before.symptom === 'invalid' || before.symptom === 'error';
+  return isGeneric && withoutNumbers(run.why) === withoutNumbers(before.why);
 }
 
 function eventsOf(run: Run): RecordedResult['events'] {
