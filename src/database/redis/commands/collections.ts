@@ -7,7 +7,7 @@ import { compare, type Indexed } from '../collections/collection.ts';
 import type { Hash, MemberSet } from '../collections/dictionary.ts';
 import { type Command, countedKeys, Options, oneOf, reads, writes } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
-import { atLeast, doubleOf, integerOf, longMax, signedCountOf } from '../numbers.ts';
+import { atLeast, doubleOf, integerOf, longMax, parseLong, signedCountOf } from '../numbers.ts';
 import {
   nullArray,
   type Pair,
@@ -34,8 +34,13 @@ export function scanOptionsOf(cursor: string, words: Words, hasTypes = false) {
   return { count, pattern: patternOf(pattern), type };
 }
 
-/** As in Redis, a small collection is one page, in its usual order. */
+/** As in Redis, a small collection of compact elements is one page, in its usual order. */
 const onePageMax = 128;
+
+/** Redis stores only integers compactly in a set, and only short strings in the other types. */
+function isCompact(type: Type, word: string): boolean {
+  return type === 'set' ? parseLong(word) !== null : word.length <= 64;
+}
 
 /** `rowOf`: a member and what belongs to it. `namesOf`: all members in their usual order. */
 export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
@@ -48,7 +53,10 @@ export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
     const content = space.read(key, type);
     const rowsOf = (names: Words) =>
       names.filter(pattern.matches).flatMap((name) => rowOf(content, name));
-    if (content.size <= onePageMax) return ['0', rowsOf(namesOf(content))];
+    const hasCompactRow = (name: string) =>
+      rowOf(content, name).every((word) => isCompact(type, word));
+    if (content.size <= onePageMax && [...content.keys()].every(hasCompactRow))
+      return ['0', rowsOf(namesOf(content))];
     // A forgotten scan begins again: as in Redis, members may come twice, but none is missing.
     const [after, { sortedNames }] = [cursors.keyOf(cursor), content];
     const start = after === undefined ? 0 : sortedNames.bisectRight(after);

@@ -241,6 +241,27 @@ describe.each([
   });
 });
 
+it.each([
+  ['hset', 'hscan', (n: string) => [n, 'x'.repeat(64)], ['x'.repeat(65), '1']],
+  ['hset', 'hscan', (n: string) => [n.padEnd(64, 'x'), '1'], ['field', 'x'.repeat(65)]],
+  ['zadd', 'zscan', (n: string) => ['1', n.padEnd(64, 'x')], ['1', 'x'.repeat(65)]],
+  ['sadd', 'sscan', (n: string) => [n], ['text']],
+])(
+  'after %s, %s pages a small collection that is not compact',
+  async (add, scan, wordsOf, last) => {
+    const { send } = open(new MemoryStore(), storageLimits);
+    const page = async (cursor: string) => {
+      const [next, rows] = (await send([scan, 'k', cursor, 'count', '50'])) as [string, string[]];
+      return { next, count: rows.length / last.length };
+    };
+    await send([add, 'k', ...numbers(71).flatMap(wordsOf)]);
+    expect(await page('0')).toEqual({ next: '0', count: 71 });
+    await send([add, 'k', ...last]);
+    const first = await page('0');
+    expect([first.count, await page(first.next)]).toEqual([50, { next: '0', count: 22 }]);
+  },
+);
+
 it('the store stays small while elements pass through a queue', async () => {
   const { store, send } = open(new MemoryStore(), storageLimits);
   const elements = numbers(500).map((n) => n.padEnd(100, '.'));
