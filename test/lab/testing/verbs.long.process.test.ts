@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { parseEvents } from '../../../src/database/timeline/event.ts';
+import { groupOfKey } from '../../../src/foundation/wire/key-hash.ts';
 import { startCluster } from '../../../src/lab/testing/testing.ts';
 
 const cluster = await startCluster({ redis: true });
@@ -26,6 +28,30 @@ const stateOf = (pid: number | null) =>
 const writeVia = (via: string) => vi.waitFor(() => db.put('k', via, { via }), patiently);
 const expectCutOff = (via: string) =>
   expect(db.put('k', 'lost', { via, timeoutMs: 500 })).rejects.toThrow();
+
+/**
+ * Writes one key from several clients. Returns how the last index changes from each append that a follower
+ * has received to its next one. On healthy links, these steps are positive.
+ */
+async function stepsOfAppends(): Promise<number[]> {
+  const { version } = await db.put('k', 'first', long);
+  await Promise.all(
+    Array.from({ length: 4 }, async () => {
+      const writer = await cluster.connect();
+      for (let write = 0; write < 5; write++) await writer.put('k', 'next', long);
+      await writer.close();
+    }),
+  );
+  return (await db.records(0, long)).flatMap((records) => {
+    const indexes = parseEvents(records.ok ? records.answer.text : '').flatMap((event) =>
+      event.kind === 'message' && event.what === 'append' && event.group === groupOfKey('k', 64)
+        ? [event.index ?? 0]
+        : [],
+    );
+    const recent = indexes.filter((index) => index > version.index);
+    return recent.slice(1).map((index, at) => index - (recent[at] ?? 0));
+  });
+}
 
 afterEach(async () => {
   await cluster.cleanup(long);
@@ -77,7 +103,23 @@ describe('faults of the network', () => {
     );
   });
 
-  test('dup and reorder reach the nodes, and do no harm', async () => {
+  test('dup makes followers receive the same entries twice', async () => {
+    await cluster.dup('all', 1);
+    await vi.waitFor(async () => {
+      const steps = await stepsOfAppends();
+      expect(steps.filter((step) => step === 0).length).toBeGreaterThan(steps.length / 3);
+    }, patiently);
+  });
+
+  test('reorder makes followers receive entries after later ones', async () => {
+    await cluster.reorder('all', '50%');
+    await vi.waitFor(
+      async () => expect(Math.min(...(await stepsOfAppends()))).toBeLessThan(0),
+      patiently,
+    );
+  });
+
+  test('dup and reorder take links and shares, and do no harm', async () => {
     await cluster.dup(['node1', 'node2'], 1);
     await cluster.reorder('node3', '50%');
     expect((await shownStatus()).faults).toMatchObject([
