@@ -47,6 +47,11 @@ it('commands to try begin with npx where dsys is not on the PATH', async () => {
   expect(stdout).toContain('  write     npx dsys put');
 });
 
+it('the hint of a usage error begins with npx too', async () => {
+  const { stderr } = await lab.shell(`PATH="\${PATH#*:}" dsys stats`);
+  expect(stderr).toContain('did you mean npx dsys status?');
+});
+
 it('commands to try fit 80 columns, also with --name', async () => {
   for (const flags of [[], ['--name', 'lab']]) {
     await lab.run(['down']);

@@ -65,6 +65,13 @@ describe('the suggestion for invalid input', () => {
     expect(await hint('wait', ['--for', 'elephant'])).toBe('see dsys wait --help');
   });
 
+  it('names only the missing arguments, even if their description has several lines', async () => {
+    const message = async (command: string): Promise<string> =>
+      JSON.parse((await runCommand(command, ['--json'])).stdout).error.message;
+    expect(await message('workload')).toBe('missing argument: WORKLOAD');
+    expect(await message('copy')).toBe('missing arguments: FROM, TO');
+  });
+
   it('contains the possible values of a flag', async () => {
     const run = await runCommand('put', ['k', 'v', '--consistency', 'most']);
     expect(run.exitCode).toBe(64);

@@ -63,7 +63,7 @@ function expectedError(cause: unknown, command: CommandFacts): DsysError {
 
 /** oclif adds text to errors thrown by flag parsers. */
 function withPlainMessage(error: DsysError): DsysError {
-  const { code, hint, details } = error;
+  const { code, advice: hint, details } = error;
   return new DsysError({ code, message: rephrased(error.message), hint, details });
 }
 
@@ -126,9 +126,9 @@ function rephrased(message: string): string {
     .trim();
 }
 
-/** oclif lists each missing argument on a line with its description. */
+/** oclif begins a line with each missing argument, and indents the further lines of its description. */
 function missing(list: string): string {
-  const names = list.split('\n').flatMap((line) => line.trim().split(/\s/)[0] || []);
+  const names = list.match(/^\S+/gm) ?? [];
   return `missing argument${names.length === 1 ? '' : 's'}: ${names.join(', ').toUpperCase()}`;
 }
 
