@@ -1,6 +1,6 @@
 // Tests that a failed `dsys up` gives a clear reason and leaves nothing behind.
 
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -52,6 +52,20 @@ describe('a failed `up`', () => {
     );
     expect((await lab.run(['start', 'node1,node3'])).code).toBe(0);
     expect((await lab.run(['replace', 'node2'])).code).toBe(0);
+  });
+
+  it('says in a sentence that the directory of a node was deleted, as do start and status', async () => {
+    expect((await lab.up()).code).toBe(0);
+    await lab.run(['down']);
+    rmSync(join(lab.home, 'lab', 'node3'), { recursive: true });
+    const up = await lab.run(['up']);
+    expect((await lab.run(['start', 'node1,node2'])).code).toBe(0);
+    const start = await lab.run(['start', 'node3']);
+    expect([up.code, start.code]).toEqual([1, 1]);
+    for (const text of [up.stderr, start.stderr, (await lab.run(['status'])).stdout]) {
+      expect(text).toMatch(/deleted or emptied\n {2}→ .*dsys replace node3/);
+      expect(text).not.toContain('{"');
+    }
   });
 
   it('cleans up and exits with 130 when it is interrupted', async () => {

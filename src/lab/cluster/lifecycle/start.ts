@@ -39,7 +39,7 @@ import {
   startProxy,
   stopIdleProxy,
 } from '../processes/proxy-process.ts';
-import { exitReason, reasonLines } from '../status/failed-operations.ts';
+import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import { notReady, type WaitLimit, waitUntil } from '../wait-until.ts';
@@ -195,14 +195,14 @@ function startFailed(
   const { name } = node;
   const paths = nodePaths(cluster.paths, name);
   const ending = lastLines(paths.log, reasonLines);
-  const lines = ending.slice(-shownLines);
+  const lines = readableLines(ending, shownLines);
   const exit = exitOf(cluster, node);
   const known = exit ?? exitReason(ending, paths.root);
   const reason = known?.message ?? 'its process exited without a message';
-  const shown = lines.map((line) => `\n    ${line}`).join('');
+  const shown = lines.length === 0 ? [] : [`\n  last lines of ${paths.log}:`, ...lines];
   return new DsysError({
     code: 'start-failed',
-    message: `${name} did not start: ${reason}\n  last lines of ${paths.log}:${shown}`,
+    message: `${name} did not start: ${reason}${shown.join('\n    ')}`,
     hint: hintAfter(known, others),
     details: { node: name, exit, log: paths.log, lastLines: lines },
   });

@@ -100,6 +100,11 @@ export function exitReason(lines: readonly string[], directory: string): ExitRea
   return fatalLine(lines.at(-1) ?? '') ?? outOfMemory(lines) ?? fullDisk(directory);
 }
 
+/** The last `count` lines for people. An error that a node has printed as JSON is shown as its reason. */
+export function readableLines(lines: readonly string[], count: number): readonly string[] {
+  return lines.filter((line) => fatalLine(line) === null).slice(-count);
+}
+
 const memoryError = /^FATAL ERROR: .*out of memory|std::bad_alloc/;
 const ownLine = /^\d{4}-\d\d-\d\dT/;
 
@@ -134,7 +139,7 @@ function fullDisk(directory: string): ExitReason | null {
     exitCode: errorCodes['disk-full'].exit,
     code: 'disk-full',
     message: `it exited without a message; the disk with ${directory} is full`,
-    hint: advice`free some space, then start the node again: ${dsys`start`}`,
+    hint: advice`free some space, then start the node again: ${dsys`start all`}`,
   };
 }
 

@@ -32,7 +32,7 @@ import {
 import { hasLostProxy } from '../processes/proxy-process.ts';
 import { gatewayReport } from '../processes/redis-gateway.ts';
 import { waitUntil } from '../wait-until.ts';
-import { exitReason, reasonLines } from './failed-operations.ts';
+import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
 import {
   type ClusterReport,
   type CrashReport,
@@ -288,7 +288,7 @@ function crashOf(
     message: reason?.message ?? `process ${record?.pid} exited without a message; possibly killed`,
     hint: adviceText(reason?.hint || advice`restart it: ${dsys`start ${node.name}`}`),
     log,
-    lastLines: ending.slice(-crashLines),
+    lastLines: readableLines(ending, crashLines),
   };
 }
 

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, it } from 'vitest';
+import { adviceText } from '../../../../src/foundation/errors.ts';
 import { exitReason } from '../../../../src/lab/cluster/status/failed-operations.ts';
 
 it('uses the last line of the log', () => {
@@ -22,7 +23,9 @@ it('finds no reason if the directory is missing', () => {
 });
 
 it.runIf(existsSync('/proc/self'))('reports a full disk if there is no space', () => {
-  expect(exitReason([], '/proc/self')).toMatchObject({ code: 'disk-full', exitCode: 1 });
+  const reason = exitReason([], '/proc/self');
+  expect(reason).toMatchObject({ code: 'disk-full', exitCode: 1 });
+  expect(adviceText(reason?.hint ?? '')).toMatch(/dsys start all$/);
 });
 
 const memory = [
