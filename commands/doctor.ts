@@ -31,6 +31,6 @@ export default class Doctor extends DsysCommand<typeof Doctor> {
 
 function checkLine(check: CheckResult, { green, yellow, red }: Palette): string[] {
   const mark = { ok: green('✔'), warn: yellow('!'), fail: red('✖') }[check.verdict];
-  const line = `${mark} ${check.name.padEnd(21)} ${check.found}`;
+  const line = `${mark} ${check.name.padEnd(22)} ${check.found}`;
   return check.fix === '' ? [line] : [line, `  → ${formatAdvice(check.fix)}`];
 }

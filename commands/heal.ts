@@ -6,7 +6,7 @@ import { countedFaultReport, endFaults, unmatchedRules } from '../src/lab/cluste
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { faultLine } from '../src/ui/terminal/status-view.ts';
+import { endedFaultLine } from '../src/ui/terminal/status-view.ts';
 
 export default class Heal extends DsysCommand<typeof Heal> {
   static override summary = 'end all faults, or one; does not start or resume nodes';
@@ -26,8 +26,7 @@ export default class Heal extends DsysCommand<typeof Heal> {
     const ended = faults.map((fault) => countedFaultReport(cluster, fault));
     return {
       json: { ended },
-      text: () =>
-        ended.length === 0 ? ['no faults'] : ended.map((fault) => `ended ${faultLine(fault)}`),
+      text: () => (ended.length === 0 ? ['no faults'] : ended.map(endedFaultLine)),
       names: ended.map(({ id }) => id),
       warnings: [
         ...warnings.filter((warning) => ended.some(({ id }) => warning.faults.includes(id))),

@@ -1,4 +1,4 @@
-name: An answer gets lost
+name: A response gets lost
 about: >-
   A customer presses "Pay 30 euros" on a train, which enters a tunnel. The app waits, gives up, and
   shows a button that says "Try again". You have probably pressed such a button yourself.

@@ -78,7 +78,7 @@ export async function runFault({
   const wanted = effects(drawn, cluster);
   const result = await startFaults(cluster, wanted, flags.duration ?? null);
   const { faultReport } = await import('../../lab/cluster/faults/faults.ts');
-  const { faultLine } = await import('../terminal/status-view.ts');
+  const { endedFaultLine, faultLine } = await import('../terminal/status-view.ts');
   const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
   const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
   return {
@@ -91,7 +91,7 @@ export async function runFault({
     text: () => [
       ...(drawn.seed === null ? [] : [`selected at random (seed ${drawn.seed})`]),
       ...started.map(faultLine),
-      ...replaced.map((fault) => `ended ${faultLine(fault)}`),
+      ...replaced.map(endedFaultLine),
       ...(notes?.(wanted, cluster) ?? []),
     ],
     names: started.map(({ id }) => id),

@@ -231,8 +231,9 @@ export function crashLines(
   { red, dim }: Palette,
 ): string[] {
   if (crash === null) return [];
+  const words = `${name} crashed: ${crash.message}`.split(' ');
   return [
-    red(`${name} crashed: ${crash.message}`),
+    red(wrapWords(words, { width: terminalWidth(), indent: '  ' })),
     ...(crash.hint === '' ? [] : [`  ${dim('→')} ${crash.hint}`]),
     ...crash.lastLines.map((line) => `  ${dim('│')} ${line}`),
     `  log: ${crash.log}`,
@@ -433,6 +434,10 @@ export function faultLine({ id, summary, expires, lost }: FaultReport): string {
       ? ''
       : `  ends in ${uptimeText(Math.max(0, Date.parse(expires) - Date.now()))}`;
   return `${id} ${summary}${lost === undefined ? '' : `  lost ${lost}`}${end}`;
+}
+
+export function endedFaultLine(fault: FaultReport): string {
+  return `ended ${faultLine({ ...fault, expires: null })}`;
 }
 
 /** Text output of `dsys locks`. */

@@ -4,12 +4,14 @@ import { describe, expect, it } from 'vitest';
 import { conflictLines } from '../../../commands/conflicts.ts';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
+import type { FaultReport } from '../../../src/lab/cluster/faults/faults.ts';
 import { clusterReport } from '../../../src/lab/cluster/status/report.ts';
 import { benchLines, levelsChart, levelsLines } from '../../../src/ui/terminal/bench-view.ts';
 import { type Column, columns } from '../../../src/ui/terminal/columns.ts';
 import { failureJson, failureText } from '../../../src/ui/terminal/error-text.ts';
 import {
   beliefsLines,
+  endedFaultLine,
   linksLines,
   raftLines,
   ringLines,
@@ -123,6 +125,11 @@ describe('the status', () => {
       '  log: /x/node.log',
     ]);
     expect(lines[0]).toBe('CLUSTER lab  3 nodes  no leader  quorum LOST 0/1');
+  });
+
+  it('does not say of an ended fault when it will end', () => {
+    const fault = { id: 'f1', summary: 'split node1', expires: '2999-01-01T00:00:00.000Z' };
+    expect(endedFaultLine(fault as FaultReport)).toBe('ended f1 split node1');
   });
 
   it('shows an unknown quorum, not a lost one, if running nodes do not answer', async () => {

@@ -17,7 +17,7 @@ import { hasProxy } from '../processes/proxy-process.ts';
 import { gatewayOf } from '../processes/redis-gateway.ts';
 import { gatewayName } from '../processes/sidecar.ts';
 
-interface RandomFaultKind {
+interface WantedClientFault {
   readonly how: ClientFault['how'];
   readonly delayMs: number;
   readonly times?: number | undefined;
@@ -25,12 +25,12 @@ interface RandomFaultKind {
 }
 
 /** Why `times` does not work with these. */
-const uncounted: Partial<Record<RandomFaultKind['how'], string>> = {
+const uncounted: Partial<Record<WantedClientFault['how'], string>> = {
   refuse: 'no request arrives that could be counted',
   readonly: 'it lasts until a client connects again',
 };
 
-export function checkClientFault({ how, times, after }: RandomFaultKind): void {
+export function checkClientFault({ how, times, after }: WantedClientFault): void {
   if (!clientWays.includes(how))
     throw usage(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
   if (times !== undefined && uncounted[how])
@@ -42,7 +42,7 @@ export function checkClientFault({ how, times, after }: RandomFaultKind): void {
     throw usage(`--after cannot be used with ${how}`, 'use it with reset');
 }
 
-export function clientFaults(nodes: readonly NodeId[], wanted: RandomFaultKind): LiveEffect[] {
+export function clientFaults(nodes: readonly NodeId[], wanted: WantedClientFault): LiveEffect[] {
   checkClientFault(wanted);
   const { how, times: first = null, after } = wanted;
   if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
