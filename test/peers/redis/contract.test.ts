@@ -132,6 +132,21 @@ describe.each([2, 3])('RESP%i', (protocol) => {
   test('Lua', () =>
     compare(oneByOne(luaExamples.map((source) => ['eval', source, '1', 'k', '5', '\xff\x00']))));
 
+  test.each([1, 40, 300, 5000])(
+    'streams with values of up to %i bytes are trimmed with ~',
+    (bytes) => {
+      const entries = Array.from({ length: 600 }, (_, at) => [
+        `${1 + (at >> 2) * 50}-${at % 4}`,
+        ...[at % 7 === 0 ? 'other' : 'name', 'x'.repeat((at * 7919) % bytes)],
+        ...['number', String((at - 100) ** 3)],
+      ]);
+      const trims = entries.map((_, at) =>
+        `xtrim s maxlen ~ ${entries.length - 1 - at}`.split(' '),
+      );
+      return compare(pipelined([...entries.map((words) => ['xadd', 's', ...words]), ...trims]));
+    },
+  );
+
   test('scripts and functions are loaded', () => compare(pipelined(loading)));
 
   describe.each(Object.entries({ ...grammars, 'all types': Object.values(grammars).join('') }))(

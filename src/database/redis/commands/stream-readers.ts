@@ -24,16 +24,8 @@ import {
   syntaxError,
   type Words,
 } from '../resp.ts';
-import {
-  blockEntries,
-  boundOf,
-  entriesIn,
-  entryReply,
-  idMax,
-  idOf,
-  idText,
-  parseId,
-} from './streams.ts';
+import { blockEntries } from './stream-blocks.ts';
+import { boundOf, entriesIn, entryReply, idMax, idOf, idText, parseId } from './streams.ts';
 
 const unknown = -1;
 

@@ -14,6 +14,7 @@ import {
   wrongArity,
 } from '../resp.ts';
 import { pack, unpack } from '../storage/packing.ts';
+import { blockEntries, inWholeBlocks } from './stream-blocks.ts';
 
 const partMax = 2n ** 64n - 1n;
 export const idMax = 2n ** 128n - 1n;
@@ -102,9 +103,6 @@ function assertLimit({ limit, isRough }: Trimming): void {
   throw new RedisError(`ERR syntax error, LIMIT cannot be used without ${missing}`);
 }
 
-/** With `~`, Redis removes only whole blocks of entries. */
-export const blockEntries = 100;
-
 function trim(stream: Stream, trimming: Trimming): number {
   const { entries } = stream;
   const { lengthMax = Infinity, idMin = 0n, isRough, limit = 100 * blockEntries } = trimming;
@@ -112,8 +110,7 @@ function trim(stream: Stream, trimming: Trimming): number {
     entries.length - lengthMax,
     firstWhere(entries, ({ id }) => id >= idMin),
   );
-  if (isRough) count = Math.min(count, limit || Infinity);
-  if (isRough && count < entries.length) count -= count % blockEntries;
+  if (isRough && count > 0) count = inWholeBlocks(stream, Math.min(count, limit || Infinity));
   return stream.remove(0, count);
 }
 
