@@ -1,11 +1,15 @@
 // `npm run bench:redis`: the Redis gateway at real sizes. Commands on small and large collections in turn,
-// bullmq on dsys and on a Redis that syncs every write, a restart with a million elements, and a queue
-// through which a million elements pass. Needs `redis-server` on the PATH.
+// bullmq on dsys and on a Redis that syncs every write, a restart with a million elements, and the memory
+// and disk that queues use during a million pushes and pops. Needs `redis-server` on the PATH.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { Redis } from 'ioredis';
+import type { Db } from '../src/database/client/api.ts';
 import { randomBlock } from '../src/lab/cluster/ports/port-blocks.ts';
+import { waitUntil } from '../src/lab/cluster/wait-until.ts';
 import { type Bullmq, installBullmq, runQueue, timeOf } from './bullmq.ts';
 import { BenchCluster } from './cluster.ts';
 import { residentMb } from './processes.ts';
@@ -14,8 +18,15 @@ import { type Cleanup, median, runProgram } from './program.ts';
 const sizeRatioMax = 1.5;
 const queueRatioMax = 5;
 const [restartMsMax, gatewayMbMax] = [5000, 500];
-/** A queue of a thousand elements needs far less, also with all its garbage. */
-const queueBytesMax = 4 << 20;
+const [queueLength, elementBytes] = [1000, 200];
+/** For two such queues and their garbage. Keeping a million elements would add 200 MB. */
+const usageMax = {
+  'stored keys': 100,
+  'stored KiB': 4 << 10,
+  'MB in the gateway': 250,
+  'MB in a node': 280,
+  'MB on the disk of a node': 64,
+};
 
 interface Bench {
   readonly cluster: BenchCluster;
@@ -115,24 +126,76 @@ async function restart(
   await client.del('large');
 }
 
-async function passThrough(
-  { cluster, client, report, expect }: Bench,
-  elements: number,
-): Promise<void> {
-  const some = Array.from({ length: 1000 }, (_, at) => `element:${at}`);
-  await client.rpush('queue', ...some);
-  for (let passed = 0; passed < elements; passed += some.length) {
-    await client.rpush('queue', ...some);
-    expect('popped elements', String(await client.lpop('queue', some.length)), String(some));
-  }
-  const db = await cluster.connect();
-  let bytes = 0;
-  for await (const { value } of db.scan()) bytes += value.length;
-  await db.close();
-  report(
-    `after ${elements} elements have passed through a queue, the store holds ${bytes >> 10} KiB`,
+/**
+ * Pushes and pops each element with a command of its own, and returns whether they came back in order.
+ * `backlog`: for how many rounds an element stays in the queue.
+ */
+async function fillAndDrain(client: Redis, key: string, round: number, backlog: number) {
+  const elementsFrom = (first: number) =>
+    Array.from({ length: queueLength }, (_, at) => String(first + at).padEnd(elementBytes, '.'));
+  const pushed = elementsFrom(round * queueLength);
+  await Promise.all(pushed.map((element) => client.rpush(key, element)));
+  if (round < backlog) return true;
+  const popped = await Promise.all(pushed.map(() => client.lpop(key)));
+  return String(popped) === String(elementsFrom((round - backlog) * queueLength));
+}
+
+function diskMb(directory: string): number {
+  const bytes = readdirSync(directory, { recursive: true, encoding: 'utf8' }).map(
+    (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,
   );
-  expect('the store stays small', bytes < queueBytesMax, true);
+  return bytes.reduce((sum, each) => sum + each, 0) / 2 ** 20;
+}
+
+type Usage = Record<keyof typeof usageMax, number>;
+
+async function storedIn(db: Db) {
+  let [keys, bytes] = [0, 0];
+  for await (const { value } of db.scan()) [keys, bytes] = [keys + 1, bytes + value.length];
+  return { keys, bytes };
+}
+
+async function usageOf(cluster: BenchCluster, db: Db, gateway: number): Promise<Usage> {
+  const { keys, bytes } = await storedIn(db);
+  const nodes = [...(await cluster.pids())];
+  return {
+    'stored keys': keys,
+    'stored KiB': bytes >> 10,
+    'MB in the gateway': residentMb(gateway),
+    'MB in a node': Math.max(...nodes.map(([, pid]) => residentMb(pid))),
+    'MB on the disk of a node': Math.max(
+      ...nodes.map(([node]) => diskMb(join(cluster.home, 'lab', node))),
+    ),
+  };
+}
+
+/** One queue becomes empty in each round, which ends its log. The other needs checkpoints. */
+async function cycleQueues({ cluster, client, report, expect }: Bench, cycles: number) {
+  const db = await cluster.connect();
+  const { redis: gateway } = (await cluster.dsys('status')) as { redis: { pid: number } };
+  await fillAndDrain(client, 'busy', 0, 1);
+  const rounds = Math.ceil(cycles / queueLength / 2);
+  for (let round = 1; round <= rounds; round++) {
+    const isInOrder = await Promise.all([
+      fillAndDrain(client, 'drained', round, 0),
+      fillAndDrain(client, 'busy', round, 1),
+    ]);
+    expect(`the elements of round ${round} are in order`, isInOrder.every(Boolean), true);
+    if (round % Math.ceil(rounds / 10) !== 0 && round !== rounds) continue;
+    const usage = Object.entries(await usageOf(cluster, db, gateway.pid)) as [
+      keyof Usage,
+      number,
+    ][];
+    const after = `after ${2 * round * queueLength} pushes and pops`;
+    report(`${after}: ${usage.map(([what, used]) => `${Math.round(used)} ${what}`).join(', ')}`);
+    for (const [what, used] of usage)
+      expect(`at most ${usageMax[what]} ${what} ${after}`, used <= usageMax[what], true);
+  }
+  await client.del('busy');
+  const isEmpty = async () => (await storedIn(db)).keys === 0 || null;
+  const swept = await waitUntil({ ask: isEmpty, everyMs: 200, timeoutMs: 120_000 });
+  expect('the store is empty after the queues', swept, true);
+  await db.close();
 }
 
 async function startRedis(directory: string, cleanup: Cleanup): Promise<number> {
@@ -145,22 +208,28 @@ async function startRedis(directory: string, cleanup: Cleanup): Promise<number> 
   return port;
 }
 
+async function startGateway(nodes: number, cleanup: Cleanup) {
+  const cluster = await BenchCluster.prepare(nodes);
+  cleanup(() => cluster.close());
+  const port = await randomBlock();
+  await cluster.up('--redis', String(port));
+  const client = new Redis(port, '127.0.0.1', {
+    retryStrategy: () => 20,
+    maxRetriesPerRequest: null,
+  });
+  // It reconnects after a restart.
+  client.on('error', () => undefined);
+  cleanup(async () => client.disconnect());
+  return { cluster, client, port };
+}
+
 await runProgram({
   // `rounds`: the number of jobs.
   defaults: { seconds: 1, rounds: 2000, seed: 'redis', nodes: 3 },
   async run({ rounds, nodes }, { cleanup, say }) {
-    const cluster = await BenchCluster.prepare(nodes);
-    cleanup(() => cluster.close());
+    const { cluster, client, port } = await startGateway(nodes, cleanup);
     const bullmq = await installBullmq(cluster.home);
-    const ports = { dsys: await randomBlock(), redis: await startRedis(cluster.home, cleanup) };
-    await cluster.up('--redis', String(ports.dsys));
-    const client = new Redis(ports.dsys, '127.0.0.1', {
-      retryStrategy: () => 20,
-      maxRetriesPerRequest: null,
-    });
-    // It reconnects after the restart.
-    client.on('error', () => undefined);
-    cleanup(async () => client.disconnect());
+    const ports = { dsys: port, redis: await startRedis(cluster.home, cleanup) };
     const [lines, missed, broken]: [string[], string[], string[]] = [[], [], []];
     const bench: Bench = {
       cluster,
@@ -178,7 +247,10 @@ await runProgram({
     await compareSizes(bench);
     await compareQueues(bench, bullmq, ports, rounds);
     await restart(bench, 500 * rounds);
-    await passThrough(bench, 500 * rounds);
+    // New processes, whose memory the large collections have not grown.
+    client.disconnect();
+    await cluster.dsys('down');
+    await cycleQueues({ ...bench, ...(await startGateway(nodes, cleanup)) }, 500 * rounds);
     return { json: { lines }, text: `${lines.length} results`, broken, missed };
   },
 });
