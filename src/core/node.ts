@@ -85,6 +85,8 @@ export class Node {
   readonly #touched = new Set<Replica>();
   /** Replicas whose timers are running. */
   readonly #awake = new Set<Replica>();
+  /** The awake replicas that need a tick before the next heartbeat, because an election is due. */
+  readonly #dueSoon = new Set<Replica>();
   #releasable: ReadonlyMap<GroupId, LogIndex> | null = null;
   #ticksSinceHeartbeat = 0;
   #heartbeats = 0;
@@ -226,10 +228,10 @@ export class Node {
   get restingTicks(): number {
     const { calls, saver, transactions, liveness } = this.#parts;
     if (transactions.isBusy || this.#router.draining) return 1;
-    const isBusy = calls.open > 0 || saver.pending;
+    const isBusy = calls.open > 0 || saver.pending || this.#awake.size > 0;
     const longest = isBusy ? limits.heartbeatTicks : liveness.heartbeats.aliveTicks;
     let ticks = Math.min(longest, this.#detector.restingTicks, calls.restingTicks);
-    for (const { raft } of this.#awake) ticks = Math.min(ticks, raft.restingTicks);
+    for (const { raft } of this.#dueSoon) ticks = Math.min(ticks, raft.restingTicks);
     return ticks;
   }
 
@@ -267,6 +269,7 @@ export class Node {
   #deactivate(replica: Replica): void {
     this.#onFollowing(replica);
     this.#awake.delete(replica);
+    this.#dueSoon.delete(replica);
     this.#touched.delete(replica);
   }
 
@@ -279,8 +282,11 @@ export class Node {
     }
     if (replica.hasLeftGroup || !replica.raft.isLeader) this.#onFollowing(replica);
     this.#leadership.observe(replica);
-    if (replica.raft.isQuiet) this.#awake.delete(replica);
+    const { isQuiet, restingTicks } = replica.raft;
+    if (isQuiet) this.#awake.delete(replica);
     else this.#awake.add(replica);
+    if (!isQuiet && restingTicks < limits.heartbeatTicks) this.#dueSoon.add(replica);
+    else this.#dueSoon.delete(replica);
   }
 
   /** What this node does as the leader of the group is over. */

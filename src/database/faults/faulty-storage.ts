@@ -76,7 +76,7 @@ function full(): Promise<never> {
     new DsysError({
       code: 'disk-full',
       message: 'the disk is full (a fault that you have started); acknowledged writes are safe',
-      hint: advice`end the fault: ${dsys`heal`}; then start the node again: ${dsys`start`}`,
+      hint: advice`end the fault: ${dsys`heal`}; then start the node again: ${dsys`start all`}`,
     }),
   );
 }

@@ -63,8 +63,8 @@ export interface HostOptions {
     readonly storageId: StorageId;
     readonly incarnation: Incarnation;
   };
-  /** Called when a flush may be necessary. */
-  readonly onWork: () => void;
+  /** Called when a flush may be necessary. `step`: after a tick or a completed write, for example. */
+  readonly onWork: (cause: 'frame' | 'step') => void;
   /**
    * Called once, when the node cannot continue: the disk failed, an invariant was violated, or the
    * node was removed from the cluster (`member-removed`).
@@ -107,7 +107,7 @@ export class Host implements TransportEvents {
       this.#options.node.step(input);
       if (input.kind === 'tick') this.#followJumps();
     });
-    this.#options.onWork();
+    this.#options.onWork('step');
   }
 
   /** Performs the writes, messages and replies that the machine has requested. */
@@ -116,8 +116,9 @@ export class Host implements TransportEvents {
     const { node, trace } = this.#options;
     this.#guard(() => {
       const ready = node.takeReady();
-      this.#persist(ready);
+      // Messages come first: a commit waits longer for the write of a follower than for this one.
       this.#send(ready);
+      this.#persist(ready);
       for (const { connection, replies } of packReplies(ready.replies)) {
         this.#reply(connection, replies);
       }
@@ -153,7 +154,7 @@ export class Host implements TransportEvents {
       else this.#followJumps();
       for (const message of messages) node.step({ kind: 'message', from: sender, message });
     });
-    if (!this.#stopped && node.hasOutput) this.#options.onWork();
+    if (!this.#stopped && node.hasOutput) this.#options.onWork('frame');
   }
 
   onClientFrame(frame: Uint8Array, connection: ConnectionId): void {
@@ -171,7 +172,7 @@ export class Host implements TransportEvents {
       this.#readClock();
       for (const request of decoded.requests) node.step({ kind: 'request', connection, request });
     });
-    this.#options.onWork();
+    this.#options.onWork('frame');
   }
 
   #readClock(): void {

@@ -36,7 +36,7 @@ export class Loop {
       node,
       onFatal,
       wallMs: () => options.clock.wallMs(),
-      onWork: () => this.#scheduleFlush(),
+      onWork: (cause) => this.#scheduleFlush(cause),
     });
     const onTicks = (ticks: number) => this.#onTicks(ticks);
     this.#ticker = new Ticker({ clock: options.clock, onTicks });
@@ -46,7 +46,7 @@ export class Loop {
     this.#options.faults.read();
     await this.#options.transport.start(this.#host);
     this.#ticker.arm(1);
-    this.#scheduleFlush();
+    this.#scheduleFlush('step');
   }
 
   get sent(): Sent {
@@ -97,15 +97,20 @@ export class Loop {
   }
 
   /**
-   * A busy node flushes after two more turns of the event loop, so that frames which have already arrived
-   * are included. Every flush costs a disk write and a frame for each peer, however little it contains.
+   * After a frame, a busy node flushes two turns of the event loop later, so that frames which have already
+   * arrived are included. Every flush costs a disk write and a frame for each peer, however little it
+   * contains. A node that serves a single request is not busy.
    */
-  #scheduleFlush(): void {
+  #scheduleFlush(cause: 'frame' | 'step'): void {
     if (this.#flushScheduled || this.#host.stopped) return;
     this.#flushScheduled = true;
-    const isIdle = this.#options.clock.monotonicMs() - this.#flushedAt > idleMs;
-    if (isIdle) queueMicrotask(() => this.#flush());
-    else setImmediate(() => setImmediate(() => this.#flush()));
+    if (cause === 'frame' && this.#isBusy) setImmediate(() => setImmediate(() => this.#flush()));
+    else queueMicrotask(() => this.#flush());
+  }
+
+  get #isBusy(): boolean {
+    const { node, clock } = this.#options;
+    return node.openCalls !== 1 && clock.monotonicMs() - this.#flushedAt <= idleMs;
   }
 
   #flush(): void {

@@ -175,7 +175,7 @@ export function diskError(cause: unknown): DsysError {
     code: isFull ? 'disk-full' : 'disk-failed',
     message: `${what}: ${why}; acknowledged writes are safe`,
     hint: isFull
-      ? advice`free some space, then start the node again: ${dsys`start`}`
+      ? advice`free some space, then start the node again: ${dsys`start all`}`
       : 'check the disk (dmesg); then start the node again, or replace it',
     cause,
   });

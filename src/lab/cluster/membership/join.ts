@@ -205,7 +205,7 @@ function removedWhileJoining(
   const timeout = `${settings.deadNodeTimeoutMs / 1000} s`;
   return new DsysError({
     code: 'member-removed',
-    message: `${node} was removed while it was joining; a node is removed after ${timeout} without a response`,
+    message: `${node} was removed while it was joining, after ${timeout} without a response`,
     hint: [
       advice`allow more time: ${dsys`configure --dead-node-timeout 10m`}; `,
       advice`then add it again: ${dsys`replace ${node}`}`,
