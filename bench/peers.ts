@@ -5,6 +5,7 @@ import type { ChannelKind } from './channel.ts';
 import { BenchCluster } from './cluster.ts';
 import { DsysStore } from './dsys-store.ts';
 import { EtcdStore, etcdVersion } from './etcd-store.ts';
+import { startFloor } from './floor.ts';
 import { leanChannel } from './lean-channel.ts';
 import { compareInTurn, type Operation, runFor } from './load.ts';
 import { type Cleanup, type Outcome, runProgram } from './program.ts';
@@ -15,6 +16,7 @@ const keys = 10_000;
 /** Time to warm up each store before the measurement, so that the JavaScript code is compiled. */
 const warmUpSeconds = 10;
 const firstSeconds = 5;
+const floorName = 'floor';
 const keyOf = (number: number): string => `key:${number % keys}`;
 
 /** A single measurement of all stores. */
@@ -35,10 +37,12 @@ interface Row {
   readonly unit: Comparison['unit'];
 }
 
-/** The goals: a minimum for operations/s, a maximum for ms. */
+/** The goals, for both clients of etcd: a minimum for operations/s, a maximum for ms. */
 const goals: Readonly<Record<string, number>> = {
-  'put, 64 in flight': 2,
-  'linearizable get, 64 in flight': 3,
+  'put, 1 in flight': 1.2,
+  'put, 64 in flight': 3,
+  [`put, 64 in flight, first ${firstSeconds} s`]: 2,
+  'linearizable get, 64 in flight': 5,
   'cold start to first committed put': 0.6,
 };
 
@@ -125,15 +129,17 @@ function means(
 /** All stores stay running. An idle one uses about 1 % of a core. */
 async function measureLoads(
   sessions: ReadonlyMap<string, Session>,
-  { seconds, say }: Options,
+  { seconds, say, cleanup }: Options,
 ): Promise<Comparison[]> {
+  const floor = await startFloor(cleanup);
   for (const session of sessions.values())
     await runFor({ inFlight: 64, seconds: warmUpSeconds, operation: putWith(session) });
   const found: Comparison[] = [];
   for (const { what, inFlight, operationOf } of loads) {
-    const operations = Array.from(sessions.values(), operationOf);
-    const speeds = await compareInTurn(operations, { inFlight, seconds });
-    const values = new Map(Array.from(sessions.keys(), (name, i) => [name, speeds[i] ?? 0]));
+    const operations = new Map(Array.from(sessions, ([name, each]) => [name, operationOf(each)]));
+    if (inFlight === 1) operations.set(floorName, floor.put);
+    const speeds = await compareInTurn([...operations.values()], { inFlight, seconds });
+    const values = new Map(Array.from(operations.keys(), (name, i) => [name, speeds[i] ?? 0]));
     found.push({ what, unit: 'operations/s', values });
     for (const [name, value] of values) say(`${name}: ${what}: ${value.toFixed(0)} operations/s`);
   }
@@ -168,12 +174,12 @@ function rowsOf({ what, unit, values }: Comparison): Row[] {
 }
 
 function missedGoals(rows: readonly Row[]): string[] {
-  return rows.flatMap(({ what, ratio, unit }) => {
+  return rows.flatMap(({ what, ratio, unit, peerName }) => {
     const goal = goals[what];
-    if (goal === undefined) return [];
+    if (goal === undefined || peerName === floorName) return [];
     const holds = unit === 'ms' ? ratio <= goal : ratio >= goal;
     const word = unit === 'ms' ? 'at most' : 'at least';
-    return holds ? [] : [`${what}: ratio ${ratio.toFixed(2)}, goal ${word} ${goal}`];
+    return holds ? [] : [`${what}: ${ratio.toFixed(2)} × ${peerName}, goal ${word} ${goal}`];
   });
 }
 
@@ -230,7 +236,6 @@ await runProgram({
     for (const session of sessions.values()) await session.close();
     const failovers = await measureFailovers([etcd, dsys], options);
     const rows = [starts, first, ...running, failovers].flatMap(rowsOf);
-    const promised = rows.filter(({ peerName }) => peerName === etcd.name);
-    return { json: { rows }, text: table(rows), broken: [], missed: missedGoals(promised) };
+    return { json: { rows }, text: table(rows), broken: [], missed: missedGoals(rows) };
   },
 });

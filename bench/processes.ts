@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { readTextIfAny } from '../src/foundation/atomic-files.ts';
 import { packageRoot } from '../src/foundation/package.ts';
 
 export const dsysProgram = join(packageRoot(), 'bin', 'dsys.js');
@@ -48,4 +49,18 @@ function environmentOf(pid: string): string {
   } catch {
     return '';
   }
+}
+
+export type ThreadTimes = Readonly<Record<'main' | 'zeromq' | 'others', number>>;
+
+/** CPU time used by the threads of the process, in microseconds. `others` mostly belong to V8. */
+export function threadTimes(pid: number): ThreadTimes {
+  const times = { main: 0, zeromq: 0, others: 0 };
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    const read = (name: string) => readTextIfAny(`/proc/${pid}/task/${thread}/${name}`) ?? '';
+    const isZeroMq = read('comm').startsWith('ZMQ');
+    const kind = Number(thread) === pid ? 'main' : isZeroMq ? 'zeromq' : 'others';
+    times[kind] += Number(read('schedstat').split(' ')[0]) / 1000;
+  }
+  return times;
 }

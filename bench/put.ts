@@ -11,13 +11,13 @@ import { nodeProgram } from '../src/foundation/package.ts';
 import { monotonicMs } from '../src/lab/cluster/status/timelines.ts';
 import { waitUntil } from '../src/lab/cluster/wait-until.ts';
 import { BenchCluster } from './cluster.ts';
+import { compareWithFloor } from './floor-comparison.ts';
 import { runFor } from './load.ts';
 import { type Cleanup, median, runProgram } from './program.ts';
 import { smallValue } from './store.ts';
 
 /** Each caller waits for its put before it sends the next one. */
 const callersOf = [1, 64, 256] as const;
-const warmUpSeconds = 2;
 
 /** What all nodes together have used since their start. */
 interface Usage {
@@ -43,6 +43,8 @@ const limits: Readonly<Record<number, Pick<Usage, (typeof counted)[number]>>> = 
 const names = ['frames', 'bytes', 'writes', 'cpuMs', 'allocated'] as const;
 
 interface TracedNode {
+  readonly name: string;
+  readonly pid: number;
   readonly metrics: string;
   readonly logPath: string;
 }
@@ -66,7 +68,7 @@ async function startTraced(
       node.kill('SIGKILL');
       await ended;
     });
-    return { metrics, logPath };
+    return { name, pid: node.pid ?? 0, metrics, logPath };
   });
 }
 
@@ -182,8 +184,15 @@ async function costOf(
   return { callers, perSecond: puts / seconds, ...perPut };
 }
 
+function rolesOf(nodes: readonly TracedNode[], leader: string) {
+  return {
+    leader: nodes.find(({ name }) => name === leader)?.pid ?? 0,
+    followers: nodes.filter(({ name }) => name !== leader).map(({ pid }) => pid),
+  };
+}
+
 await runProgram({
-  defaults: { seconds: 5, rounds: 1, seed: '1', nodes: 3 },
+  defaults: { seconds: 10, rounds: 1, seed: '1', nodes: 3 },
   async run({ seconds, nodes }, { cleanup }) {
     const cluster = await BenchCluster.prepare(nodes);
     cleanup(() => cluster.close());
@@ -198,11 +207,15 @@ await runProgram({
     const db = await cluster.connect();
     cleanup(() => db.close());
     const operation = (number: number) => db.put(`key:${number % 10_000}`, smallValue);
-    await runFor({ inFlight: 64, seconds: warmUpSeconds, operation });
+    for (const inFlight of [64, 1]) await runFor({ inFlight, seconds, operation });
+    const roles = rolesOf(traced, (await db.get('key:0')).via);
+    const floor = await compareWithFloor({ put: operation, ...roles }, { seconds, cleanup });
     const steps = await timelineOf(db, seconds);
     const costs = [];
     for (const callers of callersOf) costs.push(await costOf({ traced, db }, callers, seconds));
     const text = [
+      ...floor.lines,
+      '',
       'One caller, median:',
       ...steps.map(([what, ms]) => `${ms.toFixed(2).padStart(6)} ms  ${what}`),
       '',
@@ -230,6 +243,6 @@ await runProgram({
     for (const what of counted)
       if (nodes === 3 && !costs.some((cost) => cost[what] > 0))
         broken.push(`${what}: nothing was counted`);
-    return { json: { steps, costs }, text: text.join('\n'), broken, missed: [] };
+    return { json: { ...floor.accounts, steps, costs }, text: text.join('\n'), broken, missed: [] };
   },
 });
