@@ -41,8 +41,13 @@ it('a collection of long elements is compressed', async () => {
   expect(await send(['lpos', 'long', 'x'.repeat(100_000)])).toBe(0);
 });
 
+it('the head of a log has a type letter that releases without logs do not know', async () => {
+  await send(['rpush', 'large', ...Array.from({ length: 200 }, (_, at) => String(at))]);
+  expect(stored('large').slice(0, mark.length + 2)).toBe(`${mark}Lg`);
+});
+
 it('a log has fixed bytes', async () => {
-  const head = `${mark}lg\x01L\x01S\x017\x07\x06\x01i\x010\x01a`;
+  const head = `${mark}Lg\x01L\x01S\x017\x07\x06\x01i\x010\x01a`;
   store.values.set('queue', Buffer.from(head, 'latin1'));
   store.values.set(
     '~dsys-redis/segments/L/S',

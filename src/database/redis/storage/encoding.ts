@@ -6,6 +6,8 @@
 //                                     | `g`  the head of the log of a large collection (effect-log.ts)
 //
 // A string that begins with the mark is wrapped in the same way, so no string is taken for another type.
+// The letter of a head is a capital. Releases without logs do not know it, so they refuse commands on the
+// collection with WRONGTYPE instead of taking the fields of the head for its elements.
 
 import { deflateSync, inflateSync } from 'node:zlib';
 import type { Item } from '../collections/collection.ts';
@@ -67,7 +69,7 @@ export function encodeValue<Of extends Type>({ type, content }: Value<Of>): Buff
 
 export function encodeHead({ type, log, segment, sealedBytes, tail }: LogHead): Buffer {
   const items = pack([log, segment, sealedBytes, tail]);
-  return Buffer.from(`${mark}${formats[type].letter}g${items}`, 'latin1');
+  return Buffer.from(`${mark}${formats[type].letter.toUpperCase()}g${items}`, 'latin1');
 }
 
 export function typeOf(stored: Uint8Array): Type {
@@ -111,7 +113,7 @@ function formOf(stored: Uint8Array): string {
 function wrappedType(stored: Uint8Array): Type | undefined {
   if (stored[0] !== mark.charCodeAt(0) || stored.length < headerBytes) return undefined;
   const header = latin1(stored.subarray(0, headerBytes));
-  return header.startsWith(mark) ? types.get(header.charAt(mark.length)) : undefined;
+  return header.startsWith(mark) ? types.get(header.charAt(mark.length).toLowerCase()) : undefined;
 }
 
 /** Many times faster than Array.flat. */
