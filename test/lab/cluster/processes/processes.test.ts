@@ -109,8 +109,11 @@ describe('process states', () => {
     expect(recordedProcess(record).condition).toBe('running');
   });
 
-  it('include the command line', () => {
-    expect(processCommand(record.pid)).toContain('setInterval');
+  it('include the command line', async () => {
+    // `spawn` returns during exec, possibly before the kernel has set the command line.
+    await expect
+      .poll(() => processCommand(record.pid), { timeout: 60_000 })
+      .toContain('setInterval');
   });
 });
 
