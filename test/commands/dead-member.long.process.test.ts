@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { connect } from '../../src/database/client/connect.ts';
 import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
 import { type Json, Lab } from './lab.ts';
 
@@ -10,7 +11,7 @@ let lab: Lab;
 
 beforeAll(async () => {
   lab = await Lab.open();
-  const up = await lab.up('--nodes', '4', '--zones', 'a,b');
+  const up = await lab.up('--nodes', '4', '--zones', 'a,b', '--dead-node-timeout', '7m');
   expect(up.code).toBe(0);
   expect((await lab.run(['put', 'k', 'v'])).code).toBe(0);
 });
@@ -47,6 +48,12 @@ describe('zones', () => {
     for (const { replicas } of partitions)
       expect(new Set(replicas.map((node) => zones.get(node))).size).toBe(2);
   });
+});
+
+it('up sets the timeout for dead nodes', async () => {
+  const db = await connect({ cluster: 'lab', home: lab.home });
+  const { row } = await db.control({ timeoutMs: 200_000 }).finally(() => db.close());
+  expect(row.settings.deadNodeTimeoutMs).toBe(7 * 60_000);
 });
 
 describe('a node that is dead for longer than the timeout', () => {
