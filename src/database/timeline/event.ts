@@ -11,7 +11,8 @@ import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { NodeId } from '../../core/model/ids.ts';
 import type { Consistency } from '../../core/model/operation.ts';
 import type { ElectionDecision } from '../../core/raft/contract.ts';
-import { describeEffect, type Effect, isNetworkEffect } from '../faults/fault.ts';
+import { describeEffect } from '../faults/description.ts';
+import { type Effect, isNetworkEffect } from '../faults/fault.ts';
 import { healthyLink, linkState } from '../faults/links.ts';
 import type { Passage } from './passage.ts';
 

@@ -2,7 +2,8 @@
 // killed`. Events that are too frequent or too small to tell have no sentence.
 
 import { byNumber } from '../../core/model/ids.ts';
-import { describeEffect, type Effect, scopeOf } from '../faults/fault.ts';
+import { describeEffect, scopeOf } from '../faults/description.ts';
+import type { Effect } from '../faults/fault.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type {
   ConditionEvent,

@@ -3,7 +3,8 @@
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
-import { describeEffect, type LiveEffect } from '../../database/faults/fault.ts';
+import { describeEffect } from '../../database/faults/description.ts';
+import type { LiveEffect } from '../../database/faults/fault.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 

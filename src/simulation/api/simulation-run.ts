@@ -5,7 +5,7 @@ import { inspect, stripVTControlCharacters } from 'node:util';
 import { nodeId } from '../../core/model/ids.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
-import { timeOf } from '../../database/faults/fault.ts';
+import { timeOf } from '../../database/faults/description.ts';
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import {
   countsOf,

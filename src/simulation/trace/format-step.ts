@@ -4,7 +4,12 @@ import { assertNever } from '../../core/model/assert.ts';
 import type { Operation, Request, Result } from '../../core/model/operation.ts';
 import type { RaftView } from '../../core/raft/contract.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
-import { describeEffect, describeFault, offsetOf, timeOf } from '../../database/faults/fault.ts';
+import {
+  describeEffect,
+  describeFault,
+  offsetOf,
+  timeOf,
+} from '../../database/faults/description.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { showOperation } from '../../verification/checkers/report.ts';
 import type { MessageCause } from '../../verification/faults/nemesis.ts';

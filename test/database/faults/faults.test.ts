@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from 'vitest';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
+import { describeFault } from '../../../src/database/faults/description.ts';
 import {
-  describeFault,
   durationOf,
   type Fault,
   faultKinds,

@@ -3,7 +3,7 @@
 // present state of the key, which the caller asks for.
 
 import { quorumOf } from '../../../core/model/configuration.ts';
-import { scopeOf } from '../../faults/fault.ts';
+import { scopeOf } from '../../faults/description.ts';
 import { type ClusterState, clusterStateAt } from '../cluster-state.ts';
 import type { EntryEvent, OperationEvent, TimelineEvent } from '../event.ts';
 import { listOf } from '../format-event.ts';

@@ -2,7 +2,8 @@
 // from what the proxy has seen. Nothing is cached, and nothing is sent to the nodes.
 
 import { byNumber, type NodeId } from '../../../core/model/ids.ts';
-import { describeEffect, isNetworkEffect } from '../../../database/faults/fault.ts';
+import { describeEffect } from '../../../database/faults/description.ts';
+import { isNetworkEffect } from '../../../database/faults/fault.ts';
 import type { ActiveFault } from '../../../database/faults/file.ts';
 import { healthyLink, linkState } from '../../../database/faults/links.ts';
 import type { FaultWarning } from '../../../database/faults/warning.ts';

@@ -6,7 +6,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodeId } from '../../../core/model/ids.ts';
 import { can, capabilityFor, expectCapability } from '../../../database/client/capabilities.ts';
-import { describeEffect, type LiveEffect, type LossRule } from '../../../database/faults/fault.ts';
+import { describeEffect } from '../../../database/faults/description.ts';
+import type { LiveEffect, LossRule } from '../../../database/faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,

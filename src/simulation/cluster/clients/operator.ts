@@ -14,9 +14,9 @@ import {
 } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
+import { describeFault } from '../../../database/faults/description.ts';
 import {
   type Configure,
-  describeFault,
   isMembershipFault,
   type Join,
   type Leave,
