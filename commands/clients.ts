@@ -1,10 +1,16 @@
-// `dsys clients refuse|reset|ignore|slow|lose|readonly NODE…`: faults between clients and a node or the Redis
-// gateway, as an application sees them.
+// `dsys clients refuse|reset|ignore|slow|lose|half-open|readonly NODE…`: faults between clients and a node or
+// the Redis gateway, as an application sees them.
 
-import { clientWays } from '../src/database/faults/fault.ts';
+import { clientWays, streamDirections } from '../src/database/faults/fault.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
+import {
+  faultFlags,
+  nodesArgument,
+  runFault,
+  streamFlags,
+  withDelay,
+} from '../src/ui/cli/fault.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
@@ -14,8 +20,10 @@ const ruleFlags = {
     description:
       'lose: only put, get, del, incr, transaction, or a Redis command (default: writes)',
   }),
+  containing: streamFlags.containing,
   before: Flags.boolean({ description: 'lose: the request instead of the response' }),
 };
+const ruleNames = Object.keys(ruleFlags) as (keyof typeof ruleFlags)[];
 
 function usage(message: string): DsysError {
   const hint = advice`for example: ${dsys`clients refuse node1`}, or ${dsys`clients lose --times 1`}`;
@@ -33,7 +41,8 @@ export default class Clients extends DsysCommand<typeof Clients> {
       options: [...clientWays],
       description:
         'refuse connections, reset them when a request comes, ignore requests, see them late (slow), ' +
-        'execute them and lose the responses, or refuse writes as Redis does after a failover (readonly)',
+        'execute them and lose the responses, close only one side of each connection (half-open), ' +
+        'or refuse writes as Redis does after a failover (readonly)',
     }),
     node: Args.string({
       name: 'NODE',
@@ -47,12 +56,19 @@ export default class Clients extends DsysCommand<typeof Clients> {
     times: numberFlag({
       description:
         'only the next N requests; for reset, ignore, slow and lose (default: all, but 1 with ' +
-        '--key, --operation or --before)',
+        '--key, --operation, --containing or --before)',
       min: 1,
       max: 1_000_000,
     })({ aliases: ['first'] }),
     after: Flags.boolean({ description: 'reset redis: after the command has taken effect' }),
     ...ruleFlags,
+    ...streamFlags,
+    direction: Flags.string({
+      options: [...streamDirections],
+      description:
+        'for reset, slow and half-open (default: requests, but both with --bandwidth, --slice or ' +
+        '--after-bytes)',
+    }),
   };
   static override examples = [
     '<%= config.bin %> clients refuse node1',
@@ -60,18 +76,19 @@ export default class Clients extends DsysCommand<typeof Clients> {
     '<%= config.bin %> clients slow all 200ms --duration 10s',
     "<%= config.bin %> clients lose --key 'order:*' --times 1",
     '<%= config.bin %> clients readonly redis',
+    '<%= config.bin %> clients slow node1 --bandwidth 10KB/s --direction responses',
+    '<%= config.bin %> clients reset node1 --after-bytes 1KB --connections 30%',
+    '<%= config.bin %> clients lose node1 --containing COMMIT',
   ];
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<CommandResult> {
     const { checkClientFault, clientFaults, lossRule } = await import(
       '../src/lab/cluster/faults/client-faults.ts'
     );
-    const { words, delayMs } = withDelay([args.node ?? []].flat());
+    const { words, givenMs: delayMs } = withDelay([args.node ?? []].flat());
     const how = clientWays.find((each) => each === args.how) ?? 'refuse';
-    const wanted = { ...flags, how, delayMs };
-    const ofLose = (['key', 'operation', 'before'] as const).find(
-      (name) => flags[name] !== undefined,
-    );
+    const wanted = { ...flags, how, delayMs, afterBytes: flags['after-bytes'] };
+    const ofLose = ruleNames.find((name) => flags[name] !== undefined);
     const isRule = how === 'lose' && (ofLose ?? flags.times) !== undefined;
     checkClientFault(wanted);
     if (ofLose && how !== 'lose') throw usage(`--${ofLose} can only be used with lose`);
@@ -81,7 +98,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
       words: words.length === 0 ? [] : [words.join(',')],
       acceptsGateway: true,
       effects: ({ sets }, cluster) =>
-        isRule ? [lossRule(cluster, sets.flat(), flags)] : clientFaults(sets.flat(), wanted),
+        isRule ? [lossRule(cluster, sets.flat(), wanted)] : clientFaults(sets.flat(), wanted),
     });
   }
 }

@@ -1,5 +1,6 @@
 // `dsys slow LINK…`: delays everything that is sent over links between nodes.
 
+import { slowLinks } from '../src/database/faults/streams/settings.ts';
 import { linksOf } from '../src/lab/cluster/faults/target.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
@@ -8,6 +9,7 @@ import {
   linkArgument,
   oneWayFlag,
   runFault,
+  streamFlags,
   withDelay,
 } from '../src/ui/cli/fault.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
@@ -21,20 +23,24 @@ export default class Slow extends DsysCommand<typeof Slow> {
     ...faultFlags,
     ...oneWayFlag,
     jitter: timeFlag({ description: 'additional random delay of up to this time' }),
+    bandwidth: streamFlags.bandwidth,
+    slice: streamFlags.slice,
+    connections: streamFlags.connections,
   };
   static override examples = [
     '<%= config.bin %> slow node1 100ms',
     '<%= config.bin %> slow node1 node3 2s --one-way --duration 10s',
+    '<%= config.bin %> slow node1 node2 --bandwidth 10KB/s',
   ];
 
   async execute({ args, flags }: Input<typeof Slow>): Promise<CommandResult> {
-    const { words, delayMs } = withDelay([args.link].flat());
+    const { words, givenMs: delayMs } = withDelay([args.link].flat());
     return runFault({
       flags,
       words: expectLink(words),
       amount: '100ms',
       effects: ({ sets }) => [
-        { kind: 'slow', ...linksOf(sets, flags['one-way']), delayMs, jitterMs: flags.jitter ?? 0 },
+        slowLinks(linksOf(sets, flags['one-way']), { ...flags, delayMs, jitterMs: flags.jitter }),
       ],
     });
   }

@@ -39,6 +39,7 @@ export const entries = {
     'src/lab/cluster/processes/reaper.ts',
     'src/lab/maelstrom/simulated/worker.ts',
     'src/lab/proxy/main.ts',
+    'src/lab/proxy/lookup-thread.ts',
     'src/ui/viewer/page/main.tsx',
     'src/core/clocks/dotted-version-vectors.ts',
   ],

@@ -1,6 +1,6 @@
 // What the kinds of clusters cannot do, as data. The library and the commands ask here before anything is
 // sent or changed, and the response "no" is the error `unsupported`. A cluster of dsys nodes with Raft can do
-// everything.
+// everything that needs no proxy.
 
 import type { Consistency, Operation } from '../../core/model/operation.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -34,7 +34,11 @@ const inside = [
 ] as const;
 const uncounted = [
   'counting requests, because its proxy sees only bytes',
-  'use --duration instead of --times',
+  'use --duration or --connections instead of --times, or lose with --containing',
+] as const;
+const noStreams = [
+  'faults of byte streams, because it has no proxy',
+  advice`they work on your own servers (${dsys`run --help`}) and on etcd`,
 ] as const;
 
 const missing = {
@@ -87,6 +91,7 @@ const missing = {
     ],
   },
   'inner faults': { etcd: inside, servers: inside },
+  'stream faults': { raft: noStreams, pbft: noStreams },
   'counted faults': { etcd: uncounted, servers: uncounted },
   'unsynced writes': { etcd: 'losing what is not synced', servers: inside },
   memory: { etcd: 'this, because its servers do not remember what they do' },
@@ -108,7 +113,7 @@ const missing = {
 export type Capability = keyof typeof missing;
 
 /** All other capabilities need a store. */
-const ofServers: readonly Capability[] = ['processes', 'network faults'];
+const ofServers: readonly Capability[] = ['processes', 'network faults', 'stream faults'];
 
 function missingIn(kind: ClusterKind, capability: Capability): Missing | undefined {
   const found: Partial<Record<ClusterKind, Missing>> = missing[capability];

@@ -1,7 +1,15 @@
 // Describes faults in a few words, for lists of faults, events and traces.
 
 import { limits } from '../../core/model/limits.ts';
-import { type Configure, durationOf, type Effect, type Fault, type LossRule } from './fault.ts';
+import {
+  type Configure,
+  durationOf,
+  type Effect,
+  type Fault,
+  type LossRule,
+  type OnLinks,
+  type StreamOptions,
+} from './fault.ts';
 
 /**
  * In the words of the commands that start it, for example `split node1 | node2 node3, connections break,
@@ -42,7 +50,7 @@ export function describeEffect(effect: Effect): string {
     case 'clients':
       return `clients ${clientsOf(effect)}`;
     case 'lose':
-      return `clients lose ${lossOf(effect)}`;
+      return `${effect.links ? `flaky ${linksOf(effect.links)}, lose` : 'clients lose'} ${lossOf(effect)}`;
     case 'clock-jump':
       return `skew ${effect.node} ${offsetOf(effect.ms)} for good`;
     case 'disk-slow':
@@ -88,8 +96,12 @@ function groupsText(groups: readonly (readonly string[])[]): string {
 export function scopeOf(effect: MeasuredEffect): string {
   switch (effect.kind) {
     case 'slow':
-      return `${linksOf(effect)} ${delayOf(effect)}`;
+      return (
+        linksOf(effect) +
+        amountsOf(effect.delayMs + effect.jitterMs, delayOf(effect), effect.stream)
+      );
     case 'flaky':
+      return linksOf(effect) + amountsOf(effect.share, percentOf(effect.share), effect.stream);
     case 'dup':
       return `${linksOf(effect)} ${percentOf(effect.share)}`;
     case 'reorder':
@@ -127,20 +139,55 @@ function settingsOf({
 }
 
 /** For example `node1`, `node1–node2` or `node1→node2,node3`. */
-function linksOf({ from, to, oneWay }: Extract<Effect, { oneWay: boolean; to: unknown }>): string {
+function linksOf({ from, to, oneWay }: OnLinks): string {
   const others = to.length === 0 ? (oneWay ? 'all' : '') : to.join(',');
   return others === '' ? from.join(',') : `${from.join(',')}${oneWay ? '→' : '–'}${others}`;
 }
 
-function lossOf({ nodes, key, operation, times, before }: LossRule): string {
+function lossOf({ nodes, key, operation, times, before, containing, links }: LossRule): string {
   const what = `${times} ${before ? 'request' : 'response'}${times === 1 ? '' : 's'}`;
-  return `${what} (${operation ?? 'write'} ${key})${nodes.length === 0 ? '' : ` at ${nodes}`}`;
+  const which =
+    containing === undefined
+      ? `${operation ?? 'write'} ${key}`
+      : `${before ? '' : 'to a request '}containing ${JSON.stringify(containing)}`;
+  return `${what} (${which})${nodes.length === 0 || links ? '' : ` at ${nodes}`}`;
 }
 
 function clientsOf(effect: Extract<Effect, { kind: 'clients' }>): string {
-  const { how, node, delayMs, first, after } = effect;
-  const delay = how === 'slow' ? ` ${timeOf(delayMs)}` : '';
-  return `${how} ${node}${after ? ' after the command' : delay}${first === null ? '' : ` (first ${first})`}`;
+  const { how, node, delayMs, first, after, stream } = effect;
+  const amounts = amountsOf(delayMs, how === 'slow' ? timeOf(delayMs) : '', stream);
+  const count = first === null ? '' : ` (first ${first})`;
+  return `${how} ${node}${after ? ' after the command' : amounts}${count}`;
+}
+
+/** For example ` 100 ms, 10 KB/s (responses)`. Beside stream options, an amount of 0 is left out. */
+function amountsOf(amount: number, text: string, stream: StreamOptions | undefined): string {
+  const { bytesPerSecond, sliceBytes, afterBytes, isHalfOpen, direction, connections } =
+    stream ?? {};
+  const parts = [
+    (amount > 0 || stream === undefined) && text,
+    bytesPerSecond !== undefined && `${sizeOf(bytesPerSecond)}/s`,
+    sliceBytes !== undefined && `in slices of ${sizeOf(sliceBytes)}`,
+    afterBytes !== undefined && `after ${sizeOf(afterBytes)}`,
+    isHalfOpen && 'half-open',
+  ].filter(Boolean);
+  const scope = [
+    direction === 'both' ? 'both directions' : direction,
+    connections?.kind === 'open' && 'open connections',
+    connections?.kind === 'share' && `${percentOf(connections.share)} of connections`,
+    connections?.kind === 'first' &&
+      (connections.count === 1 ? 'first connection' : `first ${connections.count} connections`),
+  ].filter(Boolean);
+  const amounts = parts.length > 0 ? ` ${parts.join(', ')}` : '';
+  return scope.length > 0 ? `${amounts} (${scope.join(', ')})` : amounts;
+}
+
+/** Exact, in the largest unit that divides it. */
+function sizeOf(bytes: number): string {
+  const units = { GB: 1e9, GiB: 2 ** 30, MB: 1e6, MiB: 2 ** 20, KB: 1e3, KiB: 2 ** 10 };
+  const fitting = Object.entries(units).find(([, size]) => bytes > 0 && bytes % size === 0);
+  const [unit, size] = fitting ?? ['B', 1];
+  return `${bytes / size} ${unit}`;
 }
 
 /** For example `100 ms to 120 ms`. */

@@ -29,12 +29,40 @@ interface OnLink {
 }
 
 /** The links between the nodes `from` and the nodes `to`. */
-interface OnLinks {
+export interface OnLinks {
   readonly from: readonly NodeId[];
   /** Empty: all other nodes. */
   readonly to: readonly NodeId[];
   /** True: only what `from` sends to `to`. */
   readonly oneWay: boolean;
+}
+
+export const streamDirections = ['requests', 'responses', 'both'] as const;
+
+/** Which connections a fault affects. Connections that are open when it begins count too. */
+export type ConnectionChoice =
+  | { readonly kind: 'first'; readonly count: number }
+  | { readonly kind: 'share'; readonly share: number }
+  /** Only those that are open when it begins. */
+  | { readonly kind: 'open' };
+
+/** What can only be done to a stream of bytes (streams/). Amounts are for each connection and direction. */
+export interface StreamOptions {
+  readonly bytesPerSecond?: number;
+  /** The size of the largest piece. */
+  readonly sliceBytes?: number;
+  /** So many bytes pass before the connection is reset, or its bytes are discarded. */
+  readonly afterBytes?: number;
+  /** Only for `flaky`: one side of each connection is closed, and the other is not told. */
+  readonly isHalfOpen?: true;
+  /** Only for `clients`. Default: the responses for `lose`, otherwise the requests. */
+  readonly direction?: (typeof streamDirections)[number];
+  /** Default: all. */
+  readonly connections?: ConnectionChoice;
+}
+
+interface OnStreams {
+  readonly stream?: StreamOptions;
 }
 
 /** Kills the process (SIGKILL), and starts it again at the end. */
@@ -83,14 +111,14 @@ export interface Isolate extends Lasting, AtNode, Cut {
 }
 
 /** Delays each frame by `delayMs`, and up to `jitterMs` more. */
-interface Slow extends Lasting, OnLinks {
+interface Slow extends Lasting, OnLinks, OnStreams {
   readonly kind: 'slow';
   readonly delayMs: number;
   readonly jitterMs: number;
 }
 
 /** Loses some of the frames. */
-interface Flaky extends Lasting, OnLinks {
+interface Flaky extends Lasting, OnLinks, OnStreams {
   readonly kind: 'flaky';
   /** From 0 to 1. */
   readonly share: number;
@@ -115,15 +143,24 @@ interface Drop extends Lasting, OnLinks {
   readonly message: MessageKind;
 }
 
-export const clientWays = ['refuse', 'reset', 'ignore', 'slow', 'lose', 'readonly'] as const;
+export const clientWays = [
+  'refuse',
+  'reset',
+  'ignore',
+  'slow',
+  'lose',
+  'half-open',
+  'readonly',
+] as const;
 
 /** What clients of the node experience. */
-export interface ClientFault extends Lasting, AtNode {
+export interface ClientFault extends Lasting, AtNode, OnStreams {
   readonly kind: 'clients';
   /**
    * `refuse`: they cannot connect. `reset`: their connections break when they send something.
    * `ignore`: the node never sees their requests. `slow`: it sees them late. `lose`: it executes them,
-   * but its responses get lost. `readonly`: the open connections of the Redis gateway refuse writes.
+   * but its responses get lost. `half-open`: one side of their connections is closed, and the other is
+   * not told. `readonly`: the open connections of the Redis gateway refuse writes.
    */
   readonly how: (typeof clientWays)[number];
   /** Only for `slow`, otherwise 0. */
@@ -135,6 +172,7 @@ export interface ClientFault extends Lasting, AtNode {
 }
 
 export const lossesMax = 100_000;
+export const containingCharsMax = 4096;
 
 /** Loses the responses to some operations (losses.ts). Only running clusters play it. */
 export interface LossRule {
@@ -150,6 +188,10 @@ export interface LossRule {
   readonly before: boolean;
   /** Names the file in which its operations are counted. */
   readonly tally: string;
+  /** The requests are those that contain this text (streams/). `key` and `operation` then have no meaning. */
+  readonly containing?: string;
+  /** Only with `containing`: the requests are sent over these links, and not by clients. */
+  readonly links?: OnLinks;
 }
 
 /**
@@ -379,6 +421,11 @@ export type NetworkEffect = Exclude<LiveEffect, { kind: 'skew' | 'disk-slow' | '
 export function isNetworkEffect<Some extends Effect>(effect: Some): effect is Some & NetworkEffect {
   const others: readonly string[] = ['skew', 'disk-slow', 'disk-full'];
   return (liveKinds as readonly string[]).includes(effect.kind) && !others.includes(effect.kind);
+}
+
+/** Only a proxy can play these. */
+export function isStreamEffect(effect: Effect): boolean {
+  return 'stream' in effect || 'containing' in effect;
 }
 
 /** In ticks; 0 for faults without a duration. */

@@ -7,6 +7,7 @@ import { checksum } from '../../foundation/wire/frame.ts';
 import { formatJsonFile, type JsonField, parseJsonFile } from '../../foundation/wire/json-file.ts';
 import {
   clientWays,
+  containingCharsMax,
   corruptions,
   type Effect,
   type Fault,
@@ -17,6 +18,7 @@ import {
   liveKinds,
   lossesMax,
   messageKinds,
+  streamDirections,
 } from './fault.ts';
 
 export interface ActiveFault {
@@ -218,13 +220,54 @@ const textLike =
   (value) =>
     typeof value === 'string' && form.test(value) ? null : expected;
 
+const optional =
+  (check: Check): Check =>
+  (value, place) => {
+    const expected = value === undefined ? null : check(value, place);
+    return expected === null ? null : `${expected}, or nothing`;
+  };
+const object =
+  (fields: Fields): Check =>
+  (value, place) => {
+    const names = Object.keys(fields);
+    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+    if (!isObject || Object.keys(value).some((name) => !names.includes(name)))
+      return `an object with no other fields than ${names.join(', ')}`;
+    for (const [name, check] of Object.entries(fields)) {
+      const expected = check((value as Record<string, unknown>)[name], place);
+      if (expected !== null) return `an object whose ${name} is ${expected}`;
+    }
+    return null;
+  };
+const isTrue: Check = (value) => (value === true ? null : 'true');
+const choices = [
+  object({ kind: oneOf('first'), count: whole(1) }),
+  object({ kind: oneOf('share'), share }),
+  object({ kind: oneOf('open') }),
+];
+const connections: Check = (value, place) =>
+  choices.some((check) => check(value, place) === null) ? null : 'a choice of connections';
+const stream = optional(
+  object({
+    bytesPerSecond: optional(whole(1)),
+    sliceBytes: optional(whole(1)),
+    afterBytes: optional(whole(0)),
+    isHalfOpen: optional(isTrue),
+    direction: optional(oneOf(...streamDirections)),
+    connections: optional(connections),
+  }),
+);
+
 /** What only a running cluster can play. */
 const liveFieldsOf: Readonly<Record<Effect['kind'], Fields>> = {
   ...fieldsOf,
+  slow: { ...fieldsOf.slow, stream },
+  flaky: { ...fieldsOf.flaky, stream },
   clients: {
     ...fieldsOf.clients,
     how: oneOf(...clientWays),
-    after: (value) => (value === undefined || value === true ? null : 'true, or nothing'),
+    after: optional(isTrue),
+    stream,
   },
   lose: {
     nodes: nodes(0),
@@ -233,6 +276,10 @@ const liveFieldsOf: Readonly<Record<Effect['kind'], Fields>> = {
     times: whole(1, lossesMax),
     before: flag,
     tally: textLike(/^[\w-]+$/, 'the name of a file'),
+    containing: optional(
+      textLike(new RegExp(`^.{1,${containingCharsMax}}$`, 's'), 'a text that is not empty'),
+    ),
+    links: optional(object(onLinks)),
   },
 };
 

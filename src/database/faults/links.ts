@@ -1,7 +1,7 @@
 // What the active faults do to the frames that one node sends to another.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import type { MessageKind, NetworkEffect } from './fault.ts';
+import type { MessageKind, NetworkEffect, OnLinks } from './fault.ts';
 
 export interface LinkState {
   /** All frames get lost. */
@@ -59,7 +59,7 @@ function withEffect(state: LinkState, effect: NetworkEffect, link: Direction): L
       return { ...state, isCut: true, isBroken: state.isBroken || breaksConnections(effect) };
     }
     default:
-      return affects(effect, link) ? disturbed(state, effect) : state;
+      return isOnLinks(effect, link) ? disturbed(state, effect) : state;
   }
 }
 
@@ -105,7 +105,7 @@ function cuts(effect: CutEffect, { from, to }: Direction): boolean {
   return !isTogether && (!oneWay || groups[0]?.includes(from) === true);
 }
 
-function affects({ from, to, oneWay }: LinkEffect, link: Direction): boolean {
+export function isOnLinks({ from, to, oneWay }: OnLinks, link: Direction): boolean {
   const leads = (a: NodeId, b: NodeId) => from.includes(a) && (to.length === 0 || to.includes(b));
   return leads(link.from, link.to) || (!oneWay && leads(link.to, link.from));
 }

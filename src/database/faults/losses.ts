@@ -38,6 +38,11 @@ export interface Attempt {
 /** Counts an operation, and says whether it is among the first `times` of the rule. */
 export type LossCounter = (identity: string | undefined) => boolean;
 
+/** Rules for a text are played on streams (streams/rules.ts). */
+export function isKeyRule(effect: NetworkEffect): effect is LossRule {
+  return effect.kind === 'lose' && effect.containing === undefined;
+}
+
 export class Losses {
   readonly #tallyOf: (rule: LossRule) => LossCounter;
   #rules = new Map<LossRule, { readonly pattern: Pattern; readonly tally: LossCounter }>();
@@ -55,7 +60,7 @@ export class Losses {
       pattern: patternOf(bytesOf(rule.key)),
       tally: this.#tallyOf(rule),
     });
-    const rules = effects.filter((effect) => effect.kind === 'lose');
+    const rules = effects.filter(isKeyRule);
     this.#rules = new Map(rules.map((rule) => [rule, this.#rules.get(rule) ?? start(rule)]));
   }
 

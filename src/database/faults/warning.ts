@@ -6,7 +6,7 @@ export interface FaultWarning {
    * - `bypass`: connections do not pass through the proxy, so no fault affects them.
    * - `udp`: nodes have UDP sockets, and the proxy forwards only TCP.
    * - `no-links`: the fault affects no link between two nodes.
-   * - `no-traffic`: so far, the proxy has seen no connection that the fault would affect.
+   * - `no-traffic`: so far, the proxy has seen no connection or no bytes that the fault would affect.
    * - `unknown-caller`: the proxy had to guess who opened a connection.
    * - `not-paused`: processes of a paused node still run.
    * - `port-lost`: the proxy cannot listen at an address of a running node.

@@ -10,10 +10,11 @@ import { type LossCounter, Losses } from '../faults/losses.ts';
 
 /** `home`: the directory of the cluster. */
 export function lossesIn(home: string): Losses {
-  return new Losses((rule) => tallyIn(join(home, tallyFileOf(rule)), rule));
+  return new Losses((rule) => counterIn(home, rule));
 }
 
-function tallyIn(path: string, { times }: LossRule): LossCounter {
+export function counterIn(home: string, rule: LossRule): LossCounter {
+  const [path, { times }] = [join(home, tallyFileOf(rule)), rule];
   const hit = new Set<string>();
   let readBytes = 0;
   return (identity = randomUUID()) => {

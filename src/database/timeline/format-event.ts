@@ -259,7 +259,7 @@ function effectSentence(effect: Effect): string {
     case 'slow':
       return `Messages are slow: ${scopeOf(effect)}`;
     case 'flaky':
-      return `Messages are lost: ${scopeOf(effect)}`;
+      return `${effect.share > 0 ? 'Messages are lost' : 'Connections break'}: ${scopeOf(effect)}`;
     case 'dup':
       return `Messages arrive twice: ${scopeOf(effect)}`;
     case 'reorder':

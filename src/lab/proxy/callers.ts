@@ -1,9 +1,8 @@
-// Tells who has opened a connection, by asking the system. That takes milliseconds, so one listing
-// serves all connections that were accepted before it.
+// Tells who has opened a connection, by asking the system. That takes milliseconds, so it happens in another
+// thread (lookup-thread.ts), and one listing serves all connections that are waiting.
 
 import type { Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
-import { monotonicMs } from '../../foundation/real-time.ts';
 import type { PortPair, SocketListing } from '../cluster/ports/port-occupant.ts';
 
 export type Caller =
@@ -12,61 +11,68 @@ export type Caller =
   | { readonly kind: 'client' }
   | { readonly kind: 'unknown'; readonly reason: string };
 
-type Accepted = Pick<Socket, 'remotePort' | 'localPort'>;
+/** Lists at least these sockets, as far as they exist. Never rejects. */
+export type SocketLookup = (wanted: readonly PortPair[]) => Promise<SocketListing<NodeId>>;
 
-/** Later, the same ports may belong to another connection. */
-const ageMsMax = 500;
+interface Question {
+  readonly ends: PortPair;
+  readonly resolve: (caller: Caller) => void;
+  tries: number;
+}
+
 /** The system can skip a socket if others are closed while it lists them. */
 const triesMax = 2;
 const closed = 'the caller closed it too soon';
 
 export class Callers {
-  readonly #list: () => SocketListing<NodeId>;
-  #known = new Map<PortPair, Caller>();
-  #problem: string | null = null;
-  #listedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #lookUp: SocketLookup;
+  readonly #waiting: Question[] = [];
+  #isBusy = false;
 
-  constructor(list: () => SocketListing<NodeId>) {
-    this.#list = list;
+  constructor(lookUp: SocketLookup) {
+    this.#lookUp = lookUp;
   }
 
-  /** Called once for an accepted socket. `others` were accepted too, and may be asked for next. */
-  find(socket: Accepted, others: () => readonly Accepted[]): Caller {
-    const ends = endsOf(socket);
-    if (monotonicMs() - this.#listedAtMs > ageMsMax) {
-      this.#known.clear();
-      this.#problem = null;
+  /** Uses only listings that begin after this call: an earlier one may lack the owner of the socket. */
+  find({
+    remotePort = -1,
+    localPort = -1,
+  }: Pick<Socket, 'remotePort' | 'localPort'>): Promise<Caller> {
+    return new Promise((resolve) => {
+      // As the caller sees them. A socket that was reset has no ports, and matches nothing.
+      this.#waiting.push({ ends: `${remotePort}>${localPort}`, resolve, tries: 0 });
+      if (this.#isBusy) return;
+      this.#isBusy = true;
+      queueMicrotask(() => void this.#answerAll());
+    });
+  }
+
+  async #answerAll(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      const questions = this.#waiting.splice(0);
+      const listing = await this.#lookUp(questions.map(({ ends }) => ends));
+      const callers = callersIn(listing);
+      // A listing that fails can take seconds, so it is not repeated.
+      const hasFailed = listing.problem !== null && listing.sockets.length === 0;
+      for (const question of questions) {
+        const caller = callers.get(question.ends);
+        if (caller === undefined && !hasFailed && ++question.tries < triesMax)
+          this.#waiting.push(question);
+        else question.resolve(caller ?? { kind: 'unknown', reason: listing.problem ?? closed });
+      }
     }
-    for (let tries = 0; tries < triesMax && !this.#known.has(ends) && !this.#hasFailed; tries++)
-      this.#refresh(new Set([ends, ...others().map(endsOf)]));
-    const caller = this.#known.get(ends) ?? { kind: 'unknown', reason: this.#problem ?? closed };
-    this.#known.delete(ends);
-    return caller;
-  }
-
-  /** A listing that fails can take seconds, so it is not repeated at once. */
-  get #hasFailed(): boolean {
-    return this.#problem !== null && this.#known.size === 0;
-  }
-
-  /** Other sockets without an owner prove nothing: a node may have opened them during the listing. */
-  #refresh(accepted: ReadonlySet<PortPair>): void {
-    const { sockets, problem } = this.#list();
-    const known = new Map<PortPair, Caller>();
-    const outsider: Caller =
-      problem === null ? { kind: 'client' } : { kind: 'unknown', reason: problem };
-    for (const { local, remote, owner } of sockets) {
-      const ends: PortPair = `${local}>${remote}`;
-      if (owner !== null) known.set(ends, { kind: 'node', node: owner });
-      else if (accepted.has(ends) && !known.has(ends)) known.set(ends, outsider);
-    }
-    this.#known = known;
-    this.#problem = problem;
-    this.#listedAtMs = monotonicMs();
+    this.#isBusy = false;
   }
 }
 
-/** As the caller sees them. A socket that was reset has no ports, and matches nothing. */
-function endsOf({ remotePort = -1, localPort = -1 }: Accepted): PortPair {
-  return `${remotePort}>${localPort}`;
+function callersIn({ sockets, problem }: SocketListing<NodeId>): ReadonlyMap<PortPair, Caller> {
+  const callers = new Map<PortPair, Caller>();
+  const outsider: Caller =
+    problem === null ? { kind: 'client' } : { kind: 'unknown', reason: problem };
+  for (const { local, remote, owner } of sockets) {
+    const ends: PortPair = `${local}>${remote}`;
+    if (owner !== null) callers.set(ends, { kind: 'node', node: owner });
+    else if (!callers.has(ends)) callers.set(ends, outsider);
+  }
+  return callers;
 }

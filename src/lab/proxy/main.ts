@@ -7,14 +7,13 @@ import { nodeId } from '../../core/model/ids.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { systemClock as clock } from '../../database/node/clock.ts';
 import { FaultPlayer } from '../../database/node/fault-player.ts';
-import { lossesIn } from '../../database/node/loss-counter.ts';
+import { counterIn } from '../../database/node/loss-counter.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { readCluster } from '../cluster/cluster.ts';
-import { listSockets } from '../cluster/ports/port-occupant.ts';
-import { nodesByPid } from '../cluster/processes/node-process.ts';
 import { isDown, routesOf, writeProxyState } from '../cluster/processes/proxy-process.ts';
 import { Callers } from './callers.ts';
 import { FaultyProxy } from './proxy.ts';
+import { lookupInThread } from './socket-lookup.ts';
 
 const tickMs = 500;
 
@@ -22,12 +21,14 @@ const options = { home: { type: 'string' }, node: { type: 'string' } } as const;
 const { home = '', node: self = '' } = parseArgs({ options }).values;
 const cluster = readCluster(clusterPaths(basename(home), dirname(home)));
 const random = seededRandom(`${cluster.file.seed}/proxy`);
-const callers = new Callers(() => listSockets(nodesByPid(cluster), ['tcp']));
+const callers = new Callers(lookupInThread(cluster));
 const proxy = new FaultyProxy(routesOf(cluster), {
   clock,
   random,
   callers,
-  losses: lossesIn(home),
+  nodes: cluster.file.members.map(({ node }) => node),
+  serviceOf: () => undefined,
+  counterOf: (rule) => counterIn(home, rule),
   isDown: (node) => isDown(cluster.paths, node),
   // By then, the ports have been opened.
   onChange: () => setImmediate(publish),
@@ -39,7 +40,7 @@ const faults = new FaultPlayer({
   clock,
   transport: proxy,
   log,
-  whenInEffect: setImmediate,
+  whenInEffect: (confirm) => void proxy.inEffect.then(() => setImmediate(confirm)),
 });
 let hasStarted = false;
 let published = '';

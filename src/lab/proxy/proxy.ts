@@ -7,23 +7,24 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
-import type { NetworkEffect } from '../../database/faults/fault.ts';
-import { healthyLink, type LinkState, linkState } from '../../database/faults/links.ts';
-import type { Losses } from '../../database/faults/losses.ts';
+import type { LossRule, NetworkEffect } from '../../database/faults/fault.ts';
+import { linkState } from '../../database/faults/links.ts';
+import { isKeyRule, type LossCounter, Losses } from '../../database/faults/losses.ts';
+import { noRules } from '../../database/faults/streams/connection.ts';
+import { type Parties, StreamRules } from '../../database/faults/streams/rules.ts';
+import type { StreamContext } from '../../database/faults/streams/stream.ts';
 import type { Call, ProxyState, Route } from '../cluster/processes/proxy-process.ts';
 import type { Caller, Callers } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
-import {
-  type ConnectionFaults,
-  loopback,
-  Relay,
-  type RelayContext,
-  socketOptions,
-} from './tcp-relay.ts';
+import { loopback, Relay, socketOptions } from './tcp-relay.ts';
 
-interface ProxyOptions extends RelayContext {
-  readonly callers: Callers;
-  readonly losses: Losses;
+interface ProxyOptions extends StreamContext {
+  /** Also those without an address. */
+  readonly nodes: readonly NodeId[];
+  /** A node is a client of the nodes of other services. */
+  readonly serviceOf: (node: NodeId) => string | undefined;
+  readonly callers: Pick<Callers, 'find'>;
+  readonly counterOf: (rule: LossRule) => LossCounter;
   /** The addresses of such a node refuse connections. */
   readonly isDown: (node: NodeId) => boolean;
   /** Called when `state` may have changed. */
@@ -32,37 +33,41 @@ interface ProxyOptions extends RelayContext {
 }
 
 interface Connection {
+  readonly number: number;
   readonly route: Route;
   readonly socket: Socket;
   readonly relay: Relay;
   /** It leads to the server, and not to etcd-calls.ts. */
   readonly isDirect: boolean;
-  /** Looked up when the first fault begins, because that takes milliseconds. */
+  /** Looked up only when a fault may affect the connection, because that takes milliseconds. */
   caller?: Caller;
+  lookup?: Promise<void>;
 }
 
 const connectionsMax = 4096;
-/** Connections that wait for one lookup. */
-const batchMax = 256;
-const untreated: ConnectionFaults = { forth: healthyLink, back: healthyLink };
 
 export class FaultyProxy {
   readonly #options: ProxyOptions;
-  readonly #nodes: readonly NodeId[];
+  readonly #rules: StreamRules;
+  readonly #losses: Losses;
   readonly #listeners = new Map<Route, Server>();
   readonly #connections = new Set<Connection>();
   readonly #inspectors = new Map<Route, Server>();
-  readonly #batch: Connection[] = [];
   readonly #calls = new Map<string, Call>();
   readonly #guesses = new Map<Route, ProxyState['guesses'][number]>();
   readonly #lostRoutes = new Set<Route>();
+  /** While clients are refused: the services whose nodes connect to each other at addresses for clients. */
+  readonly #sharingServices = new Set<string | undefined>();
   #effects: readonly NetworkEffect[] = [];
   #down: readonly NodeId[] = [];
+  #inEffect: Promise<void> = Promise.resolve();
 
-  /** Begins to listen at the first call of `change`. */
+  /** Begins to listen after the first call of `change`. */
   constructor(routes: readonly Route[], options: ProxyOptions) {
+    const { random, counterOf, onChange } = options;
     this.#options = options;
-    this.#nodes = [...new Set(routes.map(({ to }) => to))];
+    this.#rules = new StreamRules({ random, counterOf, onMatch: onChange });
+    this.#losses = new Losses(counterOf);
     for (const route of routes) {
       const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
         this.#accept(route, socket),
@@ -82,156 +87,171 @@ export class FaultyProxy {
       lostRoutes: [...this.#lostRoutes],
       calls: [...this.#calls.values()],
       guesses: [...this.#guesses.values()],
+      matched: this.#rules.matched,
     };
   }
 
-  /** In effect when the current turn of the event loop has ended. */
+  /** Resolves when all changes so far hold for the open connections, and `listen` has been called. */
+  get inEffect(): Promise<void> {
+    return this.#inEffect;
+  }
+
+  /** An open connection continues as before until its caller is known. */
   change(effects: readonly NetworkEffect[]): void {
     this.#effects = effects;
-    const { losses, onError } = this.#options;
-    losses.change(effects);
+    this.#rules.change(effects);
+    this.#losses.change(effects);
     if (effects.length === 0) this.#guesses.clear();
     for (const route of this.#listeners.keys())
-      if (this.#hasRule(route) && !this.#inspectors.has(route))
+      if (this.#hasKeyRule(route) && !this.#inspectors.has(route))
         this.#inspectors.set(
           route,
-          serveEtcdCalls(route.to, route.target, losses).on('error', onError),
+          serveEtcdCalls(route.to, route.target, this.#losses).on('error', this.#options.onError),
         );
-    this.listen();
-    for (const connection of this.#connections) this.#treat(connection);
+    const connections = [...this.#connections];
+    for (const connection of connections) this.#treat(connection);
+    if (!effects.some(isRefusal)) this.#sharingServices.clear();
+    // `listen` must know whether nodes use the addresses for clients.
+    else for (const each of connections) if (each.route.from === 'clients') this.#identify(each);
+    const lookups = connections.flatMap(({ lookup }) => lookup ?? []);
+    this.#inEffect = Promise.all([this.#inEffect, ...lookups]).then(() => this.listen());
   }
 
   /** Closes the ports that must refuse, and opens the others, also those that were in use before. */
   listen(): void {
-    this.#down = this.#nodes.filter(this.#options.isDown);
+    this.#down = this.#options.nodes.filter(this.#options.isDown);
+    if (this.#effects.some(isRefusal)) this.#noteSharingServices();
     for (const [route, server] of this.#listeners) {
-      const { from, to, port } = route;
-      const refuses =
-        this.#down.includes(to) || (from === 'clients' && this.#ofClients(to).forth.isBroken);
+      const refuses = this.#down.includes(route.to) || this.#refusesAll(route);
       if (refuses) this.#lostRoutes.delete(route);
       if (refuses && server.listening) server.close();
-      if (!refuses && !server.listening) server.listen(port, loopback);
+      if (!refuses && !server.listening) server.listen(route.port, loopback);
     }
     this.#options.onChange();
   }
 
+  /** An address that replicas use too stays open. Its clients are reset instead. */
+  #refusesAll({ from, to }: Route): boolean {
+    return (
+      from === 'clients' &&
+      this.#effects.some((effect) => isRefusal(effect) && 'node' in effect && effect.node === to) &&
+      !this.#sharingServices.has(this.#options.serviceOf(to))
+    );
+  }
+
+  #noteSharingServices(): void {
+    const { serviceOf } = this.#options;
+    for (const { route, caller } of this.#connections) {
+      const isOfNode =
+        route.from === 'clients' && caller?.kind === 'node' && caller.node !== route.to;
+      if (isOfNode && serviceOf(caller.node) === serviceOf(route.to))
+        this.#sharingServices.add(serviceOf(route.to));
+    }
+  }
+
   #accept(route: Route, socket: Socket): void {
+    const { from } = route;
     const forget = (): void => {
-      if (this.#connections.delete(connection) && connection.caller === undefined)
-        this.#noteCall(route, route.from);
+      this.#connections.delete(connection);
+      if (connection.caller === undefined && connection.lookup === undefined)
+        this.#noteCall(route, from);
     };
-    const inspector = this.#hasRule(route) ? this.#inspectors.get(route)?.address() : null;
+    const inspector = this.#hasKeyRule(route) ? this.#inspectors.get(route)?.address() : null;
     const port = inspector instanceof Object ? inspector.port : route.target;
     const relay = new Relay(socket, port, this.#options, forget);
-    const connection: Connection = { route, socket, relay, isDirect: port === route.target };
+    const number = this.#rules.nextNumber();
+    const connection: Connection = {
+      number,
+      route,
+      socket,
+      relay,
+      isDirect: port === route.target,
+    };
+    if (typeof from === 'object') {
+      connection.caller = { kind: 'node', ...from };
+      this.#noteCall(route, from);
+    }
     this.#connections.add(connection);
     if (this.#connections.size > connectionsMax) relay.reset();
-    else if (this.#effects.length === 0 || typeof route.from === 'object') this.#treat(connection);
-    else if (this.#batch.push(connection) === 1) setImmediate(() => this.#treatBatch(0));
+    else this.#treat(connection);
   }
 
-  /** Each turn of the event loop accepts one connection. One lookup serves all that are waiting. */
-  #treatBatch(formerSize: number): void {
-    const size = this.#batch.length;
-    if (size > formerSize && size < batchMax) setImmediate(() => this.#treatBatch(size));
-    else
-      for (const connection of this.#batch.splice(0))
-        if (this.#connections.has(connection)) this.#treat(connection);
-  }
-
-  #hasRule({ from, to }: Route): boolean {
+  #hasKeyRule({ from, to }: Route): boolean {
     const isHere = (effect: NetworkEffect) =>
-      effect.kind === 'lose' && (effect.nodes.length === 0 || effect.nodes.includes(to));
+      isKeyRule(effect) && (effect.nodes.length === 0 || effect.nodes.includes(to));
     return from === 'clients' && this.#effects.some(isHere);
   }
 
   #treat(connection: Connection): void {
+    const { route, relay, caller } = connection;
     // HTTP/2 can only be understood from its first byte on, so the client must connect again.
-    if (connection.isDirect && this.#hasRule(connection.route)) connection.relay.reset();
-    else
-      connection.relay.treat(
-        this.#effects.length === 0 ? untreated : this.#connectionFaultsOf(connection),
-      );
+    if (connection.isDirect && this.#hasKeyRule(route)) relay.reset();
+    else if (caller !== undefined)
+      relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, caller)));
+    else if (this.#dependsOnCaller(connection)) this.#identify(connection);
+    else relay.apply(noRules);
   }
 
-  #connectionFaultsOf(connection: Connection): ConnectionFaults {
-    const { from, to } = connection.route;
-    connection.caller ??= this.#identify(connection);
-    const { caller } = connection;
-    if (caller.kind === 'node') return this.#ofLinks([caller.node], to);
+  #dependsOnCaller(connection: Connection): boolean {
+    const anyone = { callee: connection.route.to, callers: this.#options.nodes, isClient: true };
+    return this.#rules.mayAffect(connection, anyone);
+  }
+
+  #partiesOf({ from, to: callee }: Route, caller: Caller): Parties {
+    const { nodes, serviceOf } = this.#options;
+    if (caller.kind === 'node')
+      return {
+        callee,
+        callers: [caller.node],
+        isClient: serviceOf(caller.node) !== serviceOf(callee),
+      };
     // An unknown caller at a peer address may be any node. A cut must hold in any case.
     const isPeer = caller.kind === 'unknown' && from === 'peers';
-    return isPeer ? this.#ofLinks(this.#nodes, to) : this.#ofClients(to);
+    return { callee, callers: isPeer ? nodes : [], isClient: !isPeer };
   }
 
-  #identify({ route, socket }: Connection): Caller {
-    const { from } = route;
-    const unidentified = () =>
-      [...this.#connections].flatMap((each) => (each.caller === undefined ? [each.socket] : []));
-    const caller: Caller =
-      typeof from === 'object'
-        ? { kind: 'node', ...from }
-        : this.#options.callers.find(socket, unidentified);
-    if (caller.kind !== 'unknown')
-      this.#noteCall(route, caller.kind === 'node' ? { node: caller.node } : 'clients');
-    else {
-      this.#noteCall(route, from);
-      // A wrong guess does no harm to a connection that carries nothing, such as a port check.
-      const note = () => this.#noteGuess(route, caller.reason);
-      const isBroken = from === 'peers' && this.#ofLinks(this.#nodes, route.to).forth.isBroken;
-      if (isBroken && !socket.readableEnded) note();
-      else socket.on('data', note);
-    }
-    return caller;
+  #identify(connection: Connection): void {
+    if (connection.caller !== undefined) return;
+    const { route, socket } = connection;
+    connection.lookup ??= this.#options.callers.find(socket).then((caller) => {
+      connection.caller = caller;
+      if (caller.kind === 'unknown') this.#noteUnknown(connection, caller);
+      else this.#noteCall(route, caller.kind === 'node' ? { node: caller.node } : 'clients');
+      if (this.#connections.has(connection)) this.#treat(connection);
+    });
   }
 
   #noteCall({ to, target }: Route, from: Call['from']): void {
-    const call = { from, to, target };
-    const key = JSON.stringify(call);
+    const key = `${typeof from === 'object' ? `node ${from.node}` : from} ${to} ${target}`;
     if (this.#calls.has(key)) return;
-    this.#calls.set(key, call);
+    this.#calls.set(key, { from, to, target });
     this.#options.onChange();
   }
 
-  /** Only while the faults make a difference between the possible callers. */
-  #noteGuess(route: Route, reason: string): void {
-    const { to, from } = route;
-    const { forth, back } = this.#ofLinks(this.#nodes, to);
-    const matters =
-      forth !== healthyLink || back !== healthyLink || this.#ofClients(to) !== untreated;
-    if (!matters || this.#guesses.has(route)) return;
-    this.#guesses.set(route, { to, asClient: from === 'clients', reason });
-    this.#options.onChange();
-  }
-
-  #ofLinks(callers: readonly NodeId[], callee: NodeId): ConnectionFaults {
-    const others = callers.filter((node) => node !== callee);
-    return {
-      forth: worstOf(others.map((from) => linkState(this.#effects, { from, to: callee }))),
-      back: worstOf(others.map((to) => linkState(this.#effects, { from: callee, to }))),
+  /** A wrong guess does no harm to a connection that carries nothing, such as a port check. */
+  #noteUnknown(connection: Connection, caller: Extract<Caller, { kind: 'unknown' }>): void {
+    const { route, socket } = connection;
+    const note = (): void => {
+      if (this.#guesses.has(route) || !this.#dependsOnCaller(connection)) return;
+      this.#guesses.set(route, {
+        to: route.to,
+        asClient: route.from === 'clients',
+        reason: caller.reason,
+      });
+      this.#options.onChange();
     };
-  }
-
-  #ofClients(node: NodeId): ConnectionFaults {
-    const fault = this.#effects.find((effect) => effect.kind === 'clients' && effect.node === node);
-    if (fault?.kind !== 'clients') return untreated;
-    const { how, delayMs } = fault;
-    const requests = {
-      refuse: { isBroken: true },
-      reset: { loss: 1 },
-      ignore: { discards: true },
-      slow: { delayMs },
-      lose: {},
-      readonly: {},
-    }[how];
-    return {
-      forth: { ...healthyLink, ...requests },
-      back: { ...healthyLink, discards: how === 'lose' },
-    };
+    this.#noteCall(route, route.from);
+    const isBroken =
+      route.from === 'peers' &&
+      this.#options.nodes.some(
+        (from) => from !== route.to && linkState(this.#effects, { from, to: route.to }).isBroken,
+      );
+    if (isBroken && !socket.readableEnded) note();
+    else socket.on('data', note);
   }
 }
 
-function worstOf(links: readonly LinkState[]): LinkState {
-  const isDisturbed = (link: LinkState): boolean => link !== healthyLink;
-  return links.find(({ isCut }) => isCut) ?? links.find(isDisturbed) ?? healthyLink;
+/** It refuses all clients of a node. */
+function isRefusal(effect: NetworkEffect): boolean {
+  return effect.kind === 'clients' && effect.how === 'refuse' && effect.stream === undefined;
 }

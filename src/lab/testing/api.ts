@@ -43,8 +43,12 @@ export interface TestCluster extends AsyncDisposable {
   isolate(target: string, options?: Pick<SplitOptions, 'reset'>): Promise<readonly string[]>;
   /** Delays all messages by milliseconds, or by a time such as `'100ms'`. */
   slow(link: Link, delay: number | string): Promise<void>;
+  /** Behind a proxy, it can also limit the bandwidth, and affect only some connections. */
+  slow(link: Link, options: SlowOptions): Promise<void>;
   /** Loses a share of the messages, such as `0.3` or `'30%'`. */
   flaky(link: Link, share: number | string): Promise<void>;
+  /** Behind a proxy, it can also break connections. */
+  flaky(link: Link, options: FlakyOptions): Promise<void>;
   /** Delivers a share of the messages twice. */
   dup(link: Link, share: number | string): Promise<void>;
   /** Delivers a share of the messages up to 50 ms late, after newer ones. */
@@ -179,10 +183,46 @@ export interface ClusterStatus {
   }[];
 }
 
-export type ClientFault = 'refuse' | 'reset' | 'ignore' | 'slow' | 'lose' | 'readonly';
+export type ClientFault =
+  | 'refuse'
+  | 'reset'
+  | 'ignore'
+  | 'slow'
+  | 'lose'
+  | 'half-open'
+  | 'readonly';
 
-export interface ClientFaultOptions {
-  /** For `slow`. Default: 100. */
+/** For clusters behind a proxy (docs/guide/proxy.md). Sizes are bytes, or strings such as `'10KB'`. */
+export interface StreamFaultOptions {
+  /** For `slow`: bytes per second for each connection, or a string such as `'10KB/s'`. */
+  readonly bandwidth?: number | string;
+  /** For `slow`: data arrives in pieces of at most this size. */
+  readonly slice?: number | string;
+  /** For `flaky`, `reset`, `ignore` and `lose`: so many bytes of each connection pass first. */
+  readonly afterBytes?: number | string;
+  /** Only the first so many connections, a share such as `'30%'`, or those that are open now. */
+  readonly connections?: number | `${number}%` | 'open';
+}
+
+export interface SlowOptions extends Omit<StreamFaultOptions, 'afterBytes'> {
+  /** Default: 100, but 0 with `bandwidth` or `slice`. */
+  readonly delayMs?: number;
+  /** Only what the first target sends. */
+  readonly oneWay?: boolean;
+}
+
+/** Give one of `share`, `afterBytes` and `halfOpen`. */
+export interface FlakyOptions extends Pick<StreamFaultOptions, 'afterBytes' | 'connections'> {
+  /** Such as `0.3` or `'30%'`. Default: 0.2. */
+  readonly share?: number | string;
+  /** Closes one side of each connection, and does not tell the other. */
+  readonly halfOpen?: boolean;
+  /** Only what the first target sends. */
+  readonly oneWay?: boolean;
+}
+
+export interface ClientFaultOptions extends StreamFaultOptions {
+  /** For `slow`. Default: 100, but 0 with `bandwidth` or `slice`. */
   readonly delayMs?: number;
   /** For `reset`, `ignore`, `slow` and `lose`: only so many requests. */
   readonly times?: number;
@@ -190,6 +230,11 @@ export interface ClientFaultOptions {
   readonly first?: number;
   /** For `reset` at `redis`: the command takes effect first. */
   readonly after?: boolean;
+  /**
+   * For `reset`, `slow` and `half-open` behind a proxy. Default: `requests`, but `both` with `bandwidth`,
+   * `slice` or `afterBytes`.
+   */
+  readonly direction?: 'requests' | 'responses' | 'both';
 }
 
 export interface LoseResponseOptions {
@@ -197,6 +242,10 @@ export interface LoseResponseOptions {
   readonly key?: string;
   /** `put`, `get`, `del`, `incr`, `transaction`, or a command of Redis. Default: any write. */
   readonly operation?: string;
+  /** Behind a proxy, instead of `key` and `operation`: a text in the request, such as `COMMIT`. */
+  readonly containing?: string;
+  /** With `containing`, instead of `target`: requests between nodes, and not those of clients. */
+  readonly link?: Link;
   /** Default: 1. */
   readonly times?: number;
   /** The request is lost instead, so it has no effect. */

@@ -15,10 +15,19 @@ import { corruptions, messageKinds } from '../../database/faults/fault.ts';
 import { delayMsMax } from '../../database/faults/file.ts';
 import { millisecondsIn } from '../../foundation/home/settings.ts';
 import { waitGoals } from '../cluster/status/probe.ts';
-import type { CheckOptions, ClientFaultOptions, LoseResponseOptions, SplitOptions } from './api.ts';
+import type {
+  CheckOptions,
+  ClientFaultOptions,
+  FlakyOptions,
+  LoseResponseOptions,
+  SlowOptions,
+  SplitOptions,
+} from './api.ts';
 
 const isStringOrNumber = (value: unknown): boolean =>
   typeof value === 'string' || typeof value === 'number';
+
+const amount = typeCheck("a number or a string such as '10KB' or '30%'", isStringOrNumber);
 
 export const checks = {
   target: typeCheck("a string such as 'node1' or 'leader'", (value) => typeof value === 'string'),
@@ -45,10 +54,31 @@ export const checks = {
     times: aNumber,
     first: aNumber,
     after: aBoolean,
+    bandwidth: amount,
+    slice: amount,
+    afterBytes: amount,
+    connections: amount,
+    direction: aString,
+  }),
+  slowOptions: optionsOf<SlowOptions>({
+    delayMs: anything,
+    bandwidth: amount,
+    slice: amount,
+    connections: amount,
+    oneWay: aBoolean,
+  }),
+  flakyOptions: optionsOf<FlakyOptions>({
+    share: anything,
+    afterBytes: amount,
+    halfOpen: aBoolean,
+    connections: amount,
+    oneWay: aBoolean,
   }),
   lossOptions: optionsOf<LoseResponseOptions>({
     key: anything,
     operation: aString,
+    containing: aString,
+    link: anything,
     times: anything,
     before: aBoolean,
     target: aString,

@@ -4,7 +4,7 @@
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
 import { describeEffect } from '../../database/faults/description.ts';
-import type { LiveEffect } from '../../database/faults/fault.ts';
+import { isStreamEffect, type LiveEffect } from '../../database/faults/fault.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 
@@ -104,7 +104,7 @@ function stepOfEvent(
 
 function stepOfFault(effect: LiveEffect, nodes: readonly string[]): YamlStep {
   const remark = { say: `left out: ${describeEffect(effect)}` };
-  if ('node' in effect && !nodes.includes(effect.node)) return remark;
+  if (isStreamEffect(effect) || ('node' in effect && !nodes.includes(effect.node))) return remark;
   switch (effect.kind) {
     case 'partition':
       return { split: effect.groups[0]?.map(nameOf), oneWay: effect.oneWay || undefined };

@@ -5,9 +5,15 @@ import type { NodeId } from '../../core/model/ids.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { connect } from '../../database/client/connect.ts';
-import { anObject, aString, isObject } from '../../database/client/validation/arguments.ts';
+import {
+  anObject,
+  aString,
+  isObject,
+  wrongArgument,
+} from '../../database/client/validation/arguments.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
-import type { Corruption, LiveEffect, MessageKind } from '../../database/faults/fault.ts';
+import type { Corruption, LiveEffect, LossRule, MessageKind } from '../../database/faults/fault.ts';
+import { flakyLinks, onLinks, slowLinks } from '../../database/faults/streams/settings.ts';
 import type { FaultWarning } from '../../database/faults/warning.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
@@ -39,9 +45,11 @@ import type {
   ClientFault,
   ClientFaultOptions,
   ClusterStatus,
+  FlakyOptions,
   Link,
   LoseResponseOptions,
   LostResponses,
+  SlowOptions,
   SplitOptions,
   TestCluster,
 } from './api.ts';
@@ -53,6 +61,7 @@ const waitMsDefault = 30_000;
 const moveLimit = { timeoutMs: 120_000 };
 const pollMs = 20;
 const delayMsDefault = 100;
+const shareDefault = 0.2;
 /** How late a reordered message may arrive. */
 const windowMs = 50;
 
@@ -68,7 +77,7 @@ function expectMatched(unmatched: readonly string[]): void {
   throw new DsysError({
     code: 'not-as-expected',
     message: `no operation has matched ${unmatched.join('; ')}`,
-    hint: 'check the key and the operation of loseResponse, and await it before the operation',
+    hint: 'check the key, the operation or the text of loseResponse, and await it before the operation',
   });
 }
 
@@ -169,14 +178,19 @@ export class LiveTestCluster implements TestCluster {
     return this.#injectAt('isolate', target, (node) => ({ kind: 'isolate', node, breaks }));
   }
 
-  async slow(link: Link, delay: number | string): Promise<void> {
-    const links = await this.#linksOf('slow', link);
-    await this.#inject([{ kind: 'slow', ...links, delayMs: delayOf(delay, 'slow'), jitterMs: 0 }]);
+  async slow(link: Link, given: number | string | SlowOptions): Promise<void> {
+    const options: SlowOptions = isObject(given) ? given : { delayMs: delayOf(given, 'slow') };
+    checks.slowOptions(options, 'options', 'slow');
+    if (options.delayMs !== undefined) delayOf(options.delayMs, 'slow');
+    await this.#inject([slowLinks(await this.#linksOf('slow', link, options.oneWay), options)]);
   }
 
-  async flaky(link: Link, share: number | string): Promise<void> {
-    const links = await this.#linksOf('flaky', link);
-    await this.#inject([{ kind: 'flaky', ...links, share: shareOf(share, 'flaky') }]);
+  async flaky(link: Link, given: number | string | FlakyOptions): Promise<void> {
+    const options: FlakyOptions = isObject(given) ? given : { share: shareOf(given, 'flaky') };
+    checks.flakyOptions(options, 'options', 'flaky');
+    const share = options.share === undefined ? undefined : shareOf(options.share, 'flaky');
+    const links = await this.#linksOf('flaky', link, options.oneWay);
+    await this.#inject([flakyLinks(links, { ...options, share }, shareDefault)]);
   }
 
   async dup(link: Link, share: number | string): Promise<void> {
@@ -221,21 +235,25 @@ export class LiveTestCluster implements TestCluster {
     checks.target(target, 'target', 'clients');
     checks.clientOptions(options, 'options', 'clients');
     const times = options.times ?? options.first ?? undefined;
+    const [nodes, wanted] = [await this.#serversOf([target]), { ...options, how, times }];
     if (how === 'lose' && times !== undefined)
-      return void (await this.loseResponse({ target, times }));
-    const wanted = { delayMs: delayMsDefault, ...options, how, times };
-    await this.#inject(clientFaults(await this.#serversOf([target]), wanted));
+      await this.#lose(lossRule(this.#cluster, nodes, wanted));
+    else await this.#inject(clientFaults(nodes, wanted));
   }
 
   async loseResponse(given: LoseResponseOptions = {}): Promise<LostResponses> {
     checks.lossOptions(given, 'options', 'loseResponse');
-    const { target, ...options } = given;
+    const { target, link, ...options } = given;
+    if (link !== undefined && (options.containing === undefined || target !== undefined))
+      throw wrongArgument('loseResponse: link', 'given with containing, and without target', link);
+    const links = link === undefined ? null : await this.#linksOf('loseResponse', link);
+    const nodes = await this.#serversOf(target === undefined ? [] : [target]);
+    const rule = lossRule(this.#cluster, nodes, options);
+    return this.#lose(links === null ? rule : onLinks(rule, links));
+  }
+
+  async #lose(rule: LossRule): Promise<LostResponses> {
     const cluster = this.#cluster;
-    const rule = lossRule(
-      cluster,
-      await this.#serversOf(target === undefined ? [] : [target]),
-      options,
-    );
     const { started } = await startFaults(cluster, [rule], null);
     const lost = {
       summary: started.map((fault) => faultReport(fault).summary).join(),
@@ -411,9 +429,9 @@ export class LiveTestCluster implements TestCluster {
     return changed.sort();
   }
 
-  async #linksOf(method: string, link: Link): Promise<ReturnType<typeof linksOf>> {
+  async #linksOf(method: string, link: Link, oneWay = false): Promise<ReturnType<typeof linksOf>> {
     checks.link(link, 'target', method);
-    return linksOf((await selectNodes(this.#cluster, [link].flat())).sets, false);
+    return linksOf((await selectNodes(this.#cluster, [link].flat())).sets, oneWay);
   }
 
   /** Starts one fault for each node of the target, and returns the nodes. */

@@ -32,11 +32,14 @@ export type {
   ClientFault,
   ClientFaultOptions,
   ClusterStatus,
+  FlakyOptions,
   LoseAnswerOptions,
   LoseResponseOptions,
   LostAnswers,
   LostResponses,
+  SlowOptions,
   SplitOptions,
+  StreamFaultOptions,
   TestCluster,
 } from './api.ts';
 

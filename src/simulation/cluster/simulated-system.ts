@@ -7,10 +7,16 @@ import { featureLevelOfThisBuild } from '../../core/model/control-row.ts';
 import { nodeId, tick } from '../../core/model/ids.ts';
 import { pbftBounds } from '../../core/pbft/contract.ts';
 import type { Db } from '../../database/client/api.ts';
-import type { Effect, Fault, LiveEffect } from '../../database/faults/fault.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
+import {
+  type Effect,
+  type Fault,
+  isStreamEffect,
+  type LiveEffect,
+} from '../../database/faults/fault.ts';
 import type { PassageListener } from '../../database/timeline/passage.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { playScenario } from '../../verification/scenarios/player.ts';
+import { capabilitiesFor, playScenario } from '../../verification/scenarios/player.ts';
 import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';
 import {
   leaderOf,
@@ -48,6 +54,8 @@ export interface Script extends ScenarioHeader, Pick<Plan, 'conflicts'> {
 }
 
 export function scriptOf(scenario: Scenario): Script {
+  if (scenario.steps.flatMap(capabilitiesFor).includes('stream faults'))
+    expectCapability(scenario.consensus ?? 'raft', 'stream faults');
   return {
     ...scenario,
     play: (system, emit) => playScenario(scenario, system, emit, { isFresh: true }),
@@ -185,6 +193,7 @@ export class SimulatedSystem implements StoreUnderTest {
   }
 
   async inject(effect: LiveEffect): Promise<() => Promise<void>> {
+    if (isStreamEffect(effect)) expectCapability(this.consensus, 'stream faults');
     const announceEnd = this.#announce(effect);
     const endEffect = this.#environment.nemesis.inject(effect);
     const end = (): void => {

@@ -4,8 +4,8 @@ import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
-import { linksOf, type SelectedNodes } from '../../lab/cluster/faults/target.ts';
-import { Args, DsysCommand, Flags, type Input } from './command.ts';
+import type { SelectedNodes } from '../../lab/cluster/faults/target.ts';
+import { Args, Flags } from './command.ts';
 import { clusterFlag, timeFlag } from './flags.ts';
 import type { CommandResult } from './output.ts';
 
@@ -22,6 +22,26 @@ export const oneWayFlag = {
   'one-way': Flags.boolean({
     default: false,
     description: 'only what the first nodes send to the others',
+  }),
+};
+
+const size = (description: string) => Flags.string({ description, helpValue: 'SIZE' });
+
+/** For clusters behind a proxy. database/faults/streams/settings.ts checks the values. */
+export const streamFlags = {
+  bandwidth: Flags.string({
+    description: 'limit each connection to this rate, such as 10KB/s',
+    helpValue: 'RATE',
+  }),
+  slice: size('pass data on in pieces of at most this size, such as 16B'),
+  'after-bytes': size('break each connection after so many bytes, such as 1KB'),
+  containing: Flags.string({
+    description: 'lose the response to the next request that contains this text',
+    helpValue: 'TEXT',
+  }),
+  connections: Flags.string({
+    description: 'only the first N connections, a share such as 30%, or those that are open',
+    helpValue: 'N|N%|open',
   }),
 };
 
@@ -95,7 +115,7 @@ export async function runFault({
       ...(notes?.(wanted, cluster) ?? []),
     ],
     names: started.map(({ id }) => id),
-    warnings: faultWarnings(cluster).filter(
+    warnings: faultWarnings(cluster, result.started).filter(
       ({ faults }) => faults.length === 0 || started.some(({ id }) => faults.includes(id)),
     ),
   };
@@ -133,9 +153,12 @@ const delayMsDefault = 100;
 export function withDelay(words: readonly string[]): {
   readonly words: readonly string[];
   readonly delayMs: number;
+  /** undefined: `delayMs` is the default. */
+  readonly givenMs: number | undefined;
 } {
   const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?(ms|s|m|h)$/);
-  return { words: nodes, delayMs: amount === null ? delayMsDefault : parseDuration(amount) };
+  const givenMs = amount === null ? undefined : parseDuration(amount);
+  return { words: nodes, delayMs: givenMs ?? delayMsDefault, givenMs };
 }
 
 const shareDefault = 0.2;
@@ -144,10 +167,11 @@ const shareDefault = 0.2;
 export function withShare(words: readonly string[]): {
   readonly words: readonly string[];
   readonly share: number;
+  readonly isDefault: boolean;
 } {
   const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?%$/);
   const share = amount === null ? shareDefault : Number(amount.slice(0, -1)) / 100;
-  if (share > 0 && share <= 1) return { words: nodes, share };
+  if (share > 0 && share <= 1) return { words: nodes, share, isDefault: amount === null };
   throw new DsysError({
     code: 'usage',
     message: `${amount} is not a valid share`,
@@ -163,23 +187,4 @@ export function expectLink(words: readonly string[]): readonly string[] {
     message: `expected one or two nodes, found ${words.length === 0 ? 'none' : words.join(' ')}`,
     hint: 'use node1 for all its links, or node1 node3 for the links between them',
   });
-}
-
-/** `dsys flaky LINK…` and `dsys dup LINK…`: something happens to some of the messages. */
-export abstract class ShareCommand extends DsysCommand<typeof ShareCommand> {
-  static override group = 'break';
-  static override args = { link: linkArgument };
-  static override flags = { ...faultFlags, ...oneWayFlag };
-  abstract readonly kind: 'flaky' | 'dup';
-
-  async execute({ args, flags }: Input<typeof ShareCommand>): Promise<CommandResult> {
-    const { words, share } = withShare([args.link].flat());
-    const { kind } = this;
-    return runFault({
-      flags,
-      words: expectLink(words),
-      amount: '30%',
-      effects: ({ sets }) => [{ kind, ...linksOf(sets, flags['one-way']), share }],
-    });
-  }
 }

@@ -5,9 +5,9 @@
 //             └─────► Bindings (which node or client a word stands for)
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
-import { type NodeId, nodeId } from '../../core/model/ids.ts';
+import { nodeId } from '../../core/model/ids.ts';
 import { type Capability, capabilityFor } from '../../database/client/capabilities.ts';
-import type { LiveEffect } from '../../database/faults/fault.ts';
+import { isStreamEffect, type LiveEffect } from '../../database/faults/fault.ts';
 import type { PassageListener } from '../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
@@ -24,6 +24,7 @@ import {
 import { Bindings, type Names, roles } from './bindings.ts';
 import { ScenarioClients } from './clients.ts';
 import { queryCluster } from './cluster-queries.ts';
+import { effectsOf } from './fault-steps.ts';
 import { Load, type LoadResult } from './load.ts';
 import { isOf, type Scenario, type Step, type StepOf, type StepResult } from './scenario.ts';
 
@@ -61,6 +62,8 @@ export function capabilitiesFor(step: Step): readonly Capability[] {
   const needed = steps.flatMap(capabilitiesFor);
   if (verb === 'cut-power') needed.push('unsynced writes');
   if (isOf(step, 'fault')) needed.push(capabilityFor(verb));
+  if (isOf(step, 'fault') && effectsOf(step, [nodeId(subject)]).some(isStreamEffect))
+    needed.push('stream faults');
   if (subject.split(' ').some((word) => roles.includes(word))) needed.push('roles');
   return needed;
 }
@@ -247,36 +250,6 @@ export class Player {
     const load = this.#load;
     this.#load = null;
     return load === null ? null : load.stop();
-  }
-}
-
-const delayMsDefault = 100;
-const shareDefault = 0.3;
-
-function effectsOf(
-  { verb, options }: StepOf<'fault'>,
-  nodes: readonly NodeId[],
-): readonly LiveEffect[] {
-  const { by = delayMsDefault, share = shareDefault, oneWay = false } = options;
-  const links = { from: nodes, to: [], oneWay: false };
-  switch (verb) {
-    case 'split':
-    case 'partition':
-      return [{ kind: 'partition', groups: [nodes], oneWay, breaks: false }];
-    case 'slow':
-      return [{ kind: 'slow', ...links, delayMs: by, jitterMs: 0 }];
-    case 'flaky':
-      return [{ kind: 'flaky', ...links, share }];
-    case 'isolate':
-      return nodes.map((node) => ({ kind: 'isolate', node, breaks: true }));
-    case 'corrupt':
-      return nodes.map((node) => ({ kind: 'corrupt', node, how: options.how ?? 'wrong-value' }));
-    case 'skew':
-      return nodes.map((node) => ({ kind: 'skew', node, ms: by }));
-    case 'disk-slow':
-      return nodes.map((node) => ({ kind: 'disk-slow', node, delayMs: by }));
-    case 'lose-answers':
-      return nodes.map((node) => ({ kind: 'clients', node, how: 'lose', delayMs: 0, first: null }));
   }
 }
 

@@ -3,11 +3,13 @@
 // steps.
 
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
-import { type Corruption, corruptions } from '../../database/faults/fault.ts';
+import { nodeId } from '../../core/model/ids.ts';
+import { corruptions } from '../../database/faults/fault.ts';
 import { parseDelta, parseDuration, parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';
 import { goals } from '../system-under-test.ts';
+import { effectsOf, type FaultOptions, faultVerbs, scenarioClientWays } from './fault-steps.ts';
 
 export interface ScenarioHeader {
   readonly name: string;
@@ -35,7 +37,7 @@ export interface Step {
   readonly steps: readonly Step[];
 }
 
-interface Options {
+interface Options extends FaultOptions {
   readonly value?: string;
   readonly consistency?: 'one' | 'quorum' | 'all';
   /** A node that answers, by name or role. */
@@ -49,12 +51,6 @@ interface Options {
   readonly expect?: readonly string[];
   /** Milliseconds in which it must happen; the step is repeated until then. */
   readonly within?: number;
-  /** A delay, an offset or a pause, in milliseconds. */
-  readonly by?: number;
-  readonly share?: number;
-  readonly oneWay?: boolean;
-  /** How a corrupt node lies. */
-  readonly how?: Corruption;
   /** The key of which a `replica` is meant. */
   readonly of?: string;
   /** An earlier term to compare with. */
@@ -120,17 +116,7 @@ const families = {
     pause: chooses,
     resume: [],
   },
-  fault: {
-    split: ['oneWay', ...chooses],
-    partition: ['oneWay', ...chooses],
-    isolate: chooses,
-    slow: ['by', ...chooses],
-    flaky: ['share', ...chooses],
-    corrupt: ['how', ...chooses],
-    skew: ['by', ...chooses],
-    'disk-slow': ['by', ...chooses],
-    'lose-answers': chooses,
-  },
+  fault: faultVerbs,
   course: { say: [], choose: chooses, heal: [], wait: ['within'], load: ['expect'], repeat: [] },
 } as const satisfies Record<string, Record<string, readonly OptionName[]>>;
 
@@ -219,14 +205,29 @@ export class StepReader {
     const subject = this.#subject(verb, found.at(verb));
     if (subject === 'replica' && takesNodes(verb) && !keys.includes('of'))
       found.fail('a replica belongs to a key', 'add `of: KEY`');
+    if (verb === 'clients' && !keys.includes('how'))
+      found.fail('clients needs `how`', `add one of ${scenarioClientWays.join(', ')}`);
     if (verb === 'incr') found.maybe('value')?.parsed(parseDelta);
     this.#name(verb, subject, found);
     const options = keys
       .filter((key) => key !== verb && key !== 'steps')
       .map((key) => found.at(key).oneOf([...optionsOf[verb], 'why'], key))
-      .map((name) => [name, this.#option(name, found.at(name))]);
+      .map((name) => [name, this.#option(verb, name, found.at(name))]);
     const steps = verb === 'repeat' ? this.steps(found.at('steps')) : [];
-    return { verb, subject, options: Object.fromEntries(options), line: found.line, steps };
+    const step: Step = {
+      verb,
+      subject,
+      options: Object.fromEntries(options),
+      line: found.line,
+      steps,
+    };
+    // Options that do not fit together are reported with their line, before the first step.
+    if (isOf(step, 'fault'))
+      found
+        .at(verb)
+        .oneOrMore()[0]
+        ?.parsed((node) => effectsOf(step, [nodeId(node)]));
+    return step;
   }
 
   #subject(verb: Verb, found: YamlValue): string {
@@ -254,14 +255,14 @@ export class StepReader {
     return this.#fixed ? found.oneOf([...this.#fixed, ...this.#named.node]) : found.text();
   }
 
-  #option(name: OptionName, found: YamlValue): unknown {
+  #option(verb: Verb, name: OptionName, found: YamlValue): unknown {
     switch (name) {
       case 'expect':
         return found.oneOrMore().map((each) => each.text());
       case 'consistency':
         return found.oneOf(['one', 'quorum', 'all']);
       case 'how':
-        return found.oneOf(corruptions);
+        return found.oneOf<string>(verb === 'clients' ? scenarioClientWays : corruptions);
       case 'via':
         return this.#node(found);
       case 'fence':
@@ -269,10 +270,13 @@ export class StepReader {
       case 'since':
         return found.oneOf(this.#named.term);
       case 'oneWay':
+      case 'halfOpen':
+      case 'before':
         return found.text().toLowerCase() === 'true';
       case 'share':
         return shareOf(found);
       case 'ifVersion':
+      case 'times':
         return found.parsed(whole);
       case 'within':
       case 'by':

@@ -4,14 +4,12 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import { listSockets, type SocketListing } from '../../../src/lab/cluster/ports/port-occupant.ts';
+import {
+  findSockets,
+  listSockets,
+  type SocketListing,
+} from '../../../src/lab/cluster/ports/port-occupant.ts';
 import { Callers } from '../../../src/lab/proxy/callers.ts';
-
-// What is known must not expire on a busy machine.
-vi.mock('../../../src/foundation/real-time.ts', async (original) => ({
-  ...(await original<object>()),
-  monotonicMs: () => 0,
-}));
 
 const node1 = nodeId('node1');
 
@@ -27,39 +25,57 @@ function listing(
 }
 
 function finder(...listings: SocketListing<NodeId>[]) {
-  const callers = new Callers(
-    () => (listings.length > 1 ? listings.shift() : listings[0]) ?? listing({}),
+  const lookUp = vi.fn(
+    async () => (listings.length > 1 ? listings.shift() : listings[0]) ?? listing({}),
   );
-  return (remotePort: number) => callers.find({ remotePort, localPort: 80 }, () => []);
+  const callers = new Callers(lookUp);
+  return { lookUp, find: (remotePort: number) => callers.find({ remotePort, localPort: 80 }) };
 }
 
-test('a socket belongs to a node, to a client, or is gone', () => {
-  const find = finder(listing({ 1: node1, 2: null }));
-  expect([find(1), find(2), find(3)]).toMatchObject([
+test('a socket belongs to a node, to a client, or is gone', async () => {
+  const { find } = finder(listing({ 1: node1, 2: null }));
+  expect(await Promise.all([1, 2, 3].map(find))).toMatchObject([
     { kind: 'node', node: node1 },
     { kind: 'client' },
     { kind: 'unknown' },
   ]);
 });
 
-test('a socket that a node opens during a listing is not taken for a client', () => {
-  const find = finder(listing({ 1: null, 2: null }), listing({ 2: node1 }));
-  expect([find(1), find(2)]).toEqual([{ kind: 'client' }, { kind: 'node', node: node1 }]);
+test('a socket that a node opens during a listing is not taken for a client', async () => {
+  const { find, lookUp } = finder(listing({ 2: node1 }));
+  let second: Promise<unknown> | undefined;
+  lookUp.mockImplementationOnce(async () => {
+    second = find(2);
+    return listing({ 1: null, 2: null });
+  });
+  expect([await find(1), await second]).toEqual([
+    { kind: 'client' },
+    { kind: 'node', node: node1 },
+  ]);
 });
 
-test('one listing serves all connections that were accepted before it', () => {
-  const list = vi.fn(() => listing({ 1: null, 2: null, 3: node1 }));
-  const callers = new Callers(list);
-  const sockets = [1, 2, 3].map((remotePort) => ({ remotePort, localPort: 80 }));
-  const kinds = sockets.map((socket) => callers.find(socket, () => sockets).kind);
-  expect([kinds, list.mock.calls.length]).toEqual([['client', 'client', 'node'], 1]);
+test('a socket that a listing has skipped is looked for again', async () => {
+  expect(await finder(listing({}), listing({ 1: node1 })).find(1)).toEqual({
+    kind: 'node',
+    node: node1,
+  });
 });
 
-test('nobody is a client if the listing has failed or is incomplete', () => {
+test('one listing serves all connections that are waiting', async () => {
+  const { find, lookUp } = finder(listing({ 1: null, 2: null, 3: node1 }));
+  const kinds = (await Promise.all([1, 2, 3].map(find))).map(({ kind }) => kind);
+  expect([kinds, lookUp.mock.calls]).toEqual([
+    ['client', 'client', 'node'],
+    [[['1>80', '2>80', '3>80']]],
+  ]);
+});
+
+test('nobody is a client if the listing has failed or is incomplete', async () => {
   const unknown = { kind: 'unknown', reason: 'no permission' };
-  expect(finder(listing({}, 'no permission'))(1)).toEqual(unknown);
-  const find = finder(listing({ 1: null, 2: node1 }, 'no permission'));
-  expect([find(1), find(2)]).toEqual([unknown, { kind: 'node', node: node1 }]);
+  const failing = finder(listing({}, 'no permission'));
+  expect([await failing.find(1), failing.lookUp.mock.calls.length]).toEqual([unknown, 1]);
+  const { find } = finder(listing({ 1: null, 2: node1 }, 'no permission'));
+  expect([await find(1), await find(2)]).toEqual([unknown, { kind: 'node', node: node1 }]);
 });
 
 test('the listing has both ends of a connection, and its owner', async () => {
@@ -83,6 +99,9 @@ test('the listing has both ends of a connection, and its owner', async () => {
       sockets: expect.arrayContaining(expected),
       problem: null,
     });
+    const wanted = [`${client.localPort ?? 0}>${port}`, `1>${port}`] as const;
+    expect(findSockets(new Map([[process.pid, 'me']]), wanted).sockets).toEqual([expected[2]]);
+    expect(findSockets(new Map(), wanted).sockets).toEqual([{ ...expected[2], owner: null }]);
   }, 200_000);
 });
 

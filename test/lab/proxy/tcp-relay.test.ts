@@ -6,13 +6,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import { healthyLink } from '../../../src/database/faults/links.ts';
-import {
-  loopback,
-  Relay,
-  type StreamFaults,
-  socketOptions,
-} from '../../../src/lab/proxy/tcp-relay.ts';
+import type { StreamRule } from '../../../src/database/faults/streams/stream.ts';
+import { loopback, Relay, socketOptions } from '../../../src/lab/proxy/tcp-relay.ts';
 import { eventually } from '../../commands/lab.ts';
 
 class ManualClock {
@@ -55,8 +50,7 @@ async function open(losses: boolean[] = []) {
   const relay = new Relay(inlet, back.port, { clock, random }, () => {
     state.isOver = true;
   });
-  const treat = (forth: Partial<StreamFaults> = {}) =>
-    relay.treat({ forth: { ...healthyLink, ...forth }, back: healthyLink });
+  const treat = (...requests: StreamRule[]) => relay.apply({ requests, responses: [] });
   treat();
   const server = await back.accepted;
   for (const socket of [client, server]) socket.on('error', () => undefined);
@@ -94,9 +88,9 @@ test.each([
   ['a delay', { delayMs: 100 }, [], 100],
   ['one loss', { loss: 0.5 }, [true], 200],
   ['three losses', { loss: 0.5 }, [true, true, true], 1400],
-])('bytes are late after %s', async (_, streamFaults, losses, lateMs) => {
+])('bytes are late after %s', async (_, rule, losses, lateMs) => {
   const { client, server, clock, treat } = await open(losses);
-  treat(streamFaults);
+  treat(rule);
   client.write('x');
   expect(await clock.fire()).toBe(lateMs);
   expect(String(await once(server, 'data'))).toBe('x');
@@ -120,7 +114,7 @@ test('the fourth loss in a row resets the connection', async () => {
 
 test('a stream does not continue after bytes were discarded', async () => {
   const { client, server, inlet, treat } = await open();
-  treat({ discards: true });
+  treat({ limit: { bytes: 0, action: 'discard' } });
   client.write('x');
   await once(inlet, 'data');
   treat();

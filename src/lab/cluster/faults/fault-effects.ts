@@ -6,9 +6,12 @@ import {
   type Corrupt,
   type Corruption,
   isNetworkEffect,
+  isStreamEffect,
   type LiveEffect,
+  type NetworkEffect,
 } from '../../../database/faults/fault.ts';
 import { type LinkState, linkState } from '../../../database/faults/links.ts';
+import { directionsOf } from '../../../database/faults/streams/rules.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { activeFaults } from './faults.ts';
@@ -23,7 +26,7 @@ export function networkMark(
   const own = effects.flatMap((effect) =>
     (effect.kind === 'clients' || effect.kind === 'corrupt') && effect.node === node
       ? [`${effect.kind} ${effect.how}`]
-      : [],
+      : streamMarks(effect, node, nodes),
   );
   const links = nodes
     .filter((peer) => peer !== node)
@@ -36,7 +39,24 @@ export function networkMark(
     }));
   const cut = links.filter(({ directions }) => directions.some(({ isCut }) => isCut));
   const others = links.flatMap(({ directions }) => directions);
-  return [...own, ...cutMark(cut, links.length), ...marksOf(others)].join(', ');
+  return [...new Set([...own, ...cutMark(cut, links.length), ...marksOf(others)])].join(', ');
+}
+
+/** What `linkState` does not show. */
+function streamMarks(
+  effect: NetworkEffect,
+  node: string,
+  nodes: readonly string[],
+): readonly string[] {
+  if (!isStreamEffect(effect) || effect.kind === 'clients') return [];
+  const affects = (callee: string, caller: string): boolean =>
+    directionsOf(effect, { callee: nodeId(callee), callers: [nodeId(caller)], isClient: true })
+      .length > 0;
+  if (effect.kind === 'lose' && effect.links === undefined)
+    return affects(node, node) ? ['clients lose'] : [];
+  if (!nodes.some((peer) => affects(node, peer))) return [];
+  if (effect.kind !== 'slow') return ['flaky'];
+  return effect.delayMs > 0 ? [] : ['slow'];
 }
 
 /** In at least one direction. */

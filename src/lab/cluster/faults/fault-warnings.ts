@@ -1,11 +1,12 @@
 // Finds out whether faults miss what they are meant to hit, from the sockets and processes of the nodes and
 // from what the proxy has seen. Nothing is cached, and nothing is sent to the nodes.
 
+import { isDeepStrictEqual } from 'node:util';
 import { byNumber, type NodeId } from '../../../core/model/ids.ts';
 import { describeEffect } from '../../../database/faults/description.ts';
-import { isNetworkEffect } from '../../../database/faults/fault.ts';
+import { isNetworkEffect, isStreamEffect } from '../../../database/faults/fault.ts';
 import type { ActiveFault } from '../../../database/faults/file.ts';
-import { healthyLink, linkState } from '../../../database/faults/links.ts';
+import { directionsOf } from '../../../database/faults/streams/rules.ts';
 import type { FaultWarning } from '../../../database/faults/warning.ts';
 import type { Cluster } from '../cluster.ts';
 import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
@@ -18,16 +19,26 @@ import {
   proxyName,
   readProxyState,
 } from '../processes/proxy-process.ts';
-import { faultsIfReadable } from './faults.ts';
+import { faultsIfReadable, lostBy } from './faults.ts';
 
-/** The state of the cluster now. Call it before faults end, too: most warnings end with them. */
-export function faultWarnings(cluster: Cluster): readonly FaultWarning[] {
+/**
+ * The state of the cluster now. Call it before faults end, too: most warnings end with them. `started`:
+ * faults that have had no time yet to match any bytes.
+ */
+export function faultWarnings(
+  cluster: Cluster,
+  started: readonly ActiveFault[] = [],
+): readonly FaultWarning[] {
   const faults = faultsIfReadable(cluster);
   const state = readProxyState(cluster.paths);
   const facts = { cluster, faults };
   return [
     ...(cluster.file.servers ? [...socketWarnings(facts), ...pauseWarnings(cluster)] : []),
-    ...faults.flatMap((fault) => idleWarnings(cluster, fault, state)),
+    ...faults.flatMap((fault) => {
+      const idle = idleWarnings(cluster, fault, state);
+      const isNew = started.some(({ id }) => id === fault.id);
+      return idle.length > 0 || isNew ? idle : unmatchedWarnings(cluster, fault, state);
+    }),
     ...(state === null ? [] : proxyWarnings(facts, state)),
   ];
 }
@@ -61,18 +72,20 @@ interface Link {
 }
 
 /** In either direction, because responses travel back. */
-function affects({ effect }: ActiveFault, { from, to }: Link): boolean {
-  if (from === null) return effect.kind === 'clients' && effect.node === to;
-  if (!isNetworkEffect(effect) || from === to) return false;
-  const directions = [
-    { from, to },
-    { from: to, to: from },
-  ];
-  return directions.some((direction) => linkState([effect], direction) !== healthyLink);
+function affects(cluster: Cluster, { effect }: ActiveFault, link: Link): boolean {
+  const callers = link.from === null ? [] : [link.from];
+  const parties = { callee: link.to, callers, isClient: isOfClient(cluster, link) };
+  return isNetworkEffect(effect) && directionsOf(effect, parties).length > 0;
 }
 
-function faultsOn({ faults }: Facts, links: readonly Link[]): readonly string[] {
-  return faults.filter((fault) => links.some((link) => affects(fault, link))).map(({ id }) => id);
+function isOfClient(_: Cluster, { from }: Link): boolean {
+  return from === null;
+}
+
+function faultsOn({ cluster, faults }: Facts, links: readonly Link[]): readonly string[] {
+  return faults
+    .filter((fault) => links.some((link) => affects(cluster, fault, link)))
+    .map(({ id }) => id);
 }
 
 function nodesOf({ file }: Cluster): readonly NodeId[] {
@@ -220,10 +233,11 @@ function idleWarnings(
     return state === null
       ? []
       : clientlessWarnings(cluster, { id, name, node: effect.node }, state.calls);
-  if (!isNetworkEffect(effect) || effect.kind === 'lose' || effect.kind === 'corrupt') return [];
+  if (!isNetworkEffect(effect) || effect.kind === 'corrupt') return [];
+  if (effect.kind === 'lose' && effect.links === undefined) return [];
   const links = nodesOf(cluster)
     .flatMap((node) => linksTo(cluster, node))
-    .filter((link) => affects(fault, link));
+    .filter((link) => affects(cluster, fault, link));
   const isUsed = ({ from, to }: Link, call: Call): boolean =>
     call.to === to &&
     (typeof call.from === 'object' ? call.from.node === from : call.from === 'peers');
@@ -241,7 +255,36 @@ function idleWarnings(
   ];
 }
 
-/** The callers at the client port are all nodes, such as an application that runs as a node. */
+/** A stream fault can miss although its connections exist: they may carry too few bytes, or other ones. */
+function unmatchedWarnings(
+  cluster: Cluster,
+  fault: ActiveFault,
+  state: ProxyState | null,
+): readonly FaultWarning[] {
+  const { id, effect } = fault;
+  if (!isStreamEffect(effect) || state === null) return [];
+  const hasMatched =
+    effect.kind === 'lose'
+      ? lostBy(cluster, effect) > 0
+      : state.matched?.some((each) => isDeepStrictEqual(each, effect));
+  if (hasMatched) return [];
+  const [reason, hint] =
+    effect.kind === 'lose'
+      ? [
+          'no request has contained the text',
+          'check its spelling and case; it is not found in encrypted traffic',
+        ]
+      : [
+          'it has not changed any connection',
+          'check its direction, its size and its choice of connections',
+        ];
+  const links = nodesOf(cluster).flatMap((node) => linksTo(cluster, node));
+  const nodes = sorted(links.filter((link) => affects(cluster, fault, link)).map(({ to }) => to));
+  const message = `${id} ${describeEffect(effect)} has had no effect so far: ${reason}`;
+  return [{ kind: 'no-traffic', nodes, faults: [id], message, hint }];
+}
+
+/** The callers at the client port are all nodes of the same service. */
 function clientlessWarnings(
   cluster: Cluster,
   { id, name, node }: { readonly id: string; readonly name: string; readonly node: NodeId },
@@ -249,7 +292,11 @@ function clientlessWarnings(
 ): readonly FaultWarning[] {
   if (!cluster.file.servers || !cluster.nodes.includes(node)) return [];
   const own = calls.filter(({ to }) => to === node);
-  if (own.some(({ from }) => from === 'clients')) return [];
+  const isClient = ({ from }: Call): boolean =>
+    typeof from === 'object'
+      ? isOfClient(cluster, { from: from.node, to: node })
+      : from === 'clients';
+  if (own.some(isClient)) return [];
   const { client } = ownPorts(cluster, node);
   const callers = sorted(
     own.map(({ from, target }) =>
@@ -264,7 +311,7 @@ function clientlessWarnings(
       nodes: [node],
       faults: [id],
       message: `${name} has had no effect so far: ${reason}`,
-      hint: 'it affects only callers outside all nodes; between nodes, use split, slow or flaky',
+      hint: 'between the nodes of one service, use split, slow or flaky',
     },
   ];
 }

@@ -5,9 +5,14 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodeId } from '../../../core/model/ids.ts';
-import { can, capabilityFor, expectCapability } from '../../../database/client/capabilities.ts';
+import {
+  can,
+  capabilityFor,
+  expectCapability,
+  unsupported,
+} from '../../../database/client/capabilities.ts';
 import { describeEffect } from '../../../database/faults/description.ts';
-import type { LiveEffect, LossRule } from '../../../database/faults/fault.ts';
+import { isStreamEffect, type LiveEffect, type LossRule } from '../../../database/faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,
@@ -86,6 +91,7 @@ export async function startFaults(
 ): Promise<StartedFaults> {
   for (const effect of effects) {
     expectFault(cluster, effect.kind === 'lose' ? 'clients' : effect.kind);
+    if (isStreamEffect(effect)) expectStreams(cluster, effect);
     if (effect.kind === 'clients' && effect.first !== null && effect.node !== gatewayName)
       expectCapability(kindOf(cluster), 'counted faults');
     if (effect.kind === 'lose') startTally(cluster, effect);
@@ -102,7 +108,7 @@ export async function startFaults(
       effect,
     }));
     const isReplaced = (fault: ActiveFault) =>
-      effects.some((effect) => placeOf(effect) === placeOf(fault.effect));
+      effects.some((effect) => placeOf(cluster, effect) === placeOf(cluster, fault.effect));
     const kept = active.filter((fault) => !isReplaced(fault));
     if (kept.length + started.length > faultsMax) throw tooMany();
     writeFaults(cluster, [...kept, ...started]);
@@ -114,6 +120,16 @@ export async function startFaults(
   }
   await confirmFaults(cluster);
   return result;
+}
+
+function expectStreams(cluster: Cluster, effect: LiveEffect): void {
+  expectCapability(kindOf(cluster), 'stream faults');
+  if (targetsOf(effect).includes(gatewayName))
+    throw unsupported(
+      kindOf(cluster),
+      'faults of byte streams at its Redis gateway, which has no proxy',
+      'name a node, such as node1',
+    );
 }
 
 function startTally({ paths }: Cluster, rule: LossRule): void {
@@ -128,7 +144,10 @@ export function lostBy({ paths }: Pick<Cluster, 'paths'>, rule: LossRule): numbe
   return Math.min(rule.times, new Set(lines).size);
 }
 
-/** A warning for each rule that has lost nothing, also if its time is over. `id`: null for all. */
+/**
+ * A warning for each rule that has lost nothing, also if its time is over. Active rules for a text are left
+ * to fault-warnings.ts. `id`: null for all.
+ */
 export function unmatchedRules(
   { paths }: Pick<Cluster, 'paths'>,
   id: string | null = null,
@@ -136,6 +155,7 @@ export function unmatchedRules(
   if (!hasReadableFaults({ paths })) return [];
   return parseFaultFile(readTextIfAny(paths.faults), paths.faults)
     .filter((fault) => fault.id === (id ?? fault.id))
+    .filter((fault) => !isStreamEffect(fault.effect) || !isActive(fault, wallMs()))
     .filter(({ effect }) => effect.kind === 'lose' && lostBy({ paths }, effect) === 0)
     .map((fault) => `no operation has matched ${fault.id} ${describeEffect(fault.effect)}`);
 }
@@ -284,14 +304,21 @@ function hasConfirmed(cluster: Cluster, node: string): boolean {
 }
 
 /** Two faults with the same place contradict each other. There is only one partition. */
-function placeOf(effect: LiveEffect): string {
+function placeOf(cluster: Cluster, effect: LiveEffect): string {
   if (effect.kind === 'partition') return effect.kind;
-  if (effect.kind === 'lose')
-    return JSON.stringify([effect.nodes, effect.key, effect.operation, effect.before]);
+  if (effect.kind === 'lose') {
+    const { nodes, key, operation, before, containing, links } = effect;
+    return JSON.stringify([nodes, key, operation, before, containing, links]);
+  }
+  // A proxy combines faults that differ in more than their amounts.
+  const { direction, connections, ...amounts } = ('stream' in effect && effect.stream) || {};
+  const variant = Object.keys(amounts).sort();
+  if (effect.kind === 'clients' && effect.node !== gatewayName && hasProxy(cluster))
+    return JSON.stringify([effect.node, effect.how, direction ?? 'requests', variant]);
   if ('node' in effect) return `${effect.kind} ${effect.node}`;
   const { kind, from, to, oneWay } = effect;
   const message = kind === 'drop' ? effect.message : '';
-  return JSON.stringify([kind, message, from, to, oneWay]);
+  return JSON.stringify([kind, message, from, to, oneWay, variant]);
 }
 
 function notFound(id: string, active: readonly ActiveFault[]): DsysError {

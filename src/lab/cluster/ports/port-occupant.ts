@@ -77,6 +77,19 @@ export function listSockets<Owner>(
     : socketsFromLsof(owners, protocols);
 }
 
+/** Like `listSockets`, but only the TCP sockets with these ports. */
+export function findSockets<Owner>(
+  owners: ReadonlyMap<number, Owner>,
+  wanted: readonly PortPair[],
+): SocketListing<Owner> {
+  const pairs = new Set(wanted);
+  const { sockets, problem } = listSockets(owners, ['tcp']);
+  return {
+    sockets: sockets.filter(({ local, remote }) => pairs.has(`${local}>${remote}`)),
+    problem,
+  };
+}
+
 /** Reads the owners first. A socket that its owner closes in between is then missing, and not ownerless. */
 function socketsFromProc<Owner>(
   owners: ReadonlyMap<number, Owner>,

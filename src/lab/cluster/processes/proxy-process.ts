@@ -47,7 +47,7 @@ export interface ProxyState {
   readonly down: readonly NodeId[];
   /** It should listen at their ports, but cannot. */
   readonly lostRoutes: readonly Route[];
-  /** Without duplicates. Connections that are still open are included once a fault is active. */
+  /** Without duplicates. Connections that are still open are included once a fault may affect them. */
   readonly calls: readonly Call[];
   /** Where it has applied the active faults to a connection without knowing the caller. */
   readonly guesses: readonly {
@@ -55,6 +55,8 @@ export interface ProxyState {
     readonly asClient: boolean;
     readonly reason: string;
   }[];
+  /** The effects of the active faults that have changed a connection. Absent in earlier versions. */
+  readonly matched?: readonly object[];
 }
 
 interface ServerPorts {
