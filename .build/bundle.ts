@@ -7,9 +7,10 @@
 //   dist/simulator.cjs    the same for simulated nodes
 //   dist/monitoring.cjs   what a node needs only for HTTP requests
 //   dist/lib/             the library and the other programs, in chunks that they share
-//   dist/packages/        large packages that are rarely needed, for the command line and the library
+//   dist/packages/        large packages that are rarely needed, and the drivers of recipes
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { packageRoot } from '../src/foundation/package.ts';
@@ -22,6 +23,9 @@ const installed = Object.keys(
 
 /** What most commands do not need would slow them all down. */
 const rare = ['@grpc/grpc-js', 'execa', 'hdr-histogram-js', 'inquirer', 'ora', 'yaml'];
+
+/** Adapters load them with their `require`, so that recipes need only their server. */
+const drivers = ['ioredis', 'pg'];
 
 /** The modules below src/ that package.json exports. */
 export const libraries = [
@@ -180,7 +184,10 @@ const frequentCommands = {
 
 const packages: BuildOptions = {
   ...oneFile,
-  entryPoints: rare.map((name) => ({ in: name, out: name })),
+  entryPoints: [
+    ...rare.map((name) => ({ in: name, out: name })),
+    ...drivers.map((name) => ({ in: createRequire(import.meta.url).resolve(name), out: name })),
+  ],
   outdir: join(dist, 'packages'),
   outExtension: { '.js': '.cjs' },
 };

@@ -1,11 +1,12 @@
 // `dsys check [RUN|FILE|-]`: checks a recorded history, by default the newest run of a workload. Exit
 // code 0 for valid, 1 for invalid, 2 for unknown.
 
-import { didYouMean } from '../src/foundation/did-you-mean.ts';
+import { unknownChoice } from '../src/foundation/did-you-mean.ts';
 import { DsysError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
 import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
-import { invalidHistory, recordedTimeline, violationOf } from '../src/lab/runs/run-timeline.ts';
+import { checkedTimeline, invalidHistory } from '../src/lab/runs/run-timeline.ts';
+import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
@@ -15,9 +16,6 @@ import { type CheckOptions, checkText } from '../src/verification/checkers/check
 import { modelNamed, modelNames } from '../src/verification/checkers/models.ts';
 import { resultJson, resultLines } from '../src/verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../src/verification/checkers/result.ts';
-import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
-
-const levelNames = isolations.map(({ name }) => name);
 
 export default class Check extends DsysCommand<typeof Check> {
   static override summary = 'check a recorded history against a consistency model';
@@ -35,10 +33,7 @@ export default class Check extends DsysCommand<typeof Check> {
       description: `model to check (default: chosen from the history): ${modelNames.join(', ')}`,
       helpValue: 'MODEL',
     }),
-    isolation: Flags.string({
-      description: `isolation level of transactions (default ${levelNames[0]}): ${levelNames.join(', ')}`,
-      helpValue: 'LEVEL',
-    }),
+    isolation: isolationFlag,
     initial: Flags.string({ description: 'initial value of every register, as JSON' }),
     'allow-negative': Flags.boolean({ description: 'bank: allow negative balances' }),
     'allow-unwritten': Flags.boolean({
@@ -76,24 +71,11 @@ export default class Check extends DsysCommand<typeof Check> {
     if ('kind' in result) throw invalidHistory(history.name, result);
     const seconds = (performance.now() - startedAt) / 1000;
     const checkedRun = withFindings(result, history);
-    if (flags.html !== undefined) await writeReport(flags.html, history, checkedRun);
+    const title = `${history.name}: ${checkedRun.verdict}`;
+    if (flags.html !== undefined)
+      await writePage(flags.html, title, checkedTimeline(history, checkedRun));
     return shown(checkedRun, { history, html: flags.html, seconds });
   }
-}
-
-async function writeReport(
-  path: string,
-  history: FoundHistory,
-  result: HistoryResult,
-): Promise<void> {
-  const timeline = recordedTimeline(history);
-  const { verdict } = result;
-  // That of the run itself may be for another model.
-  const events = timeline.events.filter(({ kind }) => kind !== 'violation');
-  const all = [...events, ...(verdict === 'invalid' ? [violationOf(result, timeline)] : [])].sort(
-    (a, b) => a.t - b.t,
-  );
-  await writePage(path, `${history.name}: ${verdict}`, all);
 }
 
 function shown(
@@ -121,17 +103,12 @@ function shown(
   };
 }
 
-const timeoutMsDefault = 60_000;
-const memoryBytesDefault = 400_000_000;
-
 function optionsOf(flags: FlagsOf<typeof Check>, startedAt: number): CheckOptions {
-  const endsAt = startedAt + (flags.timeout ?? timeoutMsDefault);
+  const endsAt = startedAt + (flags.timeout ?? checkLimits.timeoutMs);
   const { model, isolation, initial } = flags;
-  if (model !== undefined && modelNamed(model) === null) throw unknown('model', model, modelNames);
-  if (isolation !== undefined && !levelNames.includes(isolation))
-    throw /^repeatable.read$/i.test(isolation)
-      ? ambiguousLevel()
-      : unknown('isolation level', isolation, levelNames);
+  if (model !== undefined && modelNamed(model) === null)
+    throw unknownChoice('model', model, modelNames);
+  assertIsolation(isolation);
   return {
     ...(model === undefined ? {} : { model }),
     ...(isolation === undefined ? {} : { isolation }),
@@ -144,25 +121,6 @@ function optionsOf(flags: FlagsOf<typeof Check>, startedAt: number): CheckOption
       isOver: () => performance.now() > endsAt,
     },
   };
-}
-
-function unknown(what: string, name: string, names: readonly string[]): DsysError {
-  const similar = didYouMean(name, names);
-  return new DsysError({
-    code: 'usage',
-    message: `unknown ${what}: ${JSON.stringify(name)}`,
-    hint: similar === null ? `use one of ${names.join(', ')}` : `did you mean ${similar}?`,
-    details: { found: name, suggestion: similar },
-  });
-}
-
-function ambiguousLevel(): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: 'repeatable read means something different in each database',
-    hint: 'use snapshot-isolation for PostgreSQL, and read-committed for MySQL',
-    details: { found: 'repeatable-read', suggestion: 'snapshot-isolation' },
-  });
 }
 
 function parseInitial(text: string): (CheckOptions['initial'] & {}) | null {
@@ -181,7 +139,7 @@ function parseInitial(text: string): (CheckOptions['initial'] & {}) | null {
 const unitBytes: Readonly<Record<string, number>> = { KB: 1e3, MB: 1e6, GB: 1e9 };
 
 function parseMemory(text: string | undefined): number {
-  if (text === undefined) return memoryBytesDefault;
+  if (text === undefined) return checkLimits.memoryBytes;
   const match = /^(\d+(?:\.\d+)?)(KB|MB|GB)$/i.exec(text.trim());
   const bytes = Number(match?.[1]) * (unitBytes[match?.[2]?.toUpperCase() ?? ''] ?? 0);
   if (bytes > 0) return bytes;

@@ -1,16 +1,15 @@
 // `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
-import { expectCapability } from '../src/database/client/capabilities.ts';
 import type { PassageListener } from '../src/database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
-import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { type Cluster, openCluster } from '../src/lab/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
 import { TimelineCollector } from '../src/lab/cluster/status/timelines.ts';
 import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
-import { withLiveSystem } from '../src/lab/runs/live-system.ts';
+import { expectCapabilities, withLiveSystem } from '../src/lab/runs/live-system.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -112,8 +111,7 @@ async function play(
       if (flags.step) await askText('Enter: next step', limit.signal);
     };
     const playOn = async (cluster: Cluster): Promise<Evidence> => {
-      for (const needed of scenario.steps.flatMap(capabilitiesFor))
-        expectCapability(kindOf(cluster), needed);
+      await expectCapabilities(cluster, scenario.steps.flatMap(capabilitiesFor));
       if (flags.html !== undefined) await collector.begin(cluster);
       try {
         const options = { isFresh: flags.fresh };

@@ -1,97 +1,183 @@
-// `dsys run -- SERVER…`: runs a cluster of any server that uses TCP, until Ctrl-C.
+// `dsys run`: runs a cluster of any servers that use TCP, until Ctrl-C or until a workload has its verdict.
 
-import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
-import { selectedCluster } from '../src/foundation/home/home.ts';
-import { ranges } from '../src/foundation/home/settings.ts';
-import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { Cluster } from '../src/lab/cluster/cluster.ts';
-import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
-import { clientAddress, describeServers } from '../src/lab/servers/server-program.ts';
-import { runServers } from '../src/lab/servers/servers.ts';
-import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { withProgress } from '../src/ui/cli/interrupt.ts';
-import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
+import { existsSync } from 'node:fs';
+import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { ranges, serversName } from '../src/foundation/home/settings.ts';
+import { temporaryName } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
+import type { NodeReport } from '../src/lab/cluster/status/report.ts';
+import { assertPlayableOn } from '../src/lab/runs/workload.ts';
+import type { ServerConfig } from '../src/lab/servers/config-file.ts';
+import {
+  configName,
+  describeServers,
+  type ServerSource,
+} from '../src/lab/servers/server-source.ts';
+import { watchServers, withServers } from '../src/lab/servers/servers.ts';
+import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
+import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { numberFlag, recipeFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { interruptible, withProgress } from '../src/ui/cli/interrupt.ts';
+import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { presentReady, presentVerdict, recordOnServers } from '../src/ui/cli/server-run.ts';
+import { faultChoices, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
-import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
+import { paletteFor } from '../src/ui/terminal/text.ts';
+import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const defaultTimeoutMs = 30_000;
+const serverWorkloads = workloadNames.filter((name) => name !== 'lock');
 
 export default class Run extends DsysCommand<typeof Run> {
-  static override summary = 'run your own TCP servers as a cluster, to inject faults';
+  static override summary = 'run real servers as a cluster, to inject faults';
   static override description =
-    'Each node is one process of SERVER behind a proxy, so kill, split, slow and clients work on it. ' +
-    'In its arguments, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
+    'The nodes come from a recipe, from the services of a configuration file, or from SERVER. Each runs ' +
+    'behind a proxy, so kill, split, slow and clients work on it. With --workload, dsys adds clients and ' +
+    'faults, checks the history, and exits like dsys check. Otherwise Ctrl-C deletes the cluster. ' +
+    'In the arguments of SERVER, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
     '{node} its name, {index} its number and {dir} its directory. Servers with a second port or a ' +
     'shared list of members use {peer-port}, {address}, {peer-address}, {members} and {member-urls}. ' +
-    'All are also in the environment, as DSYS_PORT and so on. Ctrl-C deletes the cluster.';
-  static override usage = 'run [FLAGS] -- SERVER...';
+    'All are also in the environment, as DSYS_PORT and so on.';
+  static override usage = 'run [FLAGS] [-- SERVER...]';
   static override group = 'code';
   static override args = {
     server: Args.string({
       name: 'SERVER',
-      required: true,
       multiple: true,
       ignoreStdin: true,
       description: 'the program and its arguments, after --',
     }),
   };
   static override flags = {
-    name: Flags.string({ description: 'name of the cluster', default: 'servers' }),
-    nodes: numberFlag({ description: 'number of nodes', ...ranges.nodes })({
+    recipe: recipeFlag(),
+    config: Flags.string({
+      description: 'a file with services (default ./dsys.yaml)',
+      helpValue: 'FILE',
+    }),
+    set: Flags.string({
+      description: 'a setting of the recipe or file; can be repeated',
+      helpValue: 'KEY=VALUE',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
+    name: Flags.string({ description: `name of the cluster (default ${serversName})` }),
+    nodes: numberFlag({ description: 'number of nodes (default 3)', ...ranges.nodes })({
       char: 'n',
-      default: 3,
     }),
     ready: Flags.string({
       description: 'a node is up when this request succeeds (default: when it listens)',
       helpValue: "'GET /PATH'",
     }),
+    workload: Flags.string({
+      description: `play and check a workload: ${serverWorkloads.join(', ')}`,
+      helpValue: 'WORKLOAD',
+      options: [...workloadNames],
+    }),
+    ...workloadFlags,
+    isolation: isolationFlag,
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
-    timeout: timeFlag({ description: 'how long to wait for the start (default 30s)' }),
+    timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
   };
-  static override completions = { server: 'files', name: [] } as const;
+  static override completions = {
+    server: 'files',
+    config: 'files',
+    recipe: 'recipes',
+    name: [],
+    faults: faultChoices,
+    isolation: levelNames,
+  } as const;
   static override examples = [
+    '<%= config.bin %> run --recipe postgres',
+    '<%= config.bin %> run --recipe redis-sentinel --workload set --faults split',
     '<%= config.bin %> run -- ./server --port {port} --peers {peers}',
     "<%= config.bin %> run --nodes 5 --name shop --ready 'GET /health' -- node shop.js",
   ];
 
   async execute({ args, flags, output }: Input<typeof Run>): Promise<CommandResult> {
-    const { name, nodes, ready, 'base-port': basePort, timeout = defaultTimeoutMs } = flags;
-    const servers = describeServers([args.server].flat(), ready);
-    return withProgress(output, timeout, async (limit, progress) => {
-      const options = { servers, basePort, limit, progress };
-      await runServers(name, nodes, options, {
-        onReady: async (cluster, elapsedMs) =>
-          output.finish(await presentReady(cluster, elapsedMs)),
-        onCrash:
-          output.json || output.quiet
-            ? null
-            : (node) => output.note(crashLines(node, paletteFor(process.stderr)).join('\n')),
-      });
-      output.note(`cluster ${name} is stopped and deleted`);
-      if (limit.signal?.aborted) process.exitCode = exitCodes.interrupted;
-      return noOutput;
-    });
+    const { workload } = flags;
+    const names = [...Object.keys(workloadFlags), 'isolation'] as (keyof typeof flags)[];
+    const unused =
+      workload === undefined ? names.find((name) => flags[name] !== undefined) : undefined;
+    if (unused !== undefined) throw usage(`--${unused} needs --workload`);
+    assertIsolation(flags.isolation);
+    const config = await describeServers(sourceOf([args.server ?? []].flat(), flags));
+    return workload === undefined
+      ? serve(config, flags, output)
+      : test(config, workload, flags, output);
   }
 }
 
-async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
-  const { name } = cluster.paths;
-  const nodes = cluster.nodes.map((node) => ({
-    name: node,
-    address: clientAddress(cluster, node),
-  }));
-  const here = (await selectedCluster()) === name ? [] : ['--name', name];
+type RunFlags = FlagsOf<typeof Run>;
+
+function sourceOf(
+  words: readonly string[],
+  { recipe, config, set = [], ready, nodes }: RunFlags,
+): ServerSource {
+  const settings = set.map((text) => {
+    const [, key, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+    if (key === undefined) throw usage(`--set expects KEY=VALUE, found ${JSON.stringify(text)}`);
+    return [key, value];
+  });
+  const isNamed = words.length > 0 || (recipe ?? config) !== undefined;
+  if (!isNamed && !existsSync(configName)) throw usage('SERVER, --recipe or --config is missing');
+  const command = words.length > 0 ? words : undefined;
   return {
-    json: { cluster: { name, nodes: nodes.length }, nodes, elapsedMs: Math.round(elapsedMs) },
-    text: () => [
-      `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
-      ...nodes.map((node) => `  ${node.name.padEnd(8)}  ${node.address}`),
-      'Ctrl-C stops and deletes it. In another terminal:',
-      formatAdvice(advice`  break it  ${dsys`isolate node1 ${here}`}`),
-      formatAdvice(advice`  watch     ${dsys`ui --open ${here}`}`),
-    ],
-    names: cluster.nodes,
-    warnings: faultWarnings(cluster),
+    command,
+    recipe,
+    config: isNamed ? config : configName,
+    ready,
+    nodes,
+    settings: Object.fromEntries(settings),
   };
+}
+
+function serve(
+  { servers, ...config }: ServerConfig,
+  flags: RunFlags,
+  output: Output,
+): Promise<CommandResult> {
+  const name = flags.name ?? config.name ?? serversName;
+  const report = (node: Pick<NodeReport, 'name' | 'crash'>): void =>
+    output.note(crashLines(node, paletteFor(process.stderr)).join('\n'));
+  return withProgress(output, flags.timeout ?? defaultTimeoutMs, async (limit, progress) => {
+    await withServers(
+      name,
+      { servers, basePort: flags['base-port'], limit, progress },
+      async (cluster, elapsedMs) => {
+        await output.finish(await presentReady(cluster, elapsedMs));
+        await watchServers(cluster, output.json || output.quiet ? null : report, limit.signal);
+      },
+    );
+    output.note(`cluster ${name} is stopped and deleted`);
+    if (limit.signal?.aborted) process.exitCode = exitCodes.interrupted;
+    return noOutput;
+  });
+}
+
+/** The cluster gets a name of its own, so that several runs can go on at once. */
+async function test(
+  { servers }: ServerConfig,
+  workload: string,
+  flags: RunFlags,
+  output: Output,
+): Promise<CommandResult> {
+  const plan = {
+    ...(await fitted(planOf(workload, flags), servers, flags)),
+    isolation: flags.isolation,
+  };
+  await assertPlayableOn(servers, plan);
+  const result = await interruptible((signal) =>
+    withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
+      withServers(
+        flags.name ?? temporaryName('run'),
+        { servers, basePort: flags['base-port'], limit, progress },
+        (cluster) => recordOnServers(cluster, plan, { signal, progress }),
+      ),
+    ),
+  );
+  return presentVerdict(plan, result);
+}
+
+function usage(message: string): DsysError {
+  const hint = advice`for example: ${dsys`run --recipe etcd --set reads=serializable --workload register`}`;
+  return new DsysError({ code: 'usage', message, hint });
 }

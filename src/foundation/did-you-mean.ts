@@ -1,5 +1,7 @@
 // Suggests the closest known word for a mistyped one.
 
+import { DsysError } from './errors.ts';
+
 /** Names that other tools use for the commands of dsys. */
 const synonyms: Readonly<Record<string, string>> = {
   set: 'put',
@@ -24,6 +26,17 @@ const synonyms: Readonly<Record<string, string>> = {
   nemesis: 'faults',
   'consistency-models': 'isolation',
 };
+
+/** The error for a word that is none of `names`. */
+export function unknownChoice(what: string, name: string, names: readonly string[]): DsysError {
+  const similar = didYouMean(name, names);
+  return new DsysError({
+    code: 'usage',
+    message: `unknown ${what}: ${JSON.stringify(name)}`,
+    hint: similar === null ? `use one of ${names.join(', ')}` : `did you mean ${similar}?`,
+    details: { found: name, suggestion: similar },
+  });
+}
 
 /** The closest candidate, or null if none is close enough to be a typo. */
 export function didYouMean(word: string, candidates: readonly string[]): string | null {

@@ -39,6 +39,10 @@ export function templateNames(kind: TemplateKind): readonly string[] {
   return [...templatesOf(kind).keys()];
 }
 
+export function recipeNames(): readonly string[] {
+  return readdirSync(join(packageRoot(), 'templates/recipes')).sort();
+}
+
 interface Template {
   /** Finds it again from any directory. */
   readonly id: string;

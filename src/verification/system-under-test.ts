@@ -8,6 +8,7 @@ import type { Db } from '../database/client/api.ts';
 import { disagreement } from '../database/client/pbft/reply-quorum.ts';
 import type { LiveEffect } from '../database/faults/fault.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
+import type { Register } from './workloads/operations.ts';
 
 /** `cut-power`: everything that is not synced is lost. */
 export type ProcessAction =
@@ -21,12 +22,14 @@ export type ProcessAction =
 
 /** What random faults need: nodes that can be broken, whatever they do. */
 export interface SystemUnderTest {
-  /** Absent: dsys cannot ask the nodes anything, so it knows no leader. */
+  /** Absent: the nodes are not a store. */
   readonly db?: Db;
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
   /** The nodes that are ready, on a system under test without `db`. */
   ready?(): Promise<readonly string[]>;
+  /** Only servers of the user that have a client adapter. */
+  readonly adapter?: Adapted;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
   /** Resolves when the effect can be seen. `all`: every node to which the action applies. */
@@ -39,6 +42,17 @@ export interface SystemUnderTest {
   hasHit?(effect: LiveEffect): boolean;
   /** Why the faults so far may have missed their target, in sentences. */
   warnings?(): readonly string[];
+}
+
+/** What an adapter lets dsys do with servers that it does not know. */
+export interface Adapted {
+  /** The nodes that say that they lead, the most likely one first. */
+  leaders(): Promise<readonly string[]>;
+  followers(): Promise<readonly string[]>;
+  /** How long it may take until another node leads. */
+  readonly failoverMs: number;
+  /** A new client. Without `node`, it turns to the leader of each moment. */
+  register(node?: string): Register;
 }
 
 /**
@@ -98,6 +112,7 @@ export async function controlStatuses({
 
 /** The leader of the control group, by its own account; the latest one if there are two. */
 export async function leaderOf(system: SystemUnderTest): Promise<string | null> {
+  if (system.adapter !== undefined) return (await system.adapter.leaders())[0] ?? null;
   const claims = [...(await controlStatuses(system))].filter(([, { role }]) => role === 'leader');
   return claims.sort(([, a], [, b]) => b.term - a.term)[0]?.[0] ?? null;
 }

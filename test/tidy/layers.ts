@@ -40,6 +40,7 @@ export const entries = {
     'src/lab/maelstrom/simulated/worker.ts',
     'src/lab/proxy/main.ts',
     'src/lab/proxy/lookup-thread.ts',
+    'src/lab/servers/adapters/worker.ts',
     'src/ui/viewer/page/main.tsx',
     'src/core/clocks/dotted-version-vectors.ts',
   ],

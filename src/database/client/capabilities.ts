@@ -28,6 +28,7 @@ const locks = 'locks and elections';
 const mayLie = 'changes of its members, because their number decides how many may lie';
 const versions = 'use ifVersion to replace only the value that you have read';
 
+const unknownProtocol = 'this, because dsys does not know their protocol';
 const inside = [
   'faults of single messages, clocks or disks',
   'use kill, pause, split, isolate, slow, flaky or clients',
@@ -43,16 +44,17 @@ const noStreams = [
 
 const missing = {
   store: {
-    servers: [
-      'this, because dsys does not know their protocol',
-      advice`use their own client, at the addresses in ${dsys`status`}`,
-    ],
+    servers: [unknownProtocol, advice`use their own client, at the addresses in ${dsys`status`}`],
   },
   roles: {
     servers: [
       'roles, because dsys does not know which of them leads',
-      'name a node, such as node1; wait for all-up',
+      'name a node, or add a client adapter with isLeader (docs/guide/adapters.md)',
     ],
+  },
+  workloads: { servers: [unknownProtocol, 'add a client adapter (docs/guide/adapters.md)'] },
+  registers: {
+    servers: [unknownProtocol, 'add a client adapter with a register (docs/guide/adapters.md)'],
   },
   transactions: { pbft: 'transactions' },
   watching: { pbft: 'watching keys' },

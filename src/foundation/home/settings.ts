@@ -142,7 +142,13 @@ export const settingNames = Object.keys(parsers);
 
 export type ClusterConfig = {
   readonly [Name in keyof typeof parsers]?: ReturnType<(typeof parsers)[Name]>;
+} & {
+  /** The file is for `dsys run`. Other commands take only the name from it. */
+  readonly hasServices?: true;
 };
+
+/** The default name of the cluster of `dsys run`. */
+export const serversName = 'servers';
 
 /**
  * Reads and creates dsys.yaml, which holds the flags of `dsys up` for a project. Reads `path`, or
@@ -181,6 +187,8 @@ export async function parseConfig(text: string, file: string): Promise<ClusterCo
       'the file must contain settings such as `nodes: 3`',
       advice`see ${dsys`up --help`}`,
     );
+  if ('services' in value)
+    return { name: 'name' in value ? String(value.name) : serversName, hasServices: true };
   return Object.fromEntries(
     Object.entries(value)
       .filter(([name]) => !isExtension(name))

@@ -35,6 +35,7 @@ import {
   isZ85Key,
   membersMax,
 } from './schema.ts';
+import { readServerFacts, type ServerFacts } from './server-facts.ts';
 
 export interface ClusterFile {
   readonly schema: 1;
@@ -71,16 +72,6 @@ export interface EtcdFacts {
   readonly id?: string;
   /** More addresses of the members, `HOST:PORT`. */
   readonly others?: Readonly<Record<string, readonly string[]>>;
-}
-
-/** Everything that another command needs to start a server again in the same way. */
-export interface ServerFacts {
-  /** With placeholders. */
-  readonly command: readonly string[];
-  readonly directory: string;
-  readonly env: Readonly<Record<string, string>>;
-  /** A server is ready when a GET of this path succeeds. Absent: when it listens. */
-  readonly readyPath?: string;
 }
 
 export type InitialConfiguration = Omit<Bootstrap, 'clusterId'>;
@@ -167,7 +158,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   const initial = { members, settings, featureLevel: features.baseline };
   const birth = root.at('birth').ifPresent(readInitialConfiguration) ?? initial;
   const etcd = root.at('etcd').ifPresent(readEtcd);
-  const servers = root.at('servers').ifPresent(readServers);
+  const servers = root.at('servers').ifPresent((field) => readServerFacts(field, members.length));
   const metricsPort = root.at('metricsPort').ifPresent((field) => field.whole(1, 65_535));
   const removed = root.at('removed').ifPresent(readRemoved) ?? [];
   return {
@@ -216,19 +207,6 @@ function readEtcd(field: JsonField): EtcdFacts {
     isAttached: field.at('isAttached').value === true,
     ...(id === null ? {} : { id }),
     ...(others === null ? {} : { others }),
-  };
-}
-
-function readServers(field: JsonField): ServerFacts {
-  const readText = (each: JsonField) => each.text('text', isAny);
-  const env = field.at('env');
-  const names = Object.keys((env.value ?? {}) as object);
-  const readyPath = field.at('readyPath').ifPresent(readText);
-  return {
-    command: field.at('command').list().map(readText),
-    directory: readText(field.at('directory')),
-    env: Object.fromEntries(names.map((name) => [name, readText(env.at(name))])),
-    ...(readyPath === null ? {} : { readyPath }),
   };
 }
 

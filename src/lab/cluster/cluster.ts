@@ -80,8 +80,9 @@ function clusterOrDamage(name: string): Cluster | DsysError {
 
 export function readCluster(paths: ClusterPaths): Cluster {
   const file = readClusterFile(paths);
-  const nodes = file.members.map((member) => member.node as string).sort(byNumber);
-  return { paths, file, nodes };
+  const names = file.members.map((member) => member.node as string);
+  // Servers keep the order of their services.
+  return { paths, file, nodes: file.servers ? names : names.sort(byNumber) };
 }
 
 /** Changes cluster.json under a lock; returns the updated cluster. */

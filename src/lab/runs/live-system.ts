@@ -1,27 +1,18 @@
 // A live cluster as a system under test for scenarios and workloads. Afterwards their faults are over,
 // and all nodes run again.
 
-import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { Db } from '../../database/client/api.ts';
-import { can } from '../../database/client/capabilities.ts';
-import type { LiveEffect } from '../../database/faults/fault.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { monotonicMs } from '../../foundation/real-time.ts';
-import type {
-  ProcessAction,
-  StoreUnderTest,
-  SystemUnderTest,
-} from '../../verification/system-under-test.ts';
-import { type Cluster, consensusOf, kindOf, readCluster } from '../cluster/cluster.ts';
+import { type Capability, can, expectCapability } from '../../database/client/capabilities.ts';
+import type { StoreUnderTest, SystemUnderTest } from '../../verification/system-under-test.ts';
+import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { connectTo, withConnection } from '../cluster/connection.ts';
-import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
-import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import { joinNode } from '../cluster/membership/join.ts';
-import { actOnNodes } from '../cluster/processes/node-actions.ts';
-import { assertNotInterrupted, noProgress, pause } from '../cluster/wait-until.ts';
-import { readyServers } from '../servers/server-program.ts';
-
-const actionTimeoutMs = 60_000;
+import { assertNotInterrupted, noProgress } from '../cluster/wait-until.ts';
+import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
+import { hasAdapter } from '../servers/adapters/roles.ts';
+import { serversOf } from '../servers/sites.ts';
+import { actionTimeoutMs, ProcessSystem } from './process-system.ts';
+import { ServerSystem } from './server-system.ts';
 
 interface LiveSystemOptions {
   /** Ends the operations of its clients, and with them the work. */
@@ -59,126 +50,34 @@ export async function withLiveSystem<Result>(
   options: Pick<LiveSystemOptions, 'signal'>,
 ): Promise<Result> {
   if (can(kindOf(cluster), 'store')) return withLiveStore(cluster, work, options);
-  const system = new ServerSystem(cluster);
-  try {
-    return await work(system);
-  } finally {
-    await system.repair();
-  }
-}
-
-/** What ends an action on a node. */
-const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
-  kill: 'start',
-  'cut-power': 'start',
-  stop: 'start',
-  pause: 'resume',
-};
-
-/** Breaks processes and their network, whatever they are. */
-class ProcessSystem implements SystemUnderTest {
-  readonly consensus: ConsensusName;
-  cluster: Cluster;
-  /** The faults that are not over, by id. */
-  readonly #faults = new Map<string, LiveEffect>();
-  /** Faults that had met no traffic when they were last looked at. */
-  readonly #missed = new WeakSet<LiveEffect>();
-  readonly #warnings = new Set<string>();
-  readonly #undo = new Map<string, ProcessAction>();
-
-  constructor(cluster: Cluster) {
-    this.cluster = cluster;
-    this.consensus = consensusOf(cluster);
-  }
-
-  get nodes(): readonly string[] {
-    return this.cluster.nodes;
-  }
-
-  nowMs(): number {
-    return monotonicMs();
-  }
-
-  sleep(ms: number): Promise<void> {
-    return pause(ms);
-  }
-
-  async act(action: ProcessAction, node: string): Promise<void> {
-    const losesUnsynced = action === 'cut-power';
-    await actOnNodes(this.cluster, {
-      action: losesUnsynced ? 'kill' : action,
-      words: [node],
-      signal: 'SIGKILL',
-      losesUnsynced,
-      timeoutMs: actionTimeoutMs,
-      warn: () => undefined,
-    });
-    for (const each of node === 'all' ? this.nodes : [node]) {
-      const undo = undoing[action];
-      if (undo === undefined) this.#undo.delete(each);
-      else this.#undo.set(each, undo);
-    }
-  }
-
-  async inject(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
-    // A random fault may be generated for the first few requests, which a proxy cannot count.
-    const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
-    const played = isForAll ? { ...effect, first: null } : effect;
-    const { started } = await startFaults(this.cluster, [played], forMs);
-    for (const { id } of started) this.#faults.set(id, effect);
-    return async () => {
-      for (const { id } of started) await this.#end(id);
-    };
-  }
-
-  hasHit(effect: LiveEffect): boolean {
-    return !this.#missed.has(effect);
-  }
-
-  warnings(): readonly string[] {
-    this.#review();
-    return [...this.#warnings];
-  }
-
-  /** Most warnings end with their fault, so this is also called before each end. */
-  #review(): void {
-    for (const effect of this.#faults.values()) this.#missed.delete(effect);
-    for (const { kind, faults, message } of faultWarnings(this.cluster)) {
-      this.#warnings.add(message);
-      if (kind !== 'no-links' && kind !== 'no-traffic') continue;
-      for (const effect of faults.flatMap((id) => this.#faults.get(id) ?? []))
-        this.#missed.add(effect);
-    }
-  }
-
-  async heal(): Promise<void> {
-    this.#review();
-    await endFaults(this.cluster, null);
-    this.#faults.clear();
-  }
-
-  async repair(): Promise<void> {
-    for (const id of this.#faults.keys()) await this.#end(id);
-    for (const [node, action] of [...this.#undo]) await this.act(action, node);
-  }
-
-  async #end(id: string): Promise<void> {
-    this.#review();
-    this.#faults.delete(id);
+  const play = async (adapter: LoadedAdapter | null): Promise<Result> => {
+    const system = new ServerSystem(cluster, adapter);
     try {
-      await endFaults(this.cluster, id);
-    } catch (cause) {
-      // It has expired, was replaced by another one, or somebody else has ended it.
-      if (!(cause instanceof DsysError && cause.code === 'fault-not-found')) throw cause;
+      return await work(system);
+    } finally {
+      await system.close();
     }
-  }
+  };
+  return hasAdapter(cluster) ? withAdapter(serversOf(cluster), play) : play(null);
 }
 
-class ServerSystem extends ProcessSystem {
-  ready(): Promise<readonly string[]> {
-    return readyServers(this.cluster);
-  }
+/** Throws `unsupported`. Servers of the user can do more if their adapter has the functions. */
+export async function expectCapabilities(
+  cluster: Cluster,
+  needed: readonly Capability[],
+): Promise<void> {
+  const functions = hasAdapter(cluster)
+    ? await withAdapter(serversOf(cluster), (each) => each.functions)
+    : [];
+  for (const capability of needed)
+    if (!functions.includes(adapterFunctions[capability] ?? ''))
+      expectCapability(kindOf(cluster), capability);
 }
+
+const adapterFunctions: Readonly<Partial<Record<Capability, string>>> = {
+  roles: 'isLeader',
+  registers: 'register.read',
+};
 
 class LiveSystem extends ProcessSystem implements StoreUnderTest {
   readonly db: Db;

@@ -89,6 +89,17 @@ export async function* followRun(
   }
 }
 
+/** With the violation that this check has found. That of the run itself may be for another model. */
+export function checkedTimeline(
+  history: Parameters<typeof recordedTimeline>[0],
+  result: CheckerResult,
+): readonly TimelineEvent[] {
+  const timeline = recordedTimeline(history);
+  const events = timeline.events.filter(({ kind }) => kind !== 'violation');
+  const violations = result.verdict === 'invalid' ? [violationOf(result, timeline)] : [];
+  return [...events, ...violations].sort((a, b) => a.t - b.t);
+}
+
 /** At the end of the last operation that proves it. */
 export function violationOf(
   { why: text = 'the history is invalid', witness = [] }: CheckerResult,

@@ -14,11 +14,11 @@ export interface Run {
   readonly history: string;
 }
 
-interface RunKeeper {
+export interface RunKeeper {
   readonly paths: Pick<ClusterPaths, 'runs'>;
 }
 
-/** Keeps the runs of `dsys test`, which belong to no cluster. No cluster can have this name. */
+/** Keeps the runs of `dsys test` and `dsys run`, which outlast their nodes. No cluster can have this name. */
 export function programTests(): RunKeeper {
   return { paths: { runs: join(homeDirectory(), 'test.runs') } };
 }

@@ -4,6 +4,7 @@
 import type { ReplicaHash } from '../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import {
+  type ClusterKind,
   can,
   capabilityFor,
   expectCapability,
@@ -13,13 +14,14 @@ import type { EtcdHash } from '../../database/etcd/statuses.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
+import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import {
   type Evidence,
   faultName,
   uncheckedEvidence,
 } from '../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
-import { randomFaultKinds } from '../../verification/faults/random-faults.ts';
+import { type RandomFaultKind, randomFaultKinds } from '../../verification/faults/random-faults.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
   connectClients,
@@ -35,38 +37,60 @@ import { expectFault } from '../cluster/faults/faults.ts';
 import { liveProcess } from '../cluster/processes/node-process.ts';
 import { readExitRecord, readLastAction } from '../cluster/processes/processes.ts';
 import { pause, type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
+import { withAdapter } from '../servers/adapters/adapter-thread.ts';
+import { hasAdapter } from '../servers/adapters/roles.ts';
+import { serversOf } from '../servers/sites.ts';
 import { withLiveStore } from './live-system.ts';
 import { recordTimeline } from './run-timeline.ts';
-import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
+import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from './runs.ts';
+import {
+  expectWorkload,
+  playOnServers,
+  type ServerRun,
+  type ServerWork,
+} from './server-workload.ts';
 
 const watchMs = 100;
 
 export interface NamedPlan extends WorkloadPlan {
   readonly workload: WorkloadName;
+  /** What `dsys check` is to test. Default: its own default. */
+  readonly isolation?: string | undefined;
 }
 
-export interface WorkloadResult {
+export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors' | 'clientNodes'>> {
   readonly run: Run;
   readonly model: string;
   /** By outcome. */
   readonly operations: Readonly<Record<Recorded['outcome'], number>>;
   /** How often each kind of fault has happened. */
   readonly faults: Readonly<Record<string, number>>;
-  readonly settled: Settled;
+  /** null: dsys cannot compare the replicas of these servers. */
+  readonly settled: Settled | null;
   /** Why the run cannot be valid, whatever its history shows; null: it can. */
   readonly doubt: string | null;
   /** Nothing in it is checked yet. */
   readonly evidence: Evidence;
 }
 
-/** The clients stop early if `signal` aborts. The faults end in any case. */
+interface WorkloadOptions {
+  /** The clients stop early if it aborts. The faults end in any case. */
+  readonly signal: AbortSignal;
+  readonly progress: WaitProgress;
+  /** Where the run is stored. Default: with the cluster. */
+  readonly keeper?: RunKeeper;
+}
+
+type Played = Omit<ServerRun, 'errors' | 'clientNodes'> &
+  Pick<WorkloadResult, 'settled' | 'errors' | 'clientNodes'>;
+
 export async function runWorkload(
   cluster: Cluster,
   plan: NamedPlan,
-  { signal, progress }: { readonly signal: AbortSignal; readonly progress: WaitProgress },
+  { keeper = cluster, ...options }: WorkloadOptions,
 ): Promise<WorkloadResult> {
-  assertPlayable(cluster, plan);
-  const run = createRun(cluster, plan.workload);
+  await assertPlayable(cluster, plan);
+  const run = createRun(keeper, plan.workload);
   const workload = workloadNamed(plan.workload, `${run.name}/`);
   const startedAt = wallMs();
   const began = monotonicMs();
@@ -74,31 +98,33 @@ export async function runWorkload(
   const over = new AbortController();
   const recording = recordTimeline(cluster, run, over.signal);
   try {
-    return await withLiveStore(cluster, async (system) => {
-      const clients = await connectClients(system, plan, recorder);
-      await workload.setUp?.(system.db);
-      progress.begin(`${plan.workload}: ${plan.clients} clients`);
-      const { faults } = await whileNodesRun(cluster, signal, (any) =>
-        playWorkload({ system, workload, clients, plan, signal: any }),
-      );
-      progress.begin('waiting until all replicas are equal');
-      const settled = await settle(cluster, system.db, startedAt);
-      if (clients[0] !== undefined) await workload.finish?.(clients[0]);
-      const { model } = workload;
-      const doubt = idleness(recorder.operations) ?? settled.silence;
-      const context = {
-        faults: { requested: plan.faults, effective: faults.effective },
-        warnings: [...(system.warnings?.() ?? []), ...downWarnings(cluster)],
-      };
-      saveSummary(run, { model, difference: settled.difference, doubt, ...context });
-      const operations = tally(recorder.operations);
-      const counts = {
-        operations: recorder.operations.length,
-        answered: operations.ok + operations.fail,
-      };
-      const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
-      return { run, model, operations, faults: faults.injected, settled, doubt, evidence };
+    const work = { cluster, workload, plan, recorder, ...options };
+    options.progress.begin(`${plan.workload}: ${plan.clients} clients`);
+    const played: Played = hasAdapter(cluster)
+      ? {
+          settled: null,
+          ...(await withAdapter(serversOf(cluster), (adapter) =>
+            playOnServers({ ...work, adapter }),
+          )),
+        }
+      : await playOnStore(work, startedAt);
+    const { faults, warnings, ...facts } = played;
+    const { model } = workload;
+    const context = { faults: { requested: plan.faults, effective: faults.effective }, warnings };
+    const findings = { difference: played.settled?.difference ?? null, doubt: played.doubt };
+    saveSummary(run, {
+      model,
+      ...(plan.isolation && { isolation: plan.isolation }),
+      ...findings,
+      ...context,
     });
+    const operations = tally(recorder.operations);
+    const counts = {
+      operations: recorder.operations.length,
+      answered: operations.ok + operations.fail,
+    };
+    const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
+    return { run, model, operations, faults: faults.injected, ...facts, evidence };
   } finally {
     over.abort();
     await recording;
@@ -107,28 +133,62 @@ export async function runWorkload(
   }
 }
 
-function assertPlayable(cluster: Cluster, { workload, consistency, faults }: NamedPlan): void {
+function playOnStore(
+  work: Omit<ServerWork, 'adapter'> & { readonly plan: NamedPlan },
+  startedAt: number,
+): Promise<Played> {
+  const { cluster, workload, plan, recorder, signal, progress } = work;
+  return withLiveStore(cluster, async (system) => {
+    const clients = await connectClients(system, plan, recorder);
+    const [first] = clients;
+    if (first !== undefined) await workload.setUp?.(first);
+    const { faults } = await whileNodesRun(cluster, signal, (any) =>
+      playWorkload({ system, workload, clients, plan, signal: any }),
+    );
+    progress.begin('waiting until all replicas are equal');
+    const settled = await settle(cluster, system.db, startedAt);
+    if (first !== undefined) await workload.finish?.(first);
+    const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
+    return { faults, settled, doubt: idleness(recorder.operations) ?? settled.silence, warnings };
+  });
+}
+
+async function assertPlayable(cluster: Cluster, plan: NamedPlan): Promise<void> {
+  const { workload, consistency, faults } = plan;
   const kind = kindOf(cluster);
-  expectCapability(kind, 'store');
+  if (consistency === 'one') expectCapability(kind, 'reads at one');
+  if (consistency === 'all') expectCapability(kind, 'all');
+  if (cluster.file.servers !== undefined) return assertPlayableOn(cluster.file.servers, plan);
   if (!singleKeyWorkloads.includes(workload) && !can(kind, 'transactions'))
     throw unsupported(
       kind,
       `the workload ${workload}, which needs transactions or locks`,
       `use one of these: ${singleKeyWorkloads.join(', ')}`,
     );
-  if (consistency === 'one') expectCapability(kind, 'reads at one');
-  if (consistency === 'all') expectCapability(kind, 'all');
-  const possible = randomFaultKinds.filter((fault) => can(kind, capabilityFor(fault)));
-  const inner = faults.find((fault) => !possible.includes(fault));
-  if (inner !== undefined && possible.length > 0) {
-    const instead = `use only these: --faults ${possible.map(faultName).join(',')}`;
-    throw unsupported(
-      kind,
-      `the fault ${faultName(inner)}, which happens inside of a node`,
-      instead,
-    );
-  }
+  assertPossibleFaults(kind, faults);
   for (const fault of faults) expectFault(cluster, fault);
+}
+
+/** Needs no running cluster. Throws `unsupported`. */
+export async function assertPlayableOn(
+  servers: ServerFacts,
+  { workload, faults }: NamedPlan,
+): Promise<void> {
+  if (servers.adapter === undefined) expectCapability('servers', 'workloads');
+  assertPossibleFaults('servers', faults);
+  await withAdapter(servers, (adapter) => expectWorkload(adapter, workload));
+}
+
+export function possibleFaults(kind: ClusterKind): readonly RandomFaultKind[] {
+  return randomFaultKinds.filter((fault) => can(kind, capabilityFor(fault)));
+}
+
+function assertPossibleFaults(kind: ClusterKind, faults: readonly RandomFaultKind[]): void {
+  const possible = possibleFaults(kind);
+  const inner = faults.find((fault) => !possible.includes(fault));
+  if (inner === undefined || possible.length === 0) return;
+  const instead = `use only these: --faults ${possible.map(faultName).join(',')}`;
+  throw unsupported(kind, `the fault ${faultName(inner)}, which happens inside of a node`, instead);
 }
 
 /** Ends the work, and throws, if someone else stops all nodes in the meantime. */

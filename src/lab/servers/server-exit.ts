@@ -3,11 +3,15 @@
 import { statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
-import type { NodePaths } from '../../foundation/home/home.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { type NodePaths, nodePaths } from '../../foundation/home/home.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 import { lastLines } from '../cluster/processes/logs.ts';
 import { isMonitored } from '../cluster/processes/node-process.ts';
 import { readPidRecord } from '../cluster/processes/processes.ts';
 import { waitUntil } from '../cluster/wait-until.ts';
+import { serviceOf } from './layout.ts';
+import { host } from './placeholders.ts';
 
 interface ServerExit {
   /** As in a shell: 128 plus the number of a signal. null: it is not known. */
@@ -60,4 +64,44 @@ export function errorLines(output: readonly string[]): readonly string[] {
   const last = (errors.length > 0 ? outer : lines).slice(-lastShown);
   const shown = new Set([...errors.flatMap(({ at }) => [at, at + 1]), ...last.map(({ at }) => at)]);
   return lines.filter(({ at }) => shown.has(at)).map(({ text }) => text);
+}
+
+/** Why a node is not ready. */
+export interface Obstacle {
+  readonly node: string;
+  /** What the message begins with. Default: the node. */
+  readonly subject?: string;
+  readonly what: string;
+  readonly hint: string;
+}
+
+export const usePort = `let the server listen at ${host} and {port} or $DSYS_PORT`;
+
+/** Of a server that has ended while it was starting. */
+export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle> {
+  const files = nodePaths(cluster.paths, node);
+  await waitForExitStatus(files);
+  const lines = outputOf(files);
+  // The shell that starts the server has this name (child-process.ts).
+  if (lines.at(-1)?.startsWith('dsys: '))
+    return {
+      node,
+      what: `did not start: cannot execute ${serviceOf(cluster, node)?.command[0]}`,
+      hint: 'name a program on PATH or an executable file (./server), then its arguments',
+    };
+  const hint = lines.some((line) => /address (already )?in use/i.test(line))
+    ? usePort
+    : 'fix what its log says; a server must stay in the foreground';
+  return { node, what: `${exitOf(files).text} before the cluster was ready`, hint };
+}
+
+export function startFailure(
+  { paths }: Cluster,
+  code: 'start-failed' | 'not-ready',
+  { node, subject = node, what, hint }: Obstacle,
+): DsysError {
+  const lines = errorLines(outputOf(nodePaths(paths, node)));
+  const log = [lines.length === 0 ? 'its log is empty' : 'from its log:', ...lines];
+  const message = `${subject} ${what}\n  ${log.join('\n    ')}`;
+  return new DsysError({ code, message, hint, details: { node, lastLines: lines } });
 }

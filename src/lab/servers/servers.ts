@@ -1,11 +1,11 @@
 // The cluster of `dsys run`. It exists as long as the command runs, however that ends.
 
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { allClusters, type Cluster, readCluster } from '../cluster/cluster.ts';
 import { makeHome } from '../cluster/lifecycle/create.ts';
 import {
@@ -17,31 +17,29 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { NodeReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { keepLogs } from './kept-logs.ts';
 import { waitForExitStatus } from './server-exit.ts';
 
-interface Observer {
-  onReady(cluster: Cluster, elapsedMs: number): Promise<void>;
-  /** null: crashes are not reported, so no logs are kept. */
-  readonly onCrash: ((node: Pick<NodeReport, 'name' | 'crash'>) => void) | null;
-}
+type OnCrash = (node: Pick<NodeReport, 'name' | 'crash'>) => void;
 
 const pollMs = 200;
 
-/** Resolves when the signal of the limit aborts, or when `dsys rm` has deleted the cluster. */
-export async function runServers(
+/** Starts the cluster, and deletes it after `work`. `elapsedMs`: how long the start took. */
+export async function withServers<Result>(
   name: string,
-  nodes: number,
-  options: TemporaryClusterOptions,
-  observer: Observer,
-): Promise<void> {
+  options: TemporaryClusterOptions & { readonly servers: ServerFacts },
+  work: (cluster: Cluster, elapsedMs: number) => Promise<Result>,
+): Promise<Result> {
   const paths = clusterPaths(name);
   const reaper = claim(paths);
   try {
-    const { elapsedMs } = await startTemporaryCluster(name, { nodes }, options);
+    const { elapsedMs } = await startTemporaryCluster(name, {}, options);
     const cluster = readCluster(paths);
-    await observer.onReady(cluster, elapsedMs);
-    await watch(cluster, observer, options.limit.signal);
-    if (isReplaced(cluster)) reaper.dismiss();
+    try {
+      return await work(cluster, elapsedMs);
+    } finally {
+      if (isReplaced(cluster)) reaper.dismiss();
+    }
   } finally {
     await reaper.end();
   }
@@ -61,34 +59,32 @@ function claim(paths: ClusterPaths): Reaper {
   return reaper;
 }
 
-async function watch(cluster: Cluster, observer: Observer, signal?: AbortSignal): Promise<void> {
+/** Resolves when `signal` aborts, or `dsys rm` has deleted the cluster. Only `onCrash` keeps logs. */
+export async function watchServers(
+  cluster: Cluster,
+  onCrash: OnCrash | null,
+  signal?: AbortSignal,
+): Promise<void> {
   // For a moment, a node that another command starts or deletes looks like a crashed one.
   let timesSeen = new Map<string, number>();
   while (!signal?.aborted && existsSync(cluster.paths.root) && !isReplaced(cluster)) {
     const crashed = crashedNodes(cluster);
     timesSeen = new Map(crashed.map(({ name }) => [name, (timesSeen.get(name) ?? 0) + 1]));
     for (const { name } of crashed)
-      if (timesSeen.get(name) === 2) await report(cluster, name, observer);
+      if (timesSeen.get(name) === 2 && onCrash !== null) await report(cluster, name, onCrash);
     await pause(pollMs);
   }
 }
 
-async function report(cluster: Cluster, name: string, { onCrash }: Observer): Promise<void> {
-  if (onCrash === null) return;
+async function report(cluster: Cluster, name: string, onCrash: OnCrash): Promise<void> {
   await waitForExitStatus(nodePaths(cluster.paths, name));
   const crash = crashedNodes(cluster).find((node) => node.name === name)?.crash;
-  if (crash) onCrash({ name, crash: { ...crash, log: keepLog(crash.log, name) } });
-}
-
-/** Returns a copy that outlasts the cluster, or the log itself if it cannot be copied. */
-function keepLog(log: string, node: string): string {
-  try {
-    const copy = join(mkdtempSync(join(tmpdir(), 'dsys-crash-')), `${node}.log`);
-    copyFileSync(log, copy);
-    return copy;
-  } catch {
-    return log;
-  }
+  if (!crash) return;
+  const logs = keepLogs(cluster);
+  onCrash({
+    name,
+    crash: { ...crash, log: logs === null ? crash.log : join(logs, `${name}.log`) },
+  });
 }
 
 /** It was deleted, and another cluster has its name now. */

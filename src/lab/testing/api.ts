@@ -14,6 +14,10 @@ export interface TestCluster extends AsyncDisposable {
   readonly nodes: readonly string[];
   /** Where clients connect to each node, as `HOST:PORT`, in the order of `nodes`. */
   readonly addresses: readonly string[];
+  /** With `recipe` or `config`: the URL for a driver, such as `postgres://…`. null if there is none. */
+  readonly url: string | null;
+  /** The URL of each node that has one, by its name. */
+  readonly urls: Readonly<Record<string, string>>;
   /** Another client. It is closed with the cluster. */
   connect(options?: Pick<ConnectOptions, 'name'>): Promise<Db>;
 

@@ -38,7 +38,7 @@ import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.t
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
 import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
-import { clientAddress } from '../servers/server-program.ts';
+import { clientAddress, clusterUrl, endpointOf } from '../servers/sites.ts';
 import type {
   CheckedCalls,
   CheckOptions,
@@ -111,6 +111,20 @@ export class LiveTestCluster implements TestCluster {
   get addresses(): readonly string[] {
     const cluster = this.#cluster;
     return cluster.nodes.map((node) => clientAddress(cluster, node));
+  }
+
+  get url(): string | null {
+    return clusterUrl(this.#cluster);
+  }
+
+  get urls(): Readonly<Record<string, string>> {
+    const cluster = this.#cluster;
+    const endpoints = cluster.file.servers
+      ? cluster.nodes.map((node) => endpointOf(cluster, node))
+      : [];
+    return Object.fromEntries(
+      endpoints.flatMap(({ name, url }) => (url === null ? [] : [[name, url]])),
+    );
   }
 
   async connect(options: Pick<ConnectOptions, 'name'> = {}): Promise<Db> {

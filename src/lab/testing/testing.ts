@@ -20,12 +20,20 @@ import {
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { type EngineName, engineNames } from '../../foundation/home/settings.ts';
 import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
-import { describeServers } from '../servers/server-program.ts';
+import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
 export type { FaultWarning } from '../../database/faults/warning.ts';
 export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
+export type { Balances, ListStep, Transfer } from '../../verification/workloads/operations.ts';
+export type {
+  AdapterContext,
+  AdapterModule,
+  AdapterNode,
+  AdapterWorkloads,
+  ClientAdapter,
+} from '../servers/adapters/adapter.ts';
 export type {
   CheckedCalls,
   CheckOptions,
@@ -52,6 +60,12 @@ export interface StartOptions {
   readonly command?: readonly string[];
   /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
   readonly ready?: string;
+  /** The nodes are real servers, such as `postgres` (docs/guide/recipes.md). */
+  readonly recipe?: string;
+  /** The nodes are the services of this file (docs/reference/configuration.md). */
+  readonly config?: string;
+  /** With `recipe` or `config`: values of its settings, like `--set`. */
+  readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** `pbft`: one of four nodes may lie, two of seven. Default: raft. */
   readonly consensus?: ConsensusName;
   /** Copies of each key. Default: as many as there are nodes, at most 3. */
@@ -79,6 +93,9 @@ const checkOptions = optionsOf<StartOptions>({
   engine: oneOf(engineNames),
   command: anything,
   ready: aString,
+  recipe: aString,
+  config: aString,
+  settings: anObject,
   consensus: oneOf(consensusNames),
   replication: aNumber,
   conflicts: anObject,
@@ -91,12 +108,17 @@ const checkOptions = optionsOf<StartOptions>({
 const name = 'test';
 const timeoutMsDefault = 60_000;
 
-/** Resolves when every partition has a leader, or every server of `command` is ready. */
+/** Resolves when every partition has a leader, or every server is ready. */
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
   checkOptions(options, 'options', 'startCluster');
-  const { timeoutMs = timeoutMsDefault, bug, redis, command, ready, ...wanted } = options;
-  const servers =
-    (command ?? ready) === undefined ? undefined : describeServers(command ?? [], ready);
+  const { timeoutMs = timeoutMsDefault, bug, redis, ...others } = options;
+  const { command, ready, recipe, config, settings: given, ...wanted } = others;
+  const settings = Object.fromEntries(
+    Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]),
+  );
+  const source = { command, ready, recipe, config, settings, nodes: wanted.nodes };
+  const isStore = (command ?? ready ?? recipe ?? config ?? given) === undefined;
+  const servers = isStore ? undefined : (await forCaller(describeServers(source))).servers;
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
   const reaper = reapOnExit({ root: home });
   try {

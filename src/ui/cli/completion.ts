@@ -3,7 +3,7 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
-import { templateNames } from '../../foundation/package.ts';
+import { recipeNames, templateNames } from '../../foundation/package.ts';
 import { openCluster } from '../../lab/cluster/cluster.ts';
 import { activeFaults } from '../../lab/cluster/faults/faults.ts';
 import { targetWords } from '../../lab/cluster/faults/target.ts';
@@ -148,6 +148,7 @@ const lookups: Readonly<Record<ValueSource, Lookup>> = {
   lessons: () => templateNames('lesson'),
   nodes: async (cluster) => (await openCluster(cluster)).nodes,
   scenarios: () => templateNames('scenario'),
+  recipes: recipeNames,
   targets: async (cluster) => [...(await lookUp('nodes', cluster)), ...targetWords],
 };
 

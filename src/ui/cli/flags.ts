@@ -4,6 +4,7 @@
 import type { Fence } from '../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { parseDuration, parseWhole, parseZone } from '../../foundation/home/settings.ts';
+import { recipeNames } from '../../foundation/package.ts';
 import { Args, Flags } from './command.ts';
 
 export const clusterFlag = {
@@ -12,6 +13,9 @@ export const clusterFlag = {
     helpValue: 'NAME',
   }),
 };
+
+export const recipeFlag = () =>
+  Flags.string({ description: `real servers: ${recipeNames().join(', ')}`, helpValue: 'NAME' });
 
 /** For commands whose `-q` prints something else than names. */
 export const quietFlag = (description: string) => ({

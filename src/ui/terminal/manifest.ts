@@ -35,6 +35,7 @@ export type ValueSource =
   | 'lessons'
   | 'nodes'
   | 'scenarios'
+  | 'recipes'
   | 'targets';
 
 /** What to offer for arguments and flags that have no `options`, by their name. */

@@ -49,15 +49,18 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
   ];
 }
 
-/** Of the servers of `dsys run`, only the processes and the network are known. */
+/** Of the servers of `dsys run`, only the processes, the network and perhaps the roles are known. */
 async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
-  const { name, nodes, command = [] } = report.cluster;
+  const { name, nodes, command = [], services = [], url, rolesProblem } = report.cluster;
+  const hasRoles = report.nodes.some(({ role }) => role !== undefined);
+  const what = services.length > 1 ? `services ${services.join(', ')}` : `program ${command[0]}`;
   return [
-    `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  program ${command[0]}`,
+    `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  ${what}`,
     ...(await columns(report.nodes, [
       { title: 'NODE', cell: (row) => row.name },
       { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
-      { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') },
+      ...(hasRoles ? [{ title: 'ROLE', cell: (row: NodeReport) => row.role ?? '-' }] : []),
+      { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') || '-' },
       {
         title: 'NETWORK',
         cell: (row) =>
@@ -66,6 +69,8 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
     ])),
+    ...(url ? [`URL    ${url}`] : []),
+    ...(rolesProblem ? [palette.yellow(`ROLES  ${printable(rolesProblem)}`)] : []),
     ...faultLines(report, palette),
     ...report.nodes.flatMap((node) => crashLines(node, palette)),
   ];

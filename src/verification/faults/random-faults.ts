@@ -82,6 +82,11 @@ export async function injectRandomFaults(options: {
       ? random.between(min, max)
       : random.between(0, Math.ceil(2 * intervalMs));
   const injected: InjectedEffect[] = [];
+  for (const kind of system.adapter === undefined ? [] : kinds) {
+    await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
+    if (!isOver()) injected.push(await failLeader(system, random, kind, isOver));
+  }
+  if (injected.length > 0) await sleepUntil(system, lengthMs(restMs), isOver);
   while (!isOver() && kinds.length > 0) {
     const kind = pick(random, kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
@@ -99,6 +104,45 @@ export async function injectRandomFaults(options: {
     await sleepUntil(system, lengthMs(restMs), isOver);
   }
   return countFaults(system, injected);
+}
+
+const beforeFailoverMs = [1000, 1500] as const;
+const afterFailoverMs = [1000, 2000] as const;
+const outages: readonly RandomFaultKind[] = ['kill', 'pause', 'partition', 'isolate'];
+const pollMs = 100;
+
+/**
+ * Real servers take seconds to replace a leader, so a short run with random faults may never see that. The
+ * first fault of each kind therefore hits a leader alone, and lasts until clients have used another one.
+ */
+async function failLeader(
+  system: SystemUnderTest,
+  random: Random,
+  kind: RandomFaultKind,
+  isOver: () => boolean,
+): Promise<InjectedEffect> {
+  const { adapter, nodes } = system;
+  const leaders = (await adapter?.leaders()) ?? [];
+  const victims = [nodeId(pick(random, leaders.length > 0 ? leaders : nodes))];
+  const generated = generateFault(random, {
+    kind,
+    at: tick(0),
+    members: nodes.map(nodeId),
+    victims,
+  });
+  const effect = effectOf(
+    generated.kind === 'partition' ? { ...generated, oneWay: false } : generated,
+  ) as ClusterEffect;
+  const waitMs = outages.includes(kind) && leaders.length > 0 ? (adapter?.failoverMs ?? 0) : 0;
+  const end = await injectFault(system, effect, waitMs + lastsMsMax);
+  const endMs = system.nowMs() + waitMs;
+  const hasFailedOver = async () =>
+    (await adapter?.leaders())?.some((node) => !leaders.includes(node));
+  while (!isOver() && system.nowMs() < endMs && !(await hasFailedOver()))
+    await system.sleep(pollMs);
+  await sleepUntil(system, random.between(...afterFailoverMs), isOver);
+  await end();
+  return effect;
 }
 
 interface StartedFault {

@@ -81,7 +81,9 @@ export class Bindings {
     if (role === 'leader' || leader === null) return leader;
     const taken = [...this.#names.values()];
     const free = (await respondingNodes(this.#system)).filter((node) => !taken.includes(node));
-    if (role === 'follower') return free.find((node) => node !== leader) ?? null;
+    const followers = await this.#system.adapter?.followers();
+    if (role === 'follower')
+      return free.find((node) => followers?.includes(node) ?? node !== leader) ?? null;
     const { replicas } = await placeOf(storeOf(this.#system), key);
     return free.find((node) => replicas.includes(node)) ?? null;
   }

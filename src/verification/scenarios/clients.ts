@@ -110,23 +110,7 @@ export class ScenarioClients {
       return: 2 * at + 2,
     }));
     const { operations } = operationsOf(calls, { startMicros: 0, driftMs: 0 });
-    const history = formatHistory('intervals', operations, [], { isComplete });
-    const result = checkText(history, { model: 'register', budget });
-    assert('verdict' in result, 'dsys can read its own histories');
-    const { verdict, why, evidence } = result;
-    const found = {
-      valid: 'ok',
-      invalid: `that it is not linearizable: ${why}`,
-      unknown: 'unknown',
-    }[verdict];
-    const doubt = verdict === 'unknown' ? why : undefined;
-    return {
-      asked: 'check',
-      found,
-      isFailure: verdict !== 'valid',
-      doubt,
-      warnings: evidence.warnings,
-    };
+    return checkSteps(formatHistory('intervals', operations, [], { isComplete }));
   }
 
   #note(transaction: string, operation: BatchOperation): string {
@@ -159,13 +143,31 @@ export class ScenarioClients {
   }
 }
 
+/** The step `check`. */
+export function checkSteps(history: string): StepResult {
+  const result = checkText(history, { model: 'register', budget });
+  assert('verdict' in result, 'dsys can read its own histories');
+  const { verdict, why, evidence } = result;
+  const found = { valid: 'ok', invalid: `that it is not linearizable: ${why}`, unknown: 'unknown' }[
+    verdict
+  ];
+  const doubt = verdict === 'unknown' ? why : undefined;
+  return {
+    asked: 'check',
+    found,
+    isFailure: verdict !== 'valid',
+    doubt,
+    warnings: evidence.warnings,
+  };
+}
+
 async function ok(work: Promise<unknown>): Promise<string> {
   await work;
   return 'ok';
 }
 
 /** For example `put cart = milk at level one through node2`. */
-function askedOf({ verb, subject, options }: Step, { via, fence }: ReadOptions): string {
+export function askedOf({ verb, subject, options }: Step, { via, fence }: ReadOptions): string {
   const { value, consistency, ifVersion, in: transaction, as: holder } = options;
   const parts = [
     transaction && `${transaction}:`,

@@ -3,18 +3,21 @@
 
 import type { GroupStatus } from '../../core/model/status.ts';
 import {
+  type Adapted,
   controlStatuses,
   placementOf,
   placeOf,
   respondingNodes,
   type StoreUnderTest,
+  type SystemUnderTest,
+  storeOf,
 } from '../system-under-test.ts';
 import type { Bindings } from './bindings.ts';
 import type { Step, StepOf, StepResult } from './scenario.ts';
 
 export async function queryCluster(
   step: StepOf<'survey'>,
-  system: StoreUnderTest,
+  system: SystemUnderTest,
   bindings: Bindings,
 ): Promise<StepResult> {
   const { verb, subject } = step;
@@ -24,23 +27,31 @@ export async function queryCluster(
     case 'role':
     case 'term': {
       const node = await bindings.node(subject);
-      const status = (await controlStatuses(system)).get(node);
       const asked = `${verb} of ${node}`;
+      if (system.adapter !== undefined)
+        return { asked, ...(await serverRole(system.adapter, node)) };
+      const status = (await controlStatuses(system)).get(node);
       if (status === undefined) return { asked, found: 'down', isUndecided: true, isFailure: true };
       if (verb === 'term') return { asked, ...termOf(step, status, bindings) };
       return { asked, found: status.role === 'pre-candidate' ? 'candidate' : status.role };
     }
     case 'replicas': {
-      const { partition, replicas } = await placeOf(system, subject);
+      const { partition, replicas } = await placeOf(storeOf(system), subject);
       const shown = `partition ${partition}, on ${replicas.join(' ')}`;
       return { asked: `replicas of ${subject}`, found: String(replicas.length), shown };
     }
     case 'join':
-      return join(subject, system);
+      return join(subject, storeOf(system));
   }
 }
 
-async function count(what: string, system: StoreUnderTest): Promise<StepResult> {
+async function serverRole(adapter: Adapted, node: string): Promise<Omit<StepResult, 'asked'>> {
+  if ((await adapter.leaders()).includes(node)) return { found: 'leader' };
+  if ((await adapter.followers()).includes(node)) return { found: 'follower' };
+  return { found: 'down', isUndecided: true, isFailure: true };
+}
+
+async function count(what: string, system: SystemUnderTest): Promise<StepResult> {
   if (what === 'members') return { asked: 'members', found: String(system.nodes.length) };
   const { length } = await respondingNodes(system);
   const isUndecided = length < system.nodes.length;

@@ -2,7 +2,8 @@
 // lost.
 
 import { DsysError } from '../../foundation/errors.ts';
-import type { StoreUnderTest } from '../system-under-test.ts';
+import { type SystemUnderTest, storeOf } from '../system-under-test.ts';
+import type { Register } from '../workloads/operations.ts';
 
 const clients = 4;
 const pauseMs = 20;
@@ -16,12 +17,12 @@ export interface LoadResult {
 }
 
 export class Load {
-  readonly #system: StoreUnderTest;
+  readonly #system: SystemUnderTest;
   readonly #counts = { ok: 0, failed: 0, unknown: 0, lost: 0 };
   readonly #work: Promise<void>[];
   #isOver = false;
 
-  constructor(system: StoreUnderTest) {
+  constructor(system: SystemUnderTest) {
     this.#system = system;
     this.#work = Array.from({ length: clients }, (_, at) => this.#client(`load:${at}`));
   }
@@ -33,19 +34,27 @@ export class Load {
   }
 
   async #client(key: string): Promise<void> {
-    const { db, sleep } = this.#system;
+    const register = this.#system.adapter?.register() ?? this.#storeRegister();
     let possible = new Set<string | null>([null]);
     for (let number = 1; !this.#isOver; number++) {
       const value = String(number);
-      const written = await this.#count(() => db.put(key, value));
+      const written = await this.#count(() => register.write(key, value));
       if (written === 'ok') possible = new Set([value]);
       else if (written === 'unknown') possible.add(value);
       await this.#count(async () => {
-        const { text } = await db.get(key);
+        const text = await register.read(key);
         if (!possible.has(text)) this.#counts.lost += 1;
       });
-      await sleep.call(this.#system, pauseMs);
+      await this.#system.sleep(pauseMs);
     }
+  }
+
+  #storeRegister(): Register {
+    const { db } = storeOf(this.#system);
+    return {
+      read: async (key) => (await db.get(key)).text,
+      write: (key, value) => db.put(key, value),
+    };
   }
 
   async #count(work: () => Promise<unknown>): Promise<'ok' | 'failed' | 'unknown'> {

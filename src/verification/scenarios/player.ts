@@ -26,6 +26,7 @@ import { ScenarioClients } from './clients.ts';
 import { queryCluster } from './cluster-queries.ts';
 import { effectsOf } from './fault-steps.ts';
 import { Load, type LoadResult } from './load.ts';
+import { isRegisterStep, RegisterSteps } from './register-steps.ts';
 import { isOf, type Scenario, type Step, type StepOf, type StepResult } from './scenario.ts';
 
 /** `isFresh`: the cluster is empty, and nobody else uses it. */
@@ -57,7 +58,12 @@ export async function playScenario(
 export function capabilitiesFor(step: Step): readonly Capability[] {
   const { verb, subject, steps } = step;
   if (verb === 'say') return [];
-  if (isOf(step, 'call') || isOf(step, 'survey') || verb === 'load') return ['store'];
+  if (verb === 'load') return ['registers'];
+  if (isRegisterStep(step))
+    return roles.includes(step.options.via ?? '') ? ['registers', 'roles'] : ['registers'];
+  if (verb === 'role') return ['roles'];
+  if (verb === 'count') return [];
+  if (isOf(step, 'call') || isOf(step, 'survey')) return ['store'];
   if (verb === 'wait' && subject === 'converged') return ['store'];
   const needed = steps.flatMap(capabilitiesFor);
   if (verb === 'cut-power') needed.push('unsynced writes');
@@ -92,7 +98,7 @@ export class Player {
   readonly #warnings = new Set<string>();
   /** True while the steps that `check` knows are the only writes that the cluster has ever had. */
   #isComplete: boolean;
-  #callers: ScenarioClients | null = null;
+  #callers: ScenarioClients | RegisterSteps | null = null;
   #load: Load | null = null;
 
   constructor(
@@ -156,7 +162,7 @@ export class Player {
   async #execute(step: Step): Promise<string> {
     if (isOf(step, 'call')) return this.#expect(step, () => this.#call(step));
     if (isOf(step, 'survey'))
-      return this.#expect(step, () => queryCluster(step, storeOf(this.#system), this.bindings));
+      return this.#expect(step, () => queryCluster(step, this.#system, this.bindings));
     if (isOf(step, 'action')) return this.#act(step);
     if (isOf(step, 'fault')) return this.#inject(step);
     if (step.verb === 'choose') return `${step.options.as} is ${await this.bindings.choose(step)}`;
@@ -167,7 +173,11 @@ export class Player {
   }
 
   #call(step: StepOf<'call'>): Promise<StepResult> {
-    this.#callers ??= new ScenarioClients(storeOf(this.#system), this.bindings, this.#retryForMs);
+    const { adapter } = this.#system;
+    this.#callers ??=
+      adapter === undefined
+        ? new ScenarioClients(storeOf(this.#system), this.bindings, this.#retryForMs)
+        : new RegisterSteps(adapter, this.bindings);
     return this.#callers.call(step, this.#isComplete);
   }
 
@@ -229,7 +239,7 @@ export class Player {
   async #changeLoad({ subject, options, line }: Step): Promise<string> {
     if (subject === 'start') {
       this.#isComplete = false;
-      this.#load ??= new Load(storeOf(this.#system));
+      this.#load ??= new Load(this.#system);
       return 'load starts';
     }
     const result = await this.#stopLoad();

@@ -1,7 +1,7 @@
 // The workloads: what their clients do on a system under test, and which model checks the history.
 
-import { pick, type Random, seededRandom } from '../../core/model/random.ts';
-import type { Db, Transaction } from '../../database/client/api.ts';
+import { assert } from '../../core/model/assert.ts';
+import { type Random, seededRandom } from '../../core/model/random.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Json } from '../checkers/history/json.ts';
@@ -9,9 +9,9 @@ import type { HistoryFormat } from '../checkers/history/write-history.ts';
 import type { FaultCounts } from '../faults/inject-fault.ts';
 import { injectRandomFaults, type RandomFaultKind } from '../faults/random-faults.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../system-under-test.ts';
+import type { ListStep, Operations, Register } from './operations.ts';
 import type { Invocation, Recorder } from './recorder.ts';
-
-type Consistency = 'one' | 'quorum' | 'all';
+import { type Consistency, storeOperations } from './store-operations.ts';
 
 export interface BaseClientOptions {
   readonly random: Random;
@@ -67,31 +67,12 @@ export class BaseClient {
   }
 }
 
-const viaShare = 0.25;
+export class WorkloadClient extends BaseClient {
+  readonly operations: Operations;
 
-/** Uses the client library. */
-class WorkloadClient extends BaseClient {
-  readonly db: Db;
-  readonly consistency: Consistency;
-  readonly #nodes: readonly string[];
-
-  /** `nodes`: those that may be asked alone. */
-  constructor(
-    options: BaseClientOptions,
-    db: Db,
-    consistency: Consistency,
-    nodes: readonly string[],
-  ) {
+  constructor(options: BaseClientOptions, operations: Operations) {
     super(options);
-    this.db = db;
-    this.consistency = consistency;
-    this.#nodes = nodes;
-  }
-
-  /** Some requests go through a random node, because it may not know what the others know. */
-  via(): { readonly via?: string } {
-    const isNamed = this.#nodes.length > 0 && this.random.chance(viaShare);
-    return isNamed ? { via: pick(this.random, this.#nodes) } : {};
+    this.operations = operations;
   }
 }
 
@@ -100,7 +81,7 @@ export interface Workload<Client = WorkloadClient> {
   /** For `dsys check --model`. */
   readonly model: string;
   /** Before the clients start. */
-  readonly setUp?: (db: Db) => Promise<void>;
+  readonly setUp?: (client: Client) => Promise<unknown>;
   /** One operation of a client. `number` counts the operations of all clients. */
   readonly step: (client: Client, number: number) => Promise<unknown>;
   /** Reads at the end, when all faults are over. */
@@ -137,75 +118,56 @@ function keyAt(number: number, random: Random): string {
 /** Reads, writes and compare-and-set of single keys. */
 function register(prefix: string): Workload {
   const step = async (client: WorkloadClient, number: number): Promise<void> => {
-    const { db, random, consistency } = client;
-    const key = `${prefix}${keyAt(number, random)}`;
+    const { read, write, cas } = client.operations.register;
+    const key = `${prefix}${keyAt(number, client.random)}`;
     const value = String(number);
-    const read = async () => db.get(key, { consistency, ...client.via() });
-    const draw = random.below(10);
-    if (draw < 4)
-      await client.execute({ f: 'read', key, input: null }, async () => (await read()).text);
-    else if (draw < 7 || consistency === 'one') {
-      await client.execute({ f: 'write', key, input: value }, async () => {
-        await db.put(key, value, { consistency });
-        return null;
-      });
-    } else await compareAndSet(client, key, value);
+    const draw = client.random.below(10);
+    if (draw < 4) await client.execute({ f: 'read', key, input: null }, () => read(key));
+    else if (draw < 7 || cas === undefined)
+      await client.execute({ f: 'write', key, input: value }, () =>
+        giving(null, write(key, value)),
+      );
+    else await compareAndSet(client, cas, key, value);
   };
   return { format: 'intervals', model: 'register', step };
 }
 
-/** The version stands for the value, because every value is written once. */
-async function compareAndSet(client: WorkloadClient, key: string, value: string): Promise<void> {
-  const { db, consistency } = client;
-  const found: { version: number } = { version: 0 };
-  const read = await client.execute({ f: 'read', key, input: null }, async () => {
-    const { text, version } = await db.get(key, { consistency });
-    found.version = text === null ? 0 : (version?.index ?? 0);
-    return text;
-  });
+async function compareAndSet(
+  client: WorkloadClient,
+  cas: NonNullable<Register['cas']>,
+  key: string,
+  value: string,
+): Promise<void> {
+  const read = await client.execute({ f: 'read', key, input: null }, () => cas.read(key));
   if (read === null) return;
-  await client.execute({ f: 'cas', key, input: [read.output, value] }, async () => {
-    await db.put(key, value, { consistency, ifVersion: found.version });
-    return null;
-  });
+  const swap = () => giving(null, cas.swap(key, read.output, value));
+  await client.execute({ f: 'cas', key, input: [read.output, value] }, swap);
+}
+
+async function giving<Output>(output: Output, work: Promise<unknown>): Promise<Output> {
+  await work;
+  return output;
 }
 
 const stepsMax = 4;
 
 /** Transactions that append to lists and read them. */
 function append(prefix: string): Workload {
+  const withKey = (step: ListStep, key: string): ListStep =>
+    step[0] === 'r' ? ['r', key, step[2]] : ['append', key, step[2]];
   const step = async (client: WorkloadClient, number: number): Promise<void> => {
-    const { db, random } = client;
-    const steps = Array.from({ length: random.between(1, stepsMax) }, (_, at): Json[] => {
+    const { operations, random } = client;
+    const steps = Array.from({ length: random.between(1, stepsMax) }, (_, at): ListStep => {
       const key = keyAt(number, random);
       return random.chance(0.5) ? ['r', key, null] : ['append', key, number * stepsMax + at];
     });
-    const [[f, key] = []] = steps;
     await client.execute({ f: 'txn', input: steps }, async () => {
-      // A plain read must fit among the transactions, too.
-      if (f === 'r' && steps.length === 1)
-        return [['r', key ?? null, await readList(db, `${prefix}${key}`)]];
-      return db.transaction(async (tx) => {
-        const done: Json[] = [];
-        for (const each of steps) done.push(await listStep(tx, prefix, each));
-        return done;
-      });
+      const sent = steps.map((each) => withKey(each, `${prefix}${each[1]}`));
+      const done = await operations.append.transact(sent);
+      return done.map((each) => withKey(each, each[1].slice(prefix.length)));
     });
   };
   return { format: 'events', model: 'list-append', step };
-}
-
-async function listStep(tx: Transaction, prefix: string, step: readonly Json[]): Promise<Json> {
-  const [f = null, key = null, element = null] = step;
-  const list = await readList(tx, `${prefix}${key}`);
-  if (f === 'r') return [f, key, list];
-  tx.put(`${prefix}${key}`, JSON.stringify([...list, element]));
-  return [...step];
-}
-
-async function readList(source: Transaction | Db, key: string): Promise<readonly Json[]> {
-  const { text } = await source.get(key);
-  return text === null ? [] : (JSON.parse(text) as Json[]);
 }
 
 const accounts = Array.from({ length: 20 }, (_, number) => String(number));
@@ -213,38 +175,20 @@ const firstBalance = 100;
 
 /** Transfers between accounts, and reads of all accounts at one moment. */
 function bank(prefix: string): Workload {
-  const accountKey = (account: string) => `${prefix}${account}`;
-  const read = async (client: WorkloadClient): Promise<unknown> =>
-    client.execute({ f: 'read', input: null }, () =>
-      client.db.transaction(async (tx) => {
-        const values = await Promise.all(accounts.map((account) => tx.get(accountKey(account))));
-        return Object.fromEntries(
-          accounts.map((account, at) => [account, Number(values[at]?.text)]),
-        );
-      }),
-    );
+  const read = (client: WorkloadClient): Promise<unknown> =>
+    client.execute({ f: 'read', input: null }, () => client.operations.bank.read(prefix, accounts));
+  const balances = Object.fromEntries(accounts.map((account) => [account, firstBalance]));
   return {
     format: 'events',
     model: 'bank',
-    async setUp(db) {
-      const put = (account: string) => ({ put: accountKey(account), value: String(firstBalance) });
-      await db.batch(accounts.map(put), { timeoutMs: 10_000 });
-    },
+    setUp: ({ operations }) => operations.bank.create(prefix, balances),
     async step(client) {
-      const { random } = client;
+      const { operations, random } = client;
       if (random.chance(0.3)) return read(client);
       const [from = '', to = ''] = [accounts[random.below(20)], accounts[random.below(20)]];
-      const amount = random.between(1, 5);
-      const value = { from, to, amount };
-      return client.execute({ f: 'transfer', input: value }, async () => {
-        await client.db.transaction(async (tx) => {
-          const balance = Number((await tx.get(accountKey(from))).text);
-          if (balance < amount || from === to) return;
-          await tx.incr(accountKey(from), -amount);
-          await tx.incr(accountKey(to), amount);
-        });
-        return value;
-      });
+      const value = { from, to, amount: random.between(1, 5) };
+      const transfer = () => giving(value, operations.bank.transfer(prefix, value));
+      return client.execute({ f: 'transfer', input: value }, transfer);
     },
     finish: read,
   };
@@ -257,18 +201,12 @@ function lock(prefix: string): Workload {
     format: 'events',
     model: 'counter',
     async step(client) {
+      const { lock: locks } = client.operations;
+      assert(locks !== undefined, 'the system under test has locks');
       if (client.random.chance(0.3)) return readNumber(client, key);
-      return client.execute({ f: 'add', input: 1 }, async () => {
-        const held = await client.db.lock(`${prefix}lock`, { ttlMs: 1000, waitMs: 2000 });
-        try {
-          const { text } = await client.db.get(key, { fence: held });
-          await client.db.put(key, String(Number(text ?? 0) + 1), { fence: held });
-        } finally {
-          // If the lock was lost, the fence has protected the counter.
-          await held.release().catch(() => undefined);
-        }
-        return 1;
-      });
+      return client.execute({ f: 'add', input: 1 }, () =>
+        giving(1, locks.increment(key, `${prefix}lock`)),
+      );
     },
     finish: (client) => readNumber(client, key),
   };
@@ -282,39 +220,28 @@ function counter(prefix: string): Workload {
     async step(client) {
       if (client.random.chance(0.4)) return readNumber(client, key);
       const value = client.random.between(1, 5);
-      return client.execute({ f: 'add', input: value }, async () => {
-        await client.db.incr(key, value);
-        return value;
-      });
+      const add = () => giving(value, client.operations.counter.add(key, value));
+      return client.execute({ f: 'add', input: value }, add);
     },
     finish: (client) => readNumber(client, key),
   };
 }
 
 function readNumber(client: WorkloadClient, key: string): Promise<unknown> {
-  return client.execute({ f: 'read', input: null }, async () => {
-    const { text } = await client.db.get(key, { consistency: client.consistency });
-    return Number(text ?? 0);
-  });
+  return client.execute({ f: 'read', input: null }, () => client.operations.counter.read(key));
 }
 
-/** Every element has a key of its own. All of them are read at the end. */
+/** All elements are read at the end. */
 function set(prefix: string): Workload {
   return {
     format: 'events',
     model: 'set',
     step: (client, number) =>
-      client.execute({ f: 'add', input: number }, async () => {
-        await client.db.put(`${prefix}${number}`, '', { consistency: client.consistency });
-        return number;
-      }),
+      client.execute({ f: 'add', input: number }, () =>
+        giving(number, client.operations.set.add(prefix, number)),
+      ),
     finish: (client) =>
-      client.execute({ f: 'read', input: null }, async () => {
-        const elements: number[] = [];
-        for await (const { key } of client.db.scan({ prefix, timeoutMs: 30_000 }))
-          elements.push(Number(key.slice(prefix.length)));
-        return elements;
-      }),
+      client.execute({ f: 'read', input: null }, () => client.operations.set.read(prefix)),
   };
 }
 
@@ -350,7 +277,9 @@ export async function connectClients(
     const db = await system.connect();
     const stream = random.stream(`client/${number}`);
     const options = { number, clients, recorder, random: stream };
-    connected.push(new WorkloadClient(options, db, consistency, nodes));
+    connected.push(
+      new WorkloadClient(options, storeOperations({ db, consistency, nodes, random: stream })),
+    );
   }
   return connected;
 }

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
 import { readCluster } from '../../../src/lab/cluster/cluster.ts';
-import { waitForServers } from '../../../src/lab/servers/server-program.ts';
+import { waitForServers } from '../../../src/lab/servers/readiness.ts';
 import { startCluster } from '../../../src/lab/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { ask, server } from './test-server.ts';
@@ -124,7 +124,9 @@ describe('a running cluster', () => {
 
   test('is not ready while its servers listen but answer 503', async () => {
     const cluster = readCluster(clusterPaths('servers', lab.home));
-    const wait = () => waitForServers(cluster, ['node1'], { timeoutMs: 1 }, '/sick');
+    for (const service of cluster.file.servers?.services ?? [])
+      Object.assign(service, { readyPath: '/sick' });
+    const wait = () => waitForServers(cluster, ['node1'], { timeoutMs: 1 });
     await expect(wait()).rejects.toThrow('GET /sick');
   });
 

@@ -36,7 +36,7 @@ async function verdictOf(
     const recorder = new Recorder(() => system.nowMs() * 1000);
     const wanted = { ...plan, ...changes };
     const clients = await connectClients(system, wanted, recorder);
-    await workload.setUp?.(system.db);
+    for (const first of clients.slice(0, 1)) await workload.setUp?.(first);
     await prepare(system);
     const { signal } = new AbortController();
     const played = await playWorkload({ system, workload, clients, plan: wanted, signal });

@@ -1,4 +1,4 @@
-// Resolves TARGET arguments to nodes: `node2`, `2`, `node1,node3`, a role (`leader`, `followers`)
+// Resolves TARGET arguments to nodes: `node2`, `2`, `node1,node3`, a service, a role (`leader`, `followers`)
 // or a quantity (`one`, `minority`, `majority`, `all`, `random`). The random choice depends only on
 // the arguments and the seed.
 
@@ -9,6 +9,8 @@ import { type Random, seededRandom, shuffled } from '../../../core/model/random.
 import type { LiveEffect } from '../../../database/faults/fault.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { askRoles } from '../../servers/adapters/roles.ts';
+import { nodesOfService } from '../../servers/layout.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import { findLeader } from '../status/probe.ts';
 
@@ -23,6 +25,9 @@ export interface TargetFacts {
   readonly leader: string | null;
   /** How many nodes must take part in a decision: the size of a `majority`. */
   readonly quorum: number;
+  /** Of servers of the user: the nodes of each service, and those that could lead but do not. */
+  readonly services?: Readonly<Record<string, readonly string[]>>;
+  readonly followers?: readonly string[] | undefined;
 }
 
 export interface TargetSelection {
@@ -51,6 +56,26 @@ export function isTargetWord(word: string): boolean {
 /** True if the current leader must be known to resolve the arguments. */
 export function needsLeader(words: readonly string[]): boolean {
   return split(words).some((word) => (roles as readonly string[]).includes(word));
+}
+
+/** What the arguments need to know about the cluster. Asks the nodes only if a role is named. */
+export async function targetFacts(
+  cluster: Cluster,
+  words: readonly string[],
+): Promise<Omit<TargetFacts, 'candidates'>> {
+  const { nodes, file } = cluster;
+  const isService = (word: string) => file.servers?.services.some(({ name }) => name === word);
+  const namesRole = needsLeader(split(words).filter((word) => !isService(word)));
+  const roles = namesRole ? await askRoles(cluster) : null;
+  const asksStore = namesRole && roles === null;
+  const services = (file.servers?.services ?? []).map((each) => [each.name, nodesOfService(each)]);
+  return {
+    nodes,
+    leader: asksStore ? await findLeader(cluster) : (roles?.leaders[0] ?? null),
+    followers: roles?.nodes.filter((node) => !roles.leaders.includes(node)),
+    quorum: quorumOf(consensusOf(cluster), nodes.length),
+    services: Object.fromEntries(services.filter(([name]) => name !== 'node')),
+  };
 }
 
 /** Resolves the arguments; throws `node-not-found` for an unknown word. */
@@ -97,12 +122,15 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
   const names = namesIn(facts);
   const name = nodeNamed(word, names);
   if (name !== null) return { nodes: [name], named: true, isRandom: false };
+  const { services = {} } = facts;
+  if (Object.hasOwn(services, word))
+    return { nodes: services[word] ?? [], named: false, isRandom: false };
   if (isRole(word)) return { nodes: nodesOfRole(word, facts), named: false, isRandom: false };
   if (isQuantity(word)) {
     const nodes = selectQuantity(word, facts, random);
     return { nodes, named: false, isRandom: word !== 'all' };
   }
-  throw nodeNotFound(word, facts.nodes, [...names, ...targetWords]);
+  throw nodeNotFound(word, facts.nodes, [...names, ...Object.keys(services), ...targetWords]);
 }
 
 function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
@@ -114,7 +142,9 @@ function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
     });
   }
   if (role === 'leader' || role === 'primary') return [facts.leader];
-  return facts.candidates.filter((node) => node !== facts.leader);
+  return facts.candidates.filter(
+    (node) => facts.followers?.includes(node) ?? node !== facts.leader,
+  );
 }
 
 function selectQuantity(quantity: Quantity, facts: TargetFacts, random: Random): readonly string[] {
@@ -190,10 +220,7 @@ export async function selectNodes(
   seed = String(freshSeed()),
   others: readonly string[] = [],
 ): Promise<SelectedNodes> {
-  const { nodes } = cluster;
-  const leader = needsLeader(words) ? await findLeader(cluster) : null;
-  const quorum = quorumOf(consensusOf(cluster), nodes.length);
-  const facts = { nodes, others, candidates: nodes, leader, quorum };
+  const facts = { ...(await targetFacts(cluster, words)), others, candidates: cluster.nodes };
   const drawn = words.map((word) => selectTargets([word], facts, seed));
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),

@@ -19,8 +19,9 @@ import {
   type ClusterFile,
   formatClusterFile,
   newClusterFile,
-  type ServerFacts,
 } from '../../../foundation/wire/cluster-file.ts';
+import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
+import { serverNodes } from '../../servers/layout.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
@@ -66,8 +67,8 @@ export function removeCluster(paths: ClusterPaths): void {
   rmSync(paths.root, { recursive: true, force: true, maxRetries: 3 });
 }
 
-function memberNames(count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `node${index + 1}`);
+export function memberNames({ nodes, servers }: Pick<NewCluster, 'nodes' | 'servers'>): string[] {
+  return serverNodes(servers ?? { services: [{ name: 'node', count: nodes }] });
 }
 
 export function makeHome(paths: ClusterPaths): void {
@@ -110,7 +111,7 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
   const client = await writeKeys(paths, 'client');
   const id = clusterId(randomUUID());
   const members: Member[] = [];
-  for (const [index, name] of memberNames(plan.nodes).entries()) {
+  for (const [index, name] of memberNames(plan).entries()) {
     const port = nodePorts(basePort, index + 1).peer;
     const zone = plan.zones[index % plan.zones.length] ?? '';
     members.push(await makeMember(paths, id, { name, port, zone }));

@@ -7,7 +7,8 @@ import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
-import { startServer, waitForServers } from '../../servers/server-program.ts';
+import { waitForServers } from '../../servers/readiness.ts';
+import { startServer } from '../../servers/server-program.ts';
 import type { Cluster } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
 import { hasFaults, nodesWithoutClients } from '../faults/faults.ts';
@@ -32,7 +33,7 @@ import {
 import {
   confirmAddresses,
   hasProxy,
-  ownPorts,
+  namedPorts,
   proxyName,
   readProxyState,
   routesOf,
@@ -54,18 +55,27 @@ export interface StartedNode {
 const pollMs = 10;
 const responseMs = 100;
 const shownLines = 8;
+const initMsMax = 60_000;
 
-/** Spawns the nodes in parallel; if one fails, kills the others. */
-export function startNodes(cluster: Cluster, names: readonly string[]): Promise<StartedNode[]> {
-  return withStartLock(cluster.paths, () => spawnAll(cluster, names));
+/** Spawns the nodes in parallel; if one fails, kills the others. `limit`: for the init steps of servers. */
+export function startNodes(
+  cluster: Cluster,
+  names: readonly string[],
+  limit: WaitLimit = { timeoutMs: initMsMax },
+): Promise<StartedNode[]> {
+  return withStartLock(cluster.paths, () => spawnAll(cluster, names, limit));
 }
 
-async function spawnAll(cluster: Cluster, names: readonly string[]): Promise<StartedNode[]> {
+async function spawnAll(
+  cluster: Cluster,
+  names: readonly string[],
+  limit: WaitLimit,
+): Promise<StartedNode[]> {
   const running = names.filter((name) => liveProcess(cluster.paths, name) !== null);
   if (running.length > 0) throw alreadyStarted(running);
   await killLeftovers(cluster.paths, names);
   await startProxy(cluster);
-  const spawned = await Promise.allSettled(names.map((name) => startNode(cluster, name)));
+  const spawned = await Promise.allSettled(names.map((name) => startNode(cluster, name, limit)));
   const started = spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   const failed = spawned.find((one) => one.status === 'rejected');
   if (failed === undefined) return started;
@@ -73,12 +83,12 @@ async function spawnAll(cluster: Cluster, names: readonly string[]): Promise<Sta
   throw failed.reason;
 }
 
-async function startNode(cluster: Cluster, name: string): Promise<StartedNode> {
+async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Promise<StartedNode> {
   const path = nodePaths(cluster.paths, name).log;
   const offset = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   const { etcd, servers } = cluster.file;
   const record = servers
-    ? await startServer(cluster, name, servers)
+    ? await startServer(cluster, name, limit)
     : await spawnNode(cluster.paths, name, etcd && etcdCommand(cluster, name));
   if (etcd)
     await confirmAddresses(cluster.paths, [name]).catch(async (cause: unknown) => {
@@ -253,21 +263,16 @@ async function waitUntilBack(
   }
   const isWhole = !isDisturbed && nodes.every((node) => isRunning(paths, node));
   const names = started.map(({ name }) => name);
-  return waitForServers(
-    cluster,
-    names,
-    { timeoutMs },
-    isWhole ? file.servers?.readyPath : undefined,
-  );
+  return waitForServers(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
 }
 
 /** The ports that must be free before the node starts. */
 export function portsOf(cluster: Cluster, name: string): number[] {
   if (liveProcess(cluster.paths, proxyName) !== null) {
-    const { client, peer } = ownPorts(cluster, name);
+    const own = namedPorts(cluster, name).map((port) => port.own);
     const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
     const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];
-    return [...new Set([client, peer, ...routes.map(({ port }) => port)])];
+    return [...own, ...routes.map(({ port }) => port)];
   }
   const member = cluster.file.members.find(({ node }) => node === name);
   return member === undefined ? [] : portsOfAddresses(member.addresses);
@@ -369,8 +374,7 @@ const responsePollMs = 25;
 
 /** Resolves when no node is starting and every partition has a leader. */
 export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  const { servers } = cluster.file;
-  if (servers) return waitForServers(cluster, cluster.nodes, limit, servers.readyPath);
+  if (cluster.file.servers) return waitForServers(cluster, cluster.nodes, limit);
   await withConnection(cluster, async (db) => {
     let missing: string[] = [];
     const ask = async (): Promise<true | null> => {

@@ -8,6 +8,7 @@ import { DsysError } from '../../../foundation/errors.ts';
 import { type ClusterPaths, clusterPaths } from '../../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../../foundation/home/settings.ts';
 import { packageRoot } from '../../../foundation/package.ts';
+import { serverNodes } from '../../servers/layout.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { blockSize, randomBlock } from '../ports/port-blocks.ts';
 import { type Reaper, spawnReaper } from '../processes/child-process.ts';
@@ -48,10 +49,11 @@ export async function withTemporaryCluster<Result>(
 /** Resolves when every partition has a leader. */
 export async function startTemporaryCluster(
   name: string,
-  wanted: ClusterConfig,
+  config: ClusterConfig,
   { servesRedis, progress = noProgress, ...given }: TemporaryClusterOptions,
 ): Promise<UpResult> {
   assertNodeVersion();
+  const wanted = given.servers ? { ...config, nodes: serverNodes(given.servers).length } : config;
   const options = { ...given, wait: 'ready' } as const;
   const plan = async (tries = 1): Promise<UpPlan> => {
     const size = blockSize(nodesOf(wanted));

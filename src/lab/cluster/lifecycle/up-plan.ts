@@ -15,7 +15,7 @@ import {
   nameToStart,
 } from '../../../foundation/home/home.ts';
 import { type ClusterConfig, ranges, readConfigFile } from '../../../foundation/home/settings.ts';
-import type { ServerFacts } from '../../../foundation/wire/cluster-file.ts';
+import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { freshSeed } from '../faults/target.ts';
 import {
@@ -32,7 +32,7 @@ import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
 import type { WaitLimit } from '../wait-until.ts';
-import type { NewCluster } from './create.ts';
+import { memberNames, type NewCluster } from './create.ts';
 import { nodesPaused, portsOf } from './start.ts';
 
 type WaitFor = 'ready' | 'listening' | 'none';
@@ -94,9 +94,17 @@ export async function planUp(options: UpOptions): Promise<UpPlan> {
   if (options.bug !== undefined) expectBug(options.bug);
   const { name, config } = await nameAndConfig(options);
   const wanted = { ...config, ...given(options) };
-  return clusterNames().includes(name)
-    ? planResume(name, options, config)
-    : planCreate(name, wanted, options);
+  if (clusterNames().includes(name)) return planResume(name, options, config);
+  if (config.hasServices) throw servicesNeedRun(options.config);
+  return planCreate(name, wanted, options);
+}
+
+function servicesNeedRun(config = 'dsys.yaml'): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `${config} describes servers of your own, not a dsys store`,
+    hint: advice`start them with ${dsys`run --config ${config}`}`,
+  });
 }
 
 async function planResume(
@@ -193,8 +201,7 @@ export async function planCreate(
     bug: options.bug,
     servers: options.servers,
   };
-  const start = Array.from({ length: nodes }, (_, index) => `node${index + 1}`);
-  return { name, create, start, basePort, isMove: false, nodes, redis };
+  return { name, create, start: memberNames(create), basePort, isMove: false, nodes, redis };
 }
 
 const ofPartitions = ['replication', 'partitions', 'leaders', 'zones', 'conflicts', 'bug'] as const;

@@ -5,7 +5,9 @@ import type { Db } from '../../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterPaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { waitForServers } from '../../servers/server-program.ts';
+import { withKeptLogs } from '../../servers/kept-logs.ts';
+import { waitForServers } from '../../servers/readiness.ts';
+import { setUpServers, startInOrder } from '../../servers/start-services.ts';
 import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -108,11 +110,15 @@ interface Attempt extends UpOptions {
 }
 
 async function startAndWait(attempt: Attempt): Promise<UpResult> {
-  const { plan, cluster, progress } = attempt;
+  const { plan, cluster, limit, progress } = attempt;
   const started: StartedNode[] = [];
   try {
     progress.begin(`starting ${nodesText(plan.start.length)}`);
-    started.push(...(await startNodes(cluster, plan.start)));
+    const start = async (nodes: readonly string[]): Promise<void> =>
+      void started.push(...(await startNodes(cluster, nodes, limit)));
+    await (cluster.file.servers
+      ? startInOrder(cluster, plan.start, limit, start)
+      : start(plan.start));
     const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
     const shown = Object.values(pids).join(' ');
     progress.done(timed(`${nodesText(started.length)} spawned (pids ${shown})`, attempt));
@@ -128,8 +134,10 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
   } catch (cause) {
     await killStarted(started);
     await stopIdleProxy(cluster);
-    if (plan.create !== null) await removeUnused(cluster);
-    throw withFaultHint(cluster, cause);
+    if (plan.create === null) throw withFaultHint(cluster, cause);
+    const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;
+    await removeUnused(cluster);
+    throw failure;
   }
 }
 
@@ -168,7 +176,8 @@ async function waitFor(
   if (attempt.wait === 'none') return null;
   progress.begin('waiting for the nodes to listen');
   if (cluster.file.servers !== undefined) {
-    await waitForServers(cluster, cluster.nodes, limit, cluster.file.servers.readyPath);
+    await waitForServers(cluster, cluster.nodes, limit);
+    if (attempt.plan.create !== null) await setUpServers(cluster, limit);
     progress.done(timed(`${nodesText(cluster.nodes.length)} ready`, attempt));
     return probeCluster(cluster, null);
   }

@@ -6,6 +6,7 @@ import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { constants } from 'node:os';
 import { ownEnvironment } from '../../../foundation/package.ts';
+import { clearTimeout, setTimeout } from '../../../foundation/real-time.ts';
 import { markDescriptor } from './processes.ts';
 
 interface ProgramResult {
@@ -35,6 +36,44 @@ export interface LaunchOptions {
   readonly command: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
+}
+
+/** When descriptor 3 is closed, by this process or by its end, the whole process group is killed. */
+const boundScript = '{ read -r _ <&3; kill -9 0; } >/dev/null 2>&1 & exec "$@" 2>&1 3<&-';
+const outputBytesMax = 4096;
+
+/** Runs a program of the user. Nothing of it stays afterwards. `exitCode` is null after a timeout. */
+export function runBriefly(
+  launch: LaunchOptions,
+  timeoutMs: number,
+): Promise<{ readonly exitCode: number | null; readonly output: string }> {
+  const command = ['/bin/sh', '-c', boundScript, 'dsys', ...launch.command];
+  const child = detach({ ...launch, command }, ['ignore', 'pipe', 'ignore', 'pipe']);
+  if (child?.pid === undefined)
+    return Promise.resolve({ exitCode: 126, output: 'cannot start it' });
+  let [output, isLate] = ['', false];
+  const end = (): void => void child.stdio[3]?.destroy();
+  const timer = setTimeout(() => {
+    isLate = true;
+    end();
+    child.stdout?.destroy();
+  }, timeoutMs);
+  child.stdout?.on('data', (bytes) => {
+    output = `${output}${bytes}`.slice(-outputBytesMax);
+  });
+  child.ref();
+  child.on('exit', end);
+  return new Promise((resolve) =>
+    child.on('close', (code, signal) => {
+      clearTimeout(timer);
+      resolve({ exitCode: isLate ? code : exitCodeOf(code, signal), output });
+    }),
+  );
+}
+
+/** 128 and the number of the signal if one has ended the program, as in a shell. */
+function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number {
+  return code ?? 128 + (signal === null ? 0 : constants.signals[signal]);
 }
 
 /** The program begins only after a line on its standard input, and never if that is closed before. */
@@ -177,9 +216,7 @@ export function startForeground(options: {
   const child = spawn(file, args, { env: options.env, stdio: [...stdio] });
   const ended = new Promise<number>((resolve, reject) => {
     child.on('error', reject);
-    child.on('exit', (code, signal) =>
-      resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])),
-    );
+    child.on('exit', (code, signal) => resolve(exitCodeOf(code, signal)));
   });
   return { ended, pid: child.pid ?? null };
 }

@@ -2,19 +2,18 @@
 // of them in parallel, and returns when the operating system shows the effect; `resume` also waits
 // until the other nodes trust the node again. The action is recorded in the event history.
 
-import { quorumOf } from '../../../core/model/configuration.ts';
 import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
-import { type Cluster, consensusOf, kindOf } from '../cluster.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { confirmFaults } from '../faults/faults.ts';
-import { freshSeed, needsLeader, selectTargets, type TargetSelection } from '../faults/target.ts';
+import { freshSeed, selectTargets, type TargetSelection, targetFacts } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../membership/leave.ts';
-import { findLeader, probeCluster } from '../status/probe.ts';
+import { probeCluster } from '../status/probe.ts';
 import type { NodeState } from '../status/report.ts';
 import { waitUntil } from '../wait-until.ts';
 import {
@@ -80,8 +79,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const { action, words, losesUnsynced } = request;
   expectCapability(kindOf(cluster), 'processes');
   if (losesUnsynced) expectCapability(kindOf(cluster), 'unsynced writes');
-  const leader = needsLeader(words) ? await findLeader(cluster) : null;
-  const quorum = quorumOf(consensusOf(cluster), cluster.nodes.length);
+  const facts = await targetFacts(cluster, words);
   const others = gatewayOf(cluster.paths);
   const processes = [...cluster.nodes, ...others];
   const conditions = new Map(processes.map((node) => [node, conditionOf(cluster, node)]));
@@ -91,7 +89,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
     actsOn[action].includes(conditions.get(node) ?? 'gone') && !known.includes(node);
   const drawn = selectTargets(
     words,
-    { nodes: cluster.nodes, others, candidates: cluster.nodes.filter(fits), leader, quorum },
+    { ...facts, others, candidates: cluster.nodes.filter(fits) },
     request.seed ?? String(freshSeed()),
   );
   const unwanted = drawn.nodes.find((node) => known.includes(node));
@@ -123,7 +121,7 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const nodes = drawn.nodes
     .filter((name) => !removed.includes(name))
     .map((name) => ({ name, pid: pids.get(name) ?? null, changed: changed.includes(name) }));
-  return { action, nodes, seed: drawn.seed, leader, removed };
+  return { action, nodes, seed: drawn.seed, leader: facts.leader, removed };
 }
 
 async function perform(

@@ -72,7 +72,7 @@ export async function spawnNode(
 export async function spawnServer(
   cluster: ClusterPaths,
   node: string,
-  launch: LaunchOptions,
+  { stopSignal, ...launch }: LaunchOptions & { readonly stopSignal?: string | undefined },
   prepare: () => Promise<void>,
 ): Promise<PidRecord> {
   const paths = preparePaths(cluster, node);
@@ -89,7 +89,7 @@ export async function spawnServer(
       ...identify(child.pid, node, paths),
       startedAt: wallMs(),
       isGroup: true,
-      server: { monitor, marks, logOffset },
+      server: { monitor, marks, logOffset, stopSignal },
     });
     await prepare().catch(async (cause: unknown) => {
       await killProcess(record);
@@ -273,12 +273,13 @@ export async function cutPower(cluster: Located, node: string): Promise<number> 
   return record.pid;
 }
 
-/** Sends SIGTERM, which lets the node drain, and resumes it if it is paused. */
+/** Sends SIGTERM or the stop signal of its service, which lets the node drain. Resumes a paused node. */
 export async function stopNode(cluster: Located, node: string, timeoutMs: number): Promise<number> {
   const record = expectProcess(cluster, node);
   const paths = nodePaths(cluster.paths, node);
-  writeLastAction(paths, record, { action: 'stop', signal: 'SIGTERM' });
-  await endNode(node, record, waking(record, 'SIGTERM'), timeoutMs);
+  const signal = signalNames.find((name) => name === record.server?.stopSignal) ?? 'SIGTERM';
+  writeLastAction(paths, record, { action: 'stop', signal });
+  await endNode(node, record, waking(record, signal), timeoutMs);
   return record.pid;
 }
 

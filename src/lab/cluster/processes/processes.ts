@@ -39,6 +39,8 @@ interface ServerRecord {
   readonly marks: readonly string[];
   /** The size of the log before the start. */
   readonly logOffset: number;
+  /** Default: SIGTERM. */
+  readonly stopSignal?: string | undefined;
 }
 
 type Ending = 'stop' | 'kill';

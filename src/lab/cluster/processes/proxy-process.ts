@@ -5,7 +5,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../../core/model/assert.ts';
-import type { NodeId } from '../../../core/model/ids.ts';
+import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import {
   readJsonObjectIfAny,
   readTextIfAny,
@@ -13,6 +13,8 @@ import {
 } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
+import { nodesOfService, serviceOf } from '../../servers/layout.ts';
+import type { NodePort } from '../../servers/placeholders.ts';
 import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
 import { withStartLock } from '../lock-files.ts';
 import {
@@ -96,31 +98,76 @@ export function publicPorts({ file }: Cluster, node: string): ServerPorts {
 
 /** Where the node itself listens. */
 export function ownPorts(cluster: Cluster, node: string): ServerPorts {
-  const first = firstPort(cluster.paths);
-  if (first === null) return publicPorts(cluster, node);
-  const client = first + cluster.nodes.indexOf(node) * portsPerServer(cluster);
-  const hasTwo = cluster.file.servers?.command.some((word) => word.includes('{peer-port}')) ?? true;
-  return { client, peer: hasTwo ? client + 1 : client };
+  const client = firstPortOf(cluster, node);
+  if (client === null) return publicPorts(cluster, node);
+  return { client, peer: portNamesOf(cluster, node).length > 1 ? client + 1 : client };
+}
+
+export function namedPorts(cluster: Cluster, node: string): readonly NodePort[] {
+  const [outer, own] = [publicPorts(cluster, node), ownPorts(cluster, node)];
+  const { listening, links } = portCounts(cluster, node);
+  const proxiedAt = (at: number) => own.client + listening + links + at - 2;
+  return portNamesOf(cluster, node).map((name, at) => {
+    return { name, own: own.client + at, proxied: [outer.client, outer.peer][at] ?? proxiedAt(at) };
+  });
+}
+
+/** Where `from` reaches `to`, another node of its service. */
+export function linkPort(cluster: Cluster, from: string, to: string): number {
+  const first = ownPorts(cluster, to).client + portCounts(cluster, to).listening;
+  return first + linkedNodes(cluster, to).indexOf(from);
 }
 
 export function routesOf(cluster: Cluster): readonly Route[] {
-  const nodes = cluster.file.members.map(({ node }) => node);
-  return nodes.flatMap((to): Route[] => {
+  return cluster.file.members.flatMap(({ node: to }): Route[] => {
     const [outer, own] = [publicPorts(cluster, to), ownPorts(cluster, to)];
-    const callers = cluster.file.servers ? nodes.filter((node) => node !== to) : [];
+    const ports = namedPorts(cluster, to);
+    if (ports.length === 0) return [];
     return [
       { port: outer.client, from: 'clients', to, target: own.client },
       { port: outer.peer, from: 'peers', to, target: own.peer },
-      ...callers.map((node, at) => {
-        return { port: own.client + 2 + at, from: { node }, to, target: own.peer };
+      ...ports.slice(2).map(({ proxied: port, own: target }): Route => {
+        return { port, from: 'peers', to, target };
+      }),
+      ...linkedNodes(cluster, to).map((node): Route => {
+        return {
+          port: linkPort(cluster, node, to),
+          from: { node: nodeId(node) },
+          to,
+          target: own.peer,
+        };
       }),
     ];
   });
 }
 
-/** Two at which it listens, then one for the link from each other node. etcd cannot use those. */
-function portsPerServer({ file, nodes }: Cluster): number {
-  return 2 + (file.servers ? nodes.length - 1 : 0);
+function portNamesOf(cluster: Cluster, node: string): readonly string[] {
+  return serviceOf(cluster, node)?.ports ?? ['client', 'peer'];
+}
+
+/** The other nodes of its service. etcd cannot use an address for each link. */
+function linkedNodes(cluster: Cluster, node: string): readonly string[] {
+  const service = serviceOf(cluster, node);
+  return service === undefined ? [] : nodesOfService(service).filter((each) => each !== node);
+}
+
+/**
+ * The part of the block that belongs to a node: the ports at which it listens, one for the link from each
+ * other node, and the addresses of its ports after the two that are in cluster.json.
+ */
+function portCounts(cluster: Cluster, node: string) {
+  const listening = Math.max(2, portNamesOf(cluster, node).length);
+  const links = linkedNodes(cluster, node).length;
+  return { listening, links, all: listening + links + (listening - 2) };
+}
+
+function countPorts(cluster: Cluster, nodes: readonly string[]): number {
+  return nodes.reduce((sum, node) => sum + portCounts(cluster, node).all, 0);
+}
+
+function firstPortOf(cluster: Cluster, node: string): number | null {
+  const [first, { nodes }] = [firstPort(cluster.paths), cluster];
+  return first === null ? null : first + countPorts(cluster, nodes.slice(0, nodes.indexOf(node)));
 }
 
 /** Resolves when it listens and plays the active faults. The caller holds the start lock. */
@@ -207,7 +254,7 @@ function portFile(paths: ClusterPaths): string {
 /** Keeps the former ports if they are free: servers may have stored the addresses of their peers. */
 async function choosePorts(cluster: Cluster): Promise<void> {
   const { paths, file, nodes } = cluster;
-  const size = nodes.length * portsPerServer(cluster);
+  const size = countPorts(cluster, nodes);
   const former = firstPort(paths);
   if (former !== null && (await busyPorts(portsFrom(former, size))).length === 0) return;
   const own = { basePort: file.basePort, nodes: nodes.length };

@@ -11,8 +11,10 @@ import { advice, adviceText, DsysError, dsys } from '../../../foundation/errors.
 import { followJumps } from '../../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
+import { askRoles } from '../../servers/adapters/roles.ts';
+import { readyServers } from '../../servers/readiness.ts';
 import { errorLines, exitOf, outputOf } from '../../servers/server-exit.ts';
-import { readyServers } from '../../servers/server-program.ts';
+import { serverReport } from '../../servers/server-report.ts';
 import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from '../cluster.ts';
 import { withConnection, withRunningNodes } from '../connection.ts';
 import { areCut, networkMark } from '../faults/fault-effects.ts';
@@ -57,9 +59,12 @@ export function probeOnce(cluster: Cluster): Promise<ClusterReport> {
   return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
 }
 
-/** Without `db`, the nodes are servers of the user, which can only be asked whether they are ready. */
+/** Without `db`, the nodes are servers of the user, which are asked for their readiness and their roles. */
 export async function probeCluster(cluster: Cluster, db: Db | null): Promise<ClusterReport> {
-  if (db === null) return reportFrom(cluster, new Map(), null, await readyServers(cluster));
+  if (db === null)
+    return serverReport(cluster, async () =>
+      reportFrom(cluster, new Map(), null, await readyServers(cluster)),
+    );
   const [answers, control] = await Promise.all([
     askNodes(cluster, db, firstTryMs),
     askControl(cluster, db, firstTryMs),
@@ -158,7 +163,11 @@ function reportFrom(
     replicationFactor,
     partitions,
     bug: bugOf(cluster.paths),
-    ...(servers && { command: servers.command, partitions: 0, replicationFactor: 0 }),
+    ...(servers && {
+      command: servers.services[0]?.command ?? [],
+      partitions: 0,
+      replicationFactor: 0,
+    }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
   return clusterReport({
@@ -384,7 +393,8 @@ export async function waitForGoal(
     });
   };
   const kind = kindOf(cluster);
-  if (goal === 'leader') expectCapability(kind, 'roles');
+  if (goal === 'leader' && !can(kind, 'store'))
+    return wait(async (now) => ((await findLeader(now)) === null ? 'no node leads' : ''));
   if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
   return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
 }
@@ -421,6 +431,8 @@ async function stillMoving(db: Db): Promise<string> {
 }
 
 export async function findLeader(cluster: Cluster): Promise<string | null> {
+  const roles = await askRoles(cluster);
+  if (roles !== null) return roles.leaders[0] ?? null;
   expectCapability(kindOf(cluster), 'roles');
   const report = await probeOnce(cluster);
   return report.consensus.control.leader;

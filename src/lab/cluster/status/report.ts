@@ -52,6 +52,13 @@ export interface NodeReport {
   readonly disturbances: string;
   /** Set if the node crashed. */
   readonly crash: CrashReport | null;
+  /** Only for servers of the user, like the next fields. */
+  readonly service?: string;
+  /** `HOST:PORT` by the name of the port. */
+  readonly addresses?: Readonly<Record<string, string>>;
+  readonly url?: string | null;
+  /** By its own account; null: it does not say. Absent: no adapter can ask. */
+  readonly role?: 'leader' | 'follower' | null;
 }
 
 export interface CrashReport {
@@ -110,8 +117,12 @@ export interface ClusterReport {
     readonly bug: string | null;
     /** Where programs that use etcd connect, as `HOST:PORT`. Only if its nodes are etcd servers. */
     readonly endpoints?: readonly string[];
-    /** Only if its nodes are servers of the user. Nothing is known about their roles and data. */
+    /** Only if its nodes are servers of the user: the command of the first service. */
     readonly command?: readonly string[];
+    readonly services?: readonly string[];
+    readonly url?: string | null;
+    /** Why the adapter cannot tell the role of a running node; null: it can, or there is none. */
+    readonly rolesProblem?: string | null;
   };
   readonly nodes: readonly NodeReport[];
   readonly consensus: {

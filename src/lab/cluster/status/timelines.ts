@@ -244,12 +244,16 @@ class Follower {
         }),
       ),
       ...answers.flatMap((status) => eventsOf(status, t)),
+      ...serverRoles(nodes, t),
       this.#gatewayEvent(redis, t),
     ].filter((event) => !this.#clusterState.shows(event));
     const before = this.#differences;
     const nameOf = (event: TimelineEvent): string => JSON.stringify({ ...event, t: 0 });
     this.#differences = new Set(events.map(nameOf));
-    const lasting = events.filter((event) => isFirst || before.has(nameOf(event)));
+    const hasRecords = this.#db !== null;
+    const lasting = events.filter(
+      (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
+    );
     return lasting.filter((event) => this.#isNews(event));
   }
 
@@ -264,6 +268,25 @@ class Follower {
     this.#clusterState.apply(event);
     return true;
   }
+}
+
+/** An adapter knows no terms, and not whom a node follows. */
+function serverRoles(nodes: ClusterReport['nodes'], t: number): readonly NodeRecord[] {
+  return nodes.flatMap(({ name: node, role }) =>
+    role
+      ? [
+          {
+            t,
+            kind: 'role',
+            node,
+            group: 0,
+            role,
+            term: 0,
+            leader: role === 'leader' ? node : null,
+          },
+        ]
+      : [],
+  );
 }
 
 /** Everything that a status says, as events. */

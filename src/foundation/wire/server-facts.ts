@@ -1,0 +1,117 @@
+// The part of cluster.json that describes the servers of `dsys run`: everything that another command needs
+// to start one of them again in the same way. Its texts still have their placeholders.
+
+import type { JsonField } from './json-file.ts';
+
+/** A program and its arguments. */
+export type CommandLine = readonly string[];
+export type Texts = Readonly<Record<string, string>>;
+
+export interface ServerFacts {
+  /** Invariant: at least one; no cycle in `dependsOn`. */
+  readonly services: readonly Service[];
+  /** Runs once, when all nodes are ready for the first time. */
+  readonly setup: readonly CommandLine[];
+  readonly settings: Texts;
+  /** Where all commands run. */
+  readonly directory: string;
+  readonly env: Texts;
+  /** The URL of the whole cluster. */
+  readonly url?: string | undefined;
+  readonly adapter?: AdapterFile | undefined;
+}
+
+export interface AdapterFile {
+  /** Absolute. */
+  readonly path: string;
+  /** Where `dsys run` was started. Its packages are available to the adapter. */
+  readonly project: string;
+}
+
+/** Nodes that run the same program. They are called like the service, with a number. */
+export interface Service {
+  readonly name: string;
+  readonly count: number;
+  /** Their names. Clients use the first one. */
+  readonly ports: readonly string[];
+  /** Contents by their paths in the directory of the node. They are written before `init`. */
+  readonly files: Texts;
+  /** Runs once for each node, before its first start. */
+  readonly init: readonly CommandLine[];
+  readonly command: CommandLine;
+  readonly env: Texts;
+  /** A node is ready when it listens, and a GET of this path or this command succeeds. */
+  readonly readyPath?: string | undefined;
+  readonly readyCommand?: CommandLine | undefined;
+  /** The services that must be ready before this one starts. */
+  readonly dependsOn: readonly string[];
+  readonly stopSignal?: string | undefined;
+  /** Of each node. */
+  readonly url?: string | undefined;
+}
+
+/** `dsys run -- SERVER…`: one service, whose nodes are node1, node2, and so on. */
+export function singleService(
+  { command, count, readyPath }: Pick<Service, 'command' | 'count' | 'readyPath'>,
+  { directory, env }: Pick<ServerFacts, 'directory' | 'env'>,
+): ServerFacts {
+  const hasPeerPort = command.some((word) => word.includes('{peer-port}'));
+  const ports = hasPeerPort ? ['client', 'peer'] : ['client'];
+  const service = { name: 'node', count, ports, command, readyPath };
+  const services = [{ ...service, files: {}, init: [], env: {}, dependsOn: [] }];
+  return { services, setup: [], settings: {}, directory, env };
+}
+
+/** `nodes`: the number of members. Earlier releases stored one command instead of services. */
+export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
+  const place = { directory: readText(field.at('directory')), env: readTexts(field.at('env')) };
+  const command = field.at('command').ifPresent(readList);
+  if (command !== null)
+    return singleService({ command, count: nodes, readyPath: textIn(field, 'readyPath') }, place);
+  return {
+    ...place,
+    services: field.at('services').list().map(readService),
+    setup: field.at('setup').list().map(readList),
+    settings: readTexts(field.at('settings')),
+    url: textIn(field, 'url'),
+    adapter: field.at('adapter').ifPresent(readAdapterFile) ?? undefined,
+  };
+}
+
+function readService(field: JsonField): Service {
+  return {
+    name: readText(field.at('name')),
+    count: field.at('count').whole(1, Number.MAX_SAFE_INTEGER),
+    ports: readList(field.at('ports')),
+    files: readTexts(field.at('files')),
+    init: field.at('init').list().map(readList),
+    command: readList(field.at('command')),
+    env: readTexts(field.at('env')),
+    readyPath: textIn(field, 'readyPath'),
+    readyCommand: field.at('readyCommand').ifPresent(readList) ?? undefined,
+    dependsOn: readList(field.at('dependsOn')),
+    stopSignal: textIn(field, 'stopSignal'),
+    url: textIn(field, 'url'),
+  };
+}
+
+function readAdapterFile(field: JsonField): AdapterFile {
+  return { path: readText(field.at('path')), project: readText(field.at('project')) };
+}
+
+function readText(field: JsonField): string {
+  return field.text('text', () => true);
+}
+
+function textIn(field: JsonField, name: string): string | undefined {
+  return field.at(name).ifPresent(readText) ?? undefined;
+}
+
+function readList(field: JsonField): readonly string[] {
+  return field.list().map(readText);
+}
+
+function readTexts(field: JsonField): Texts {
+  const names = Object.keys((field.value ?? {}) as object);
+  return Object.fromEntries(names.map((name) => [name, readText(field.at(name))]));
+}

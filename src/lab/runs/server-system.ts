@@ -1,0 +1,83 @@
+// The servers of `dsys run` as a system under test.
+
+import { unsupported } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { Adapted } from '../../verification/system-under-test.ts';
+import type { Register } from '../../verification/workloads/operations.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
+import {
+  AdapterConnection,
+  adaptedNodes,
+  adapterOperations,
+} from '../servers/adapters/connection.ts';
+import { askRoles } from '../servers/adapters/roles.ts';
+import { readyServers } from '../servers/readiness.ts';
+import { ProcessSystem } from './process-system.ts';
+
+export class ServerSystem extends ProcessSystem {
+  readonly adapter?: Adapted;
+  readonly #loaded: LoadedAdapter | null;
+  readonly #connections: AdapterConnection[] = [];
+
+  constructor(cluster: Cluster, loaded: LoadedAdapter | null) {
+    super(cluster);
+    this.#loaded = loaded;
+    if (loaded === null) return;
+    this.adapter = {
+      leaders: async () => (await askRoles(cluster))?.leaders ?? [],
+      followers: async () => (await askRoles(cluster))?.followers ?? [],
+      failoverMs: loaded.failoverMs,
+      register: (node) => this.#register(loaded, node),
+    };
+  }
+
+  ready(): Promise<readonly string[]> {
+    return readyServers(this.cluster);
+  }
+
+  /** Where a client goes that has no node of its own. */
+  async leaderOrFirst(): Promise<string> {
+    const [leader] = (await this.adapter?.leaders()) ?? [];
+    const nodes = this.#loaded === null ? this.nodes : adaptedNodes(this.cluster, this.#loaded);
+    const ready = leader === undefined ? await this.ready() : [];
+    return leader ?? nodes.find((node) => ready.includes(node)) ?? nodes[0] ?? '';
+  }
+
+  /** Closes its clients and ends its faults. */
+  async close(): Promise<void> {
+    await Promise.all(this.#connections.map((connection) => connection.close()));
+    await this.repair();
+  }
+
+  #register(loaded: LoadedAdapter, node: string | undefined): Register {
+    if (node !== undefined && !adaptedNodes(this.cluster, loaded).includes(node))
+      throw unsupported(
+        'servers',
+        `clients at ${node}`,
+        'add its service to `services` in the adapter',
+      );
+    let connection: AdapterConnection | null = null;
+    const call = async <Result>(name: string, args: readonly unknown[]): Promise<Result> => {
+      if (connection === null) {
+        connection = new AdapterConnection(
+          loaded,
+          this.cluster,
+          node ?? (await this.leaderOrFirst()),
+        );
+        this.#connections.push(connection);
+      }
+      try {
+        return await connection.call<Result>(name, args);
+      } catch (cause) {
+        const { bug, name: file } = loaded.thread;
+        if (bug !== null)
+          throw new DsysError({ code: 'config-invalid', message: `${file} has a bug: ${bug}` });
+        void connection.close(false);
+        connection = null;
+        throw cause;
+      }
+    };
+    return adapterOperations(loaded, call).register;
+  }
+}

@@ -1,0 +1,86 @@
+// What a client adapter is: a module of the user that tells dsys how to talk to a server
+// (docs/guide/adapters.md). Its types are part of `dsys/testing`.
+
+import type { Balances, ListStep, Transfer } from '../../../verification/workloads/operations.ts';
+
+type Awaitable<Value> = Value | Promise<Value>;
+
+/** The default export of an adapter module: the adapter, or a function that returns it. */
+export type AdapterModule<Client> =
+  | ClientAdapter<Client>
+  | ((context: AdapterContext) => Awaitable<ClientAdapter<Client>>);
+
+export interface AdapterContext {
+  /** The settings of the configuration file, after `--set`. */
+  readonly settings: Readonly<Record<string, string>>;
+  /** Loads a driver: from beside the adapter, from the current project, or one that comes with dsys. */
+  readonly require: <Driver>(name: string) => Driver;
+}
+
+export interface AdapterNode {
+  readonly name: string;
+  readonly service: string;
+  /** Of its first port, as `HOST:PORT`; empty if it has none. */
+  readonly address: string;
+  /** By the name of the port. */
+  readonly addresses: Readonly<Record<string, string>>;
+  /** The `url` of its service; null if there is none. */
+  readonly url: string | null;
+}
+
+export interface ClientAdapter<Client> {
+  /** The services to whose nodes it can connect. Default: all that have a port. */
+  readonly services?: readonly string[];
+  /** Those of them at whose nodes a workload has its clients. Default: all. */
+  readonly clients?: readonly string[];
+  /** Connects to this node. The client must not repeat writes by itself. */
+  open(node: AdapterNode, nodes: readonly AdapterNode[]): Awaitable<Client>;
+  /** Also called while an operation still runs, after its timeout. */
+  close?(client: Client): unknown;
+  /** Runs once, at the first node, after `setup`. It is repeated after errors that had no effect. */
+  setUp?(client: Client, nodes: readonly AdapterNode[]): unknown;
+  /** Whether the node has joined its cluster. dsys waits for it after `setUp` and before final reads. */
+  isReady?(client: Client): Awaitable<boolean>;
+  /** By the node's own account. */
+  isLeader?(client: Client): Awaitable<boolean>;
+  /** How many nodes lead in a healthy cluster. Default 1. */
+  readonly leaders?: number;
+  /** How long a random fault of a leader waits for another one. Default 5,000; 0: none will come. */
+  readonly failoverMs?: number;
+  /** After this time, an operation has an unknown outcome. Default 1,000. */
+  readonly timeoutMs?: number;
+  /** True only if the operation certainly had no effect. Any other error is an unknown outcome. */
+  hadNoEffect?(error: Error & { readonly code?: unknown }): boolean;
+  readonly workloads?: AdapterWorkloads<Client>;
+}
+
+/** Keys are new in every run, and begin empty. */
+export interface AdapterWorkloads<Client> {
+  readonly register?: {
+    /** null: nothing was written yet. */
+    read(client: Client, key: string): Awaitable<string | null>;
+    write(client: Client, key: string, value: string): unknown;
+    /** Writes if the key has the old value, and returns whether it had. */
+    cas?(client: Client, key: string, old: string | null, value: string): Awaitable<boolean>;
+  };
+  readonly set?: {
+    add(client: Client, key: string, element: number): unknown;
+    /** Only called at the end, at a leader. */
+    read(client: Client, key: string): Awaitable<readonly number[]>;
+  };
+  readonly counter?: {
+    add(client: Client, key: string, delta: number): unknown;
+    read(client: Client, key: string): Awaitable<number>;
+  };
+  readonly append?: {
+    /** Executes the steps in one transaction. Returns them, with the list that each read has found. */
+    transact(client: Client, steps: readonly ListStep[]): Awaitable<readonly ListStep[]>;
+  };
+  readonly bank?: {
+    create(client: Client, key: string, balances: Balances): unknown;
+    /** All accounts at one moment. */
+    read(client: Client, key: string): Awaitable<Balances>;
+    /** Does nothing if the balance is too low. */
+    transfer(client: Client, key: string, transfer: Transfer): unknown;
+  };
+}

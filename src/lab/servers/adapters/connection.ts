@@ -1,0 +1,121 @@
+// One client of an adapter at one node. It connects when it is needed, and again after every error that may
+// have left it in an unknown state.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import type { Operations } from '../../../verification/workloads/operations.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { serviceOf } from '../layout.ts';
+import { endpointOf } from '../sites.ts';
+import type { AdapterNode } from './adapter.ts';
+import type { LoadedAdapter } from './adapter-thread.ts';
+import type { AdapterError } from './messages.ts';
+
+/** The nodes to which an adapter can connect. */
+export function adaptedNodes(
+  cluster: Cluster,
+  { services }: Pick<LoadedAdapter, 'services'>,
+): readonly string[] {
+  return cluster.nodes.filter((node) => {
+    const { name = '', ports = [] } = serviceOf(cluster, node) ?? {};
+    return services?.includes(name) ?? ports.length > 0;
+  });
+}
+
+/** Where the clients of a workload are. */
+export function clientNodes(
+  cluster: Cluster,
+  { clients, services }: LoadedAdapter,
+): readonly string[] {
+  return adaptedNodes(cluster, { services: clients ?? services });
+}
+
+/** A driver needs longer for its first connection, and a server for a new session. */
+const openMsMin = 2000;
+
+export class AdapterConnection {
+  readonly node: string;
+  readonly endpoints: readonly AdapterNode[];
+  readonly #adapter: LoadedAdapter;
+  readonly #endpoint: AdapterNode;
+  #client: number | null = null;
+
+  /** `isDirect`: not through the proxy, so that it neither meets a fault nor uses one up. */
+  constructor(adapter: LoadedAdapter, cluster: Cluster, node: string, { isDirect = false } = {}) {
+    this.node = node;
+    this.endpoints = cluster.nodes.map((each) => endpointOf(cluster, each));
+    this.#adapter = adapter;
+    this.#endpoint = endpointOf(cluster, node, { isDirect });
+  }
+
+  /** Rejects with a DsysError that has the outcome. */
+  async call<Result>(
+    name: string,
+    args: readonly unknown[] = [],
+    timeoutMs = this.#adapter.timeoutMs,
+  ): Promise<Result> {
+    const client = this.#client ?? (await this.#open(Math.max(timeoutMs, openMsMin)));
+    const outcome = await this.#adapter.thread.request(
+      { kind: 'call', client, name, args },
+      timeoutMs,
+    );
+    if ('value' in outcome) return outcome.value as Result;
+    if (!outcome.error.hadNoEffect) void this.close(false);
+    throw failure(outcome.error, outcome.error.hadNoEffect || name.endsWith('.read'));
+  }
+
+  /** Never rejects. */
+  async close(isAwaited = true): Promise<void> {
+    const [client, { thread, timeoutMs }] = [this.#client, this.#adapter];
+    this.#client = null;
+    if (client !== null) await thread.request({ kind: 'close', client }, timeoutMs, isAwaited);
+  }
+
+  async #open(timeoutMs: number): Promise<number> {
+    const { thread } = this.#adapter;
+    const [client, node, nodes] = [thread.nextId(), this.#endpoint, this.endpoints];
+    this.#client = client;
+    const outcome = await thread.request({ kind: 'open', client, node, nodes }, timeoutMs);
+    if ('value' in outcome) return client;
+    void this.close(false);
+    throw failure({ ...outcome.error, message: `cannot connect: ${outcome.error.message}` }, true);
+  }
+}
+
+function failure({ message }: AdapterError, hadNoEffect: boolean): DsysError {
+  return hadNoEffect
+    ? new DsysError({ code: 'unavailable', message })
+    : new DsysError({ code: 'outcome-unknown', outcome: 'unknown', message });
+}
+
+/** `call`: calls a function of the adapter. */
+export function adapterOperations(
+  { functions }: LoadedAdapter,
+  call: <Result>(name: string, args: readonly unknown[]) => Promise<Result>,
+): Operations {
+  const read = (key: string) => call<string | null>('register.read', [key]);
+  const swap = async (key: string, old: string | null, value: string): Promise<void> => {
+    if (!(await call<boolean>('register.cas', [key, old, value])))
+      throw new DsysError({ code: 'condition-failed', message: `${key} has another value` });
+  };
+  return {
+    register: {
+      read,
+      write: (key, value) => call('register.write', [key, value]),
+      cas: functions.includes('register.cas') ? { read, swap } : undefined,
+    },
+    append: { transact: (steps) => call('append.transact', [steps]) },
+    bank: {
+      create: (key, balances) => call('bank.create', [key, balances]),
+      read: (key) => call('bank.read', [key]),
+      transfer: (key, transfer) => call('bank.transfer', [key, transfer]),
+    },
+    counter: {
+      add: (key, delta) => call('counter.add', [key, delta]),
+      read: (key) => call('counter.read', [key]),
+    },
+    set: {
+      add: (key, element) => call('set.add', [key, element]),
+      read: (key) => call('set.read', [key]),
+    },
+  };
+}

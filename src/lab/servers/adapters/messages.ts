@@ -1,0 +1,51 @@
+// Messages between a command and the thread that runs an adapter.
+
+import type { AdapterFile, Texts } from '../../../foundation/wire/server-facts.ts';
+import type { AdapterNode } from './adapter.ts';
+
+/** Given to the thread when it starts. */
+export interface AdapterSource extends AdapterFile {
+  readonly settings: Texts;
+}
+
+/** Sent to the thread. `client` is a number that the command has chosen. */
+export type AdapterRequest =
+  | { readonly kind: 'describe' }
+  | {
+      readonly kind: 'open';
+      readonly client: number;
+      readonly node: AdapterNode;
+      readonly nodes: readonly AdapterNode[];
+    }
+  /** `name`: such as `isLeader` or `set.add`. */
+  | {
+      readonly kind: 'call';
+      readonly client: number;
+      readonly name: string;
+      readonly args: readonly unknown[];
+    }
+  | { readonly kind: 'close'; readonly client: number };
+
+/** The response to `describe`. */
+export interface AdapterDescription {
+  /** The names of its functions, as in `call`. */
+  readonly functions: readonly string[];
+  readonly services: readonly string[] | null;
+  readonly clients: readonly string[] | null;
+  readonly leaders: number;
+  readonly failoverMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface AdapterError {
+  readonly message: string;
+  readonly hadNoEffect: boolean;
+  /** The adapter itself is wrong, whatever the server does. */
+  readonly isBug: boolean;
+  readonly hint?: string;
+}
+
+/** Sent by the thread. An error without `id` was not caught by the adapter. */
+export type AdapterResponse =
+  | { readonly id: number; readonly value: unknown }
+  | { readonly id: number | null; readonly error: AdapterError };

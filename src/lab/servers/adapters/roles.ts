@@ -1,0 +1,96 @@
+// Asks the servers of the user, through their adapter, which of them lead and whether they have formed a
+// cluster. Nothing is cached.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { areCut } from '../../cluster/faults/fault-effects.ts';
+import { faultsIfReadable } from '../../cluster/faults/faults.ts';
+import { isRunning } from '../../cluster/processes/node-process.ts';
+import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { serversOf } from '../sites.ts';
+import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
+import { AdapterConnection, adaptedNodes } from './connection.ts';
+
+export interface Roles {
+  /** All that can have a role. */
+  readonly nodes: readonly string[];
+  /** By their own account. One that reaches more nodes comes first, because the others may be deposed. */
+  readonly leaders: readonly string[];
+  readonly followers: readonly string[];
+  /** Why a running node has no role, or null. */
+  readonly problem: string | null;
+}
+
+const pollMs = 100;
+
+export function hasAdapter({ file }: Pick<Cluster, 'file'>): boolean {
+  return file.servers?.adapter !== undefined;
+}
+
+/** null: the cluster has no adapter, or one without `isLeader`. */
+export async function askRoles(cluster: Cluster): Promise<Roles | null> {
+  if (!hasAdapter(cluster)) return null;
+  return withAdapter(serversOf(cluster), (adapter) =>
+    adapter.functions.includes('isLeader') ? rolesOf(cluster, adapter) : null,
+  );
+}
+
+async function rolesOf(cluster: Cluster, adapter: LoadedAdapter): Promise<Roles> {
+  const { yes, no, problem } = await askEach(cluster, adapter, 'isLeader');
+  const effects = faultsIfReadable(cluster).map(({ effect }) => effect);
+  const cuts = (node: string) =>
+    cluster.nodes.filter((other) => areCut(effects, node, other)).length;
+  const leaders = [...yes].sort((a, b) => cuts(a) - cuts(b));
+  return { nodes: adaptedNodes(cluster, adapter), leaders, followers: no, problem };
+}
+
+async function askEach(cluster: Cluster, adapter: LoadedAdapter, name: 'isLeader' | 'isReady') {
+  const nodes = adaptedNodes(cluster, adapter).filter((node) => isRunning(cluster.paths, node));
+  const ask = async (node: string): Promise<boolean | string> => {
+    const connection = new AdapterConnection(adapter, cluster, node, { isDirect: true });
+    try {
+      return await connection.call<boolean>(name);
+    } catch (cause) {
+      if (cause instanceof DsysError) return `${name} fails at ${node}: ${cause.message}`;
+      throw cause;
+    } finally {
+      await connection.close();
+    }
+  };
+  const responses = await Promise.all(nodes.map(ask));
+  return {
+    yes: nodes.filter((_, at) => responses[at] === true),
+    no: nodes.filter((_, at) => responses[at] === false),
+    problem: responses.find((each) => typeof each === 'string') ?? null,
+  };
+}
+
+/**
+ * Waits until every running node is ready, and as many lead as the adapter expects. Returns what is missing
+ * when the time is over or the adapter has a bug; otherwise null.
+ */
+export async function waitUntilFormed(
+  cluster: Cluster,
+  adapter: LoadedAdapter,
+  limit: WaitLimit,
+): Promise<string | null> {
+  let missing: string | null = null;
+  const ask = async (): Promise<true | null> => {
+    missing = await missingIn(cluster, adapter);
+    return missing === null || adapter.thread.bug !== null || null;
+  };
+  await waitUntil({ ...limit, everyMs: pollMs, ask });
+  return missing;
+}
+
+async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<string | null> {
+  if (adapter.functions.includes('isReady')) {
+    const { no, problem } = await askEach(cluster, adapter, 'isReady');
+    if (problem !== null || no.length > 0) return problem ?? `isReady is false at ${no.join(', ')}`;
+  }
+  if (!adapter.functions.includes('isLeader')) return null;
+  const { leaders, problem } = await rolesOf(cluster, adapter);
+  if (problem !== null || leaders.length === adapter.leaders) return problem;
+  const found = leaders.length === 0 ? 'none' : leaders.join(', ');
+  return `expected ${adapter.leaders} ${adapter.leaders === 1 ? 'leader' : 'leaders'}, found ${found}`;
+}

@@ -1,0 +1,138 @@
+// The thread that runs an adapter (adapter-thread.ts starts it). Whatever the adapter or its driver does, be
+// it an endless loop, an uncaught error or a socket that stays open, the command goes on and can end.
+
+import { createRequire } from 'node:module';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { parentPort, workerData } from 'node:worker_threads';
+import { assertNever } from '../../../core/model/assert.ts';
+import { hasCode } from '../../../foundation/atomic-files.ts';
+import type { AdapterModule, ClientAdapter } from './adapter.ts';
+import { ContractError, checkedResult, describeAdapter } from './contract.ts';
+import type { AdapterError, AdapterRequest, AdapterResponse, AdapterSource } from './messages.ts';
+
+type Functions = Readonly<Record<string, (...args: unknown[]) => unknown>>;
+
+const { path, project, settings } = workerData as AdapterSource;
+const messageLengthMax = 300;
+const clients = new Map<number, Promise<unknown>>();
+let adapter: ClientAdapter<unknown> | undefined;
+
+parentPort?.on('message', ({ id, ...request }: AdapterRequest & { readonly id: number }) => {
+  serve(request).then(
+    (value) => respond({ id, value }),
+    (cause) => respond({ id, error: errorOf(cause) }),
+  );
+});
+process.on('uncaughtException', (cause) => {
+  const message = `uncaught ${textOf(cause)}${placeOf(cause)}`;
+  respond({ id: null, error: { message, hadNoEffect: false, isBug: true } });
+});
+
+function respond(response: AdapterResponse): void {
+  parentPort?.postMessage(response);
+}
+
+async function serve(request: AdapterRequest): Promise<unknown> {
+  const loaded = adapter ?? (await load());
+  adapter = loaded;
+  switch (request.kind) {
+    case 'describe':
+      return describeAdapter(loaded);
+    case 'open': {
+      const opened = (async () => loaded.open(request.node, request.nodes))();
+      clients.set(request.client, opened);
+      return void (await opened);
+    }
+    case 'call': {
+      const { client, name, args } = request;
+      const [first = '', operation] = name.split('.');
+      const owner = operation === undefined ? loaded : Reflect.get(loaded.workloads ?? {}, first);
+      const opened = await clients.get(client);
+      const value = await (owner as Functions)[operation ?? first]?.(
+        opened,
+        ...structuredClone(args),
+      );
+      return checkedResult(name, value, args);
+    }
+    case 'close': {
+      const opened = clients.get(request.client);
+      clients.delete(request.client);
+      return void (await opened?.then((client) => loaded.close?.(client)));
+    }
+    default:
+      return assertNever(request);
+  }
+}
+
+async function load(): Promise<ClientAdapter<unknown>> {
+  const module: { readonly default: AdapterModule<unknown> } = await import(
+    pathToFileURL(path).href
+  );
+  const given = module.default;
+  return typeof given === 'function' ? given({ settings, require: requireDriver }) : given;
+}
+
+function requireDriver<Driver>(name: string): Driver {
+  const places = [
+    [path, name],
+    [join(project, 'package.json'), name],
+    [import.meta.url, `#packages/${name}`],
+  ] as const;
+  for (const [from, specifier] of places) {
+    const loader = createRequire(from);
+    try {
+      loader.resolve(specifier);
+    } catch {
+      continue;
+    }
+    return loader(specifier);
+  }
+  throw Object.assign(new Error(`Cannot find package '${name}'`), { code: 'ERR_MODULE_NOT_FOUND' });
+}
+
+function errorOf(cause: unknown): AdapterError {
+  const bug = (message: string): AdapterError => ({ message, hadNoEffect: false, isBug: true });
+  const [, missing] =
+    /^Cannot find package '(.+?)'/.exec((cause as Error | null)?.message ?? '') ?? [];
+  if (missing !== undefined && hasCode(cause, 'ERR_MODULE_NOT_FOUND'))
+    return { ...bug(`the package ${missing} is not installed`), hint: `npm install ${missing}` };
+  if (cause instanceof ContractError) return bug(cause.message);
+  if (adapter === undefined || isProgrammingError(cause))
+    return bug(`${textOf(cause)}${placeOf(cause)}`);
+  try {
+    const hadNoEffect = adapter.hadNoEffect?.(cause as Error) === true;
+    return { message: textOf(cause), hadNoEffect, isBug: false };
+  } catch (second) {
+    return bug(`hadNoEffect threw ${textOf(second)}${placeOf(second)}`);
+  }
+}
+
+/** Drivers throw these classes too, so only an error in the adapter's own code counts. */
+function isProgrammingError(cause: unknown): boolean {
+  if (!(cause instanceof TypeError || cause instanceof ReferenceError)) return false;
+  return framesOf(cause)[0]?.includes(pathToFileURL(path).href) === true;
+}
+
+function framesOf(cause: unknown): readonly string[] {
+  const stack = cause instanceof Error ? String(cause.stack) : '';
+  return stack.split('\n').filter((line) => /^\s+at /.test(line));
+}
+
+/** Such as ` (adapter.mjs, line 12)`. */
+function placeOf(cause: unknown): string {
+  const { href } = pathToFileURL(path);
+  const line = /^:(\d+)/.exec(
+    framesOf(cause)
+      .find((each) => each.includes(href))
+      ?.split(href)[1] ?? '',
+  );
+  return line === null ? '' : ` (${basename(path)}, line ${line[1]})`;
+}
+
+function textOf(cause: unknown): string {
+  const inner =
+    cause instanceof Error && cause.cause instanceof Error ? `: ${cause.cause.message}` : '';
+  const text = cause instanceof Error && cause.name === 'Error' ? cause.message : String(cause);
+  return `${text}${inner}`.replaceAll(/\s+/g, ' ').slice(0, messageLengthMax);
+}

@@ -1,0 +1,278 @@
+// Reads a configuration file with services (docs/reference/configuration.md). Everything that can be wrong
+// with it is found here, before a process starts, and reported with its line.
+
+import { existsSync } from 'node:fs';
+import { dirname, isAbsolute, resolve } from 'node:path';
+import { readGivenFile } from '../../foundation/atomic-files.ts';
+import { unknownChoice } from '../../foundation/did-you-mean.ts';
+import { parseWhole, ranges } from '../../foundation/home/settings.ts';
+import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import type {
+  AdapterFile,
+  ServerFacts,
+  Service,
+  Texts,
+} from '../../foundation/wire/server-facts.ts';
+import { isTargetWord } from '../cluster/faults/target.ts';
+import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
+import { readArgument, readCommand, readSteps } from './command-line.ts';
+import { assertInstalled, extendedPath } from './installation.ts';
+import { serverNodes, startOrder } from './layout.ts';
+import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
+
+export interface ServerConfig {
+  /** Of the cluster. */
+  readonly name: string | undefined;
+  readonly servers: ServerFacts;
+}
+
+/** A test compares both lists with the JSON Schema. */
+export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url', 'adapter'];
+export const serviceKeys = [
+  ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
+  ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot'],
+];
+
+const portsMax = 16;
+const namePattern = /^[a-z][a-z0-9_-]{0,23}$/i;
+const hint = 'docs/reference/configuration.md describes the file';
+
+/** `chosen`: values of its settings. Throws `config-invalid`, or `start-failed` if a program is missing. */
+export async function readServerConfig(file: string, chosen: Texts): Promise<ServerConfig> {
+  const text = readGivenFile(file, 'a configuration file');
+  const root = await readYaml(text, file, { hint, proseKeys: ['install'] });
+  if (root.value === null || root.maybe('services') === null) root.at('services').keys('services');
+  root.expectKeys(fileKeys, 'a mapping with `services`');
+  const settings = readSettings(root.maybe('settings'), chosen);
+  const directory = dirname(resolve(file));
+  const searched = (root.maybe('path')?.oneOrMore() ?? []).map((each) => each.text());
+  const servers = {
+    services: readServices(root.at('services'), settings),
+    setup: readSteps(root.maybe('setup')),
+    settings,
+    directory,
+    env: { ...(process.env as Texts), PATH: extendedPath(searched, directory) },
+    url: optional(root.maybe('url'), readArgument),
+    adapter: optional(root.maybe('adapter'), (found) => readAdapter(found, directory)),
+  };
+  assertNoTypos(root, servers);
+  assertInstalled(root, servers);
+  return { name: root.maybe('name')?.text(), servers };
+}
+
+function optional<Value>(found: YamlValue | null, read: (found: YamlValue) => Value) {
+  return found === null ? undefined : read(found);
+}
+
+/** A setting has a default, or a list of choices of which the first is the default. */
+function readSettings(found: YamlValue | null, chosen: Texts): Texts {
+  const names = found?.keys('settings with their defaults') ?? [];
+  for (const name of Object.keys(chosen)) assertChoice('setting', name, names);
+  const entries = names.map((name) => {
+    const setting = (found as YamlValue).at(name);
+    assertName(setting, name);
+    const choices = setting.oneOrMore().map((each) => each.text());
+    const value = chosen[name] ?? choices[0] ?? setting.fail('a setting needs a default');
+    if (Array.isArray(setting.value)) assertChoice(`value of ${name}`, value, choices);
+    return [name, value];
+  });
+  return Object.fromEntries(entries);
+}
+
+function assertChoice(what: string, word: string, choices: readonly string[]): void {
+  if (choices.includes(word)) return;
+  const error = unknownChoice(what, word, choices);
+  throw choices.length > 0 ? error : error.with({ hint: 'this configuration has no settings' });
+}
+
+function assertName(found: YamlValue, name: string): void {
+  if (namePattern.test(name)) return;
+  found.fail(`"${name}" is not a valid name`, 'use up to 24 letters, digits, - and _');
+}
+
+function readServices(found: YamlValue, settings: Texts): readonly Service[] {
+  const names = found.keys('services by their names');
+  if (names.length === 0) found.fail('there is no service');
+  const services = names.map((name) => readService(found.at(name), name, { names, settings }));
+  const nodes = serverNodes({ services });
+  const twice = [...nodes, ...names].find((name, at, all) => all.indexOf(name) !== at);
+  if (twice !== undefined) found.fail(`the name ${twice} is used twice`, 'rename a service');
+  if (nodes.length > ranges.nodes.max)
+    found.fail(`there are ${nodes.length} nodes`, `at most ${ranges.nodes.max} are possible`);
+  const cycle = findCycle(services);
+  if (cycle !== null)
+    found
+      .at(cycle[0] ?? '')
+      .at('dependsOn')
+      .fail(
+        `the services wait for each other: ${cycle.join(' → ')}`,
+        'remove one of these dependencies',
+      );
+  return services;
+}
+
+function findCycle(services: readonly Service[]): readonly string[] | null {
+  const started = startOrder({ services }).flat();
+  const waiting = services.filter((service) => !started.includes(service));
+  const path: string[] = [];
+  for (let next = waiting[0]; next !== undefined; ) {
+    const { name, dependsOn } = next;
+    if (path.includes(name)) return [...path.slice(path.indexOf(name)), name];
+    path.push(name);
+    next = waiting.find((service) => dependsOn.includes(service.name));
+  }
+  return null;
+}
+
+function readService(
+  found: YamlValue,
+  name: string,
+  { names, settings }: { readonly names: readonly string[]; readonly settings: Texts },
+): Service {
+  assertName(found, name);
+  if ((isTargetWord(name) && name !== 'primary') || name === 'settings')
+    found.fail(`"${name}" has another meaning in dsys`, 'rename the service');
+  found.expectKeys(serviceKeys, 'a service with a `command`');
+  if (found.maybe('command') === null) found.fail(`the service ${name} has no \`command\``);
+  const values = Object.entries(settings).map(([key, value]) => [`settings.${key}`, value]);
+  const count = optional(found.maybe('count'), (each) => {
+    const text = fill(readArgument(each), Object.fromEntries(values));
+    return each.parsed(() => parseWhole(text, ranges.nodes));
+  });
+  const ready = readReady(found.maybe('ready'));
+  return {
+    name,
+    count: count ?? 1,
+    ports: readPorts(found, ready.readyPath !== undefined),
+    files: readTexts(found.maybe('files'), assertFileName),
+    init: readSteps(found.maybe('init')),
+    command: readCommand(found.at('command')),
+    env: readTexts(found.maybe('env'), assertVariable),
+    ...ready,
+    dependsOn: (found.maybe('dependsOn')?.oneOrMore() ?? []).map((each) => each.oneOf(names)),
+    stopSignal: found
+      .maybe('stopSignal')
+      ?.oneOf(signalNames.filter((each) => effectOf(each) === 'kill')),
+    url: optional(found.maybe('url'), readArgument),
+  };
+}
+
+/** A service that declares no ports has one if it uses it. */
+function readPorts(service: YamlValue, isHttp: boolean): readonly string[] {
+  const found = service.maybe('ports');
+  if (found === null) {
+    const used = placeholdersIn(JSON.stringify(service.value));
+    return isHttp || used.some((name) => /^(port|address|proxy-port)$/.test(name))
+      ? ['client']
+      : [];
+  }
+  const ports = found.oneOrMore().map((each) => {
+    const name = each.text();
+    if (/^\d/.test(name))
+      each.fail(`dsys chooses the port, so ${name} cannot be used`, 'name it: ports: [client]');
+    assertName(each, name);
+    return name;
+  });
+  if (new Set(ports).size < ports.length) found.fail('two ports have the same name', 'rename one');
+  if (ports.length > portsMax) found.fail(`a service can have ${portsMax} ports`);
+  if (isHttp && ports.length === 0) found.fail('`ready` with GET needs a port');
+  return ports;
+}
+
+function readReady(found: YamlValue | null): Pick<Service, 'readyPath' | 'readyCommand'> {
+  if (found === null) return {};
+  if (typeof found.value !== 'string' || !/^GET\s/.test(found.value))
+    return { readyCommand: readCommand(found) };
+  const path = readyPathOf(found.value);
+  return { readyPath: path ?? found.fail('expected GET and a path', 'for example: GET /health') };
+}
+
+/** Of `GET /health` or `/health`. */
+export function readyPathOf(ready: string): string | undefined {
+  return /^(?:GET +)?(\/[!-~]*)$/.exec(ready)?.[1];
+}
+
+function readTexts(
+  found: YamlValue | null,
+  assertKey: (at: YamlValue, key: string) => void,
+): Texts {
+  const entries = (found?.keys('a mapping of names to texts') ?? []).map((key) => {
+    const at = (found as YamlValue).at(key);
+    assertKey(at, key);
+    return [key, readArgument(at)];
+  });
+  return Object.fromEntries(entries);
+}
+
+function assertFileName(found: YamlValue, name: string): void {
+  if (isAbsolute(name) || name.split('/').some((part) => ['', '.', '..'].includes(part)))
+    found.fail(
+      `${name} is not a file in the directory of the node`,
+      'use a name such as server.conf',
+    );
+}
+
+function assertVariable(found: YamlValue, name: string): void {
+  if (!/^[^=\0]+$/.test(name))
+    found.fail(`"${name}" is not the name of a variable`, 'write NAME: value');
+}
+
+function readAdapter(found: YamlValue, directory: string): AdapterFile {
+  const path = resolve(directory, found.text());
+  if (!existsSync(path))
+    found.fail(`the adapter ${path} does not exist`, 'paths are relative to this file');
+  return { path, project: process.cwd() };
+}
+
+function assertNoTypos(root: YamlValue, servers: ServerFacts): void {
+  const shared = placeholderNames(servers);
+  const ofNodes = servers.services.flatMap((service) => placeholderNames(servers, service));
+  const check = (
+    found: YamlValue,
+    texts: readonly (string | undefined)[],
+    known: readonly string[],
+  ) => {
+    for (const text of texts) assertKnown(found, text ?? '', known, ofNodes);
+  };
+  check(root.at('setup'), servers.setup.flat(), shared);
+  check(root.at('url'), [servers.url], shared);
+  for (const service of servers.services) {
+    const [found, known] = [
+      root.at('services').at(service.name),
+      placeholderNames(servers, service),
+    ];
+    check(found.at('init'), service.init.flat(), known);
+    check(found.at('command'), service.command, known);
+    check(found.at('ready'), service.readyCommand ?? [], known);
+    check(found.at('url'), [service.url], known);
+    for (const key of ['env', 'files'] as const)
+      for (const [name, text] of Object.entries(service[key]))
+        check(found.at(key).at(name), [text], known);
+  }
+}
+
+/** `elsewhere`: the placeholders of other parts of the file. */
+function assertKnown(
+  found: YamlValue,
+  text: string,
+  known: readonly string[],
+  elsewhere: readonly string[],
+): void {
+  for (const name of placeholdersIn(text).filter((each) => !known.includes(each))) {
+    const proxied = name.replace(/(?<=\.)port\b/, 'proxy-port');
+    if (known.includes(proxied))
+      found.fail(`connections to {${name}} would bypass the proxy`, `use {${proxied}}`);
+    const qualified = known.find((each) =>
+      each.endsWith(`.${name.replace(/^port/, 'proxy-port')}`),
+    );
+    if (elsewhere.includes(name) && qualified !== undefined)
+      found.fail(`{${name}} has no value here`, `name the node, as in {${qualified}}`);
+  }
+  const typo = findTypo(text, known);
+  if (typo === null) return;
+  const { name, similar } = typo;
+  found.fail(
+    `unknown placeholder {${name}}`,
+    similar === null ? hint : `did you mean {${similar}}?`,
+  );
+}

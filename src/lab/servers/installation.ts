@@ -1,0 +1,71 @@
+// Whether the programs of a configuration can run on this machine.
+
+import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { byNumber } from '../../core/model/ids.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { YamlValue } from '../../foundation/home/yaml.ts';
+import type { CommandLine, ServerFacts } from '../../foundation/wire/server-facts.ts';
+
+/** PATH, followed by the directories that match. For a `*`, the highest version comes first. */
+export function extendedPath(patterns: readonly string[], directory: string): string {
+  const found = patterns.flatMap((pattern) => matchingPaths(resolve(directory, pattern)));
+  return [process.env.PATH, ...found].filter(Boolean).join(delimiter);
+}
+
+function matchingPaths(pattern: string): readonly string[] {
+  const [, parent, start = '', end = '', rest = ''] =
+    /^([^*]*\/)([^/*]*)\*([^/]*)(.*)$/.exec(pattern) ?? [];
+  if (parent === undefined) return existsSync(pattern) ? [pattern] : [];
+  const names = existsSync(parent) ? readdirSync(parent) : [];
+  return names
+    .filter((name) => name.startsWith(start) && name.endsWith(end) && !name.includes('*'))
+    .sort((a, b) => byNumber(b, a))
+    .flatMap((name) => matchingPaths(`${parent}${name}${rest}`));
+}
+
+/** `root`: the file, which may say how to install a service and whether root may run it. */
+export function assertInstalled(root: YamlValue, { services, setup, env, directory }: ServerFacts) {
+  const assertFound = (commands: readonly CommandLine[], path = '', install?: string): void => {
+    // A program that is named by its path may be made by a step.
+    const names = commands.map(([name = '']) => name).filter((name) => !/[/{]/.test(name));
+    const places = path.split(delimiter).map((each) => resolve(directory, each));
+    const missing = names.find((name) => !places.some((place) => isProgram(join(place, name))));
+    if (missing !== undefined) throw notInstalled(missing, install);
+  };
+  for (const { name, command, init, readyCommand, env: own } of services) {
+    const found = root.at('services').at(name);
+    const commands = [command, ...init, ...(readyCommand ? [readyCommand] : [])];
+    if (own.PATH === undefined) assertFound(commands, env.PATH, found.maybe('install')?.text());
+    const allowsRoot = found.maybe('allowRoot')?.oneOf(['true', 'false']) !== 'false';
+    if (!allowsRoot && process.getuid?.() === 0) throw notAsRoot(command);
+  }
+  assertFound(setup, env.PATH);
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+function notInstalled(program: string, install: string | undefined): DsysError {
+  return new DsysError({
+    code: 'start-failed',
+    message: `${program} is not installed, or not on PATH`,
+    hint: install?.trim() ?? `install it, add its directory to \`path\`, or write ./${program}`,
+    details: { program },
+  });
+}
+
+function notAsRoot([program]: CommandLine): DsysError {
+  return new DsysError({
+    code: 'start-failed',
+    message: `${program} does not run as root`,
+    hint: 'run dsys as another user; in a container: useradd -m tester && su tester',
+    details: { program },
+  });
+}

@@ -1,0 +1,159 @@
+// What commands, files and variables of servers can refer to, such as `{port.peer}` or `{db1.address}`. A
+// value is put into one argument, so a shell never sees it as text.
+
+import { didYouMean } from '../../foundation/did-you-mean.ts';
+import type { ServerFacts, Service, Texts } from '../../foundation/wire/server-facts.ts';
+import { nodesOfService } from './layout.ts';
+
+/** A named port of a node. */
+export interface NodePort {
+  readonly name: string;
+  /** Where the server listens. */
+  readonly own: number;
+  /** Where the proxy listens for it. */
+  readonly proxied: number;
+}
+
+/** Where a node is. */
+export interface Site {
+  readonly directory: string;
+  readonly ports: readonly NodePort[];
+  /** The port for other nodes: the second one, or else another address of the first. */
+  readonly peer: Omit<NodePort, 'name'>;
+  /** The ports of its links to the other nodes of its service. */
+  readonly links: readonly number[];
+}
+
+type Facts = Pick<ServerFacts, 'services' | 'settings'>;
+type Entries = readonly (readonly [name: string, value: string | number])[];
+
+export const host = '127.0.0.1';
+/** `${name}` belongs to shells and scripts. */
+const placeholder = /(?<!\$)\{([a-z][\w.-]*)\}/gi;
+
+export function fill(text: string, values: Texts): string {
+  return text.replaceAll(placeholder, (found, name: string) =>
+    Object.hasOwn(values, name) ? String(values[name]) : found,
+  );
+}
+
+export function placeholdersIn(text: string): readonly string[] {
+  return [...text.matchAll(placeholder)].map(([, name = '']) => name);
+}
+
+/** Without `node`: what `setup` and the URL of the cluster can use. */
+export function placeholderValues(
+  facts: Facts,
+  siteOf: (node: string) => Site,
+  node?: string,
+): Texts {
+  const entries: Entries = [
+    ...facts.services.flatMap((service) => [
+      ...serviceEntries(service, siteOf),
+      ...(node !== undefined && nodesOfService(service).includes(node)
+        ? ownEntries(service, node, siteOf)
+        : []),
+    ]),
+    ...within('settings', Object.entries(facts.settings)),
+  ];
+  return Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
+}
+
+/** `{db1.address}` is also in `DSYS_DB1_ADDRESS`. */
+export function variablesOf(values: Texts): Texts {
+  const nameOf = (name: string) => `DSYS_${name.toUpperCase().replaceAll(/[.-]/g, '_')}`;
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [nameOf(name), value]));
+}
+
+function serviceEntries(service: Service, siteOf: (node: string) => Site): Entries {
+  const nodes = nodesOfService(service);
+  const addressesAt = (at: number) =>
+    nodes.map((node) => addressOf(siteOf(node).ports[at]?.proxied ?? 0)).join(',');
+  return [
+    ...nodes.flatMap((node) => within(node, publicEntries(siteOf(node)))),
+    ...within(service.name, perPort('addresses', service.ports, addressesAt)),
+  ];
+}
+
+function publicEntries({ directory, ports }: Site): Entries {
+  const names = ports.map(({ name }) => name);
+  return [
+    ['dir', directory],
+    ...perPort('address', names, (at) => addressOf(ports[at]?.proxied ?? 0)),
+    ...perPort('proxy-port', names, (at) => ports[at]?.proxied ?? 0),
+  ];
+}
+
+function ownEntries(service: Service, node: string, siteOf: (node: string) => Site): Entries {
+  const [site, nodes] = [siteOf(node), nodesOfService(service)];
+  const members = (scheme: string) =>
+    nodes.map((each) => `${each}=${scheme}${addressOf(siteOf(each).peer.proxied)}`).join(',');
+  const ofPeers: Entries = [
+    ['peers', site.links.map(addressOf).join(',')],
+    ['peer-port', site.peer.own],
+    ['peer-address', addressOf(site.peer.proxied)],
+    ['members', members('')],
+    ['member-urls', members('http://')],
+  ];
+  return [
+    ['node', node],
+    ['index', nodes.indexOf(node) + 1],
+    ...publicEntries(site),
+    ...perPort('port', service.ports, (at) => site.ports[at]?.own ?? 0),
+    ...(site.ports.length === 0 ? [] : ofPeers),
+  ];
+}
+
+/** `kind` alone stands for the first port. */
+function perPort(
+  kind: string,
+  ports: readonly string[],
+  valueAt: (at: number) => string | number,
+): Entries {
+  const named = ports.map((port, at) => [`${kind}.${port}`, valueAt(at)] as const);
+  return ports.length === 0 ? [] : [[kind, valueAt(0)], ...named];
+}
+
+function within(prefix: string, entries: Entries): Entries {
+  return entries.map(([name, value]) => [`${prefix}.${name}`, value]);
+}
+
+export function addressOf(port: number): string {
+  return `${host}:${port}`;
+}
+
+// Finds typos before anything has a port.
+
+/** The placeholders of the nodes of `service`, or without it those of `setup`. */
+export function placeholderNames(facts: Facts, service?: Service): readonly string[] {
+  const siteOf = (node: string): Site => {
+    const names = facts.services.find((each) => nodesOfService(each).includes(node))?.ports ?? [];
+    const port = { own: 0, proxied: 0 };
+    return {
+      directory: '',
+      ports: names.map((name) => ({ name, ...port })),
+      peer: port,
+      links: [],
+    };
+  };
+  return Object.keys(placeholderValues(facts, siteOf, service && `${service.name}1`));
+}
+
+/**
+ * Other words in braces are left alone. A text with spaces may be a script, so there only a word with a dot
+ * counts as a placeholder, if it begins like one.
+ */
+export function findTypo(
+  text: string,
+  known: readonly string[],
+): { readonly name: string; readonly similar: string | null } | null {
+  const beginnings = new Set(known.map((name) => name.split('.')[0]));
+  for (const name of placeholdersIn(text).filter((each) => !known.includes(each))) {
+    const similar = didYouMean(name, known);
+    const isMeant = name.includes('.')
+      ? similar !== null || beginnings.has(name.split('.')[0])
+      : similar !== null && !/\s/.test(text);
+    if (isMeant) return { name, similar };
+  }
+  return null;
+}

@@ -1,0 +1,105 @@
+// When a server of the user is ready, and what the user is told if it never is.
+
+import type { DsysError } from '../../foundation/errors.ts';
+import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
+import type { CommandLine } from '../../foundation/wire/server-facts.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { isAnswered } from '../cluster/ports/port-blocks.ts';
+import { runBriefly } from '../cluster/processes/child-process.ts';
+import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
+import { ownPorts } from '../cluster/processes/proxy-process.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+import { serviceOf } from './layout.ts';
+import { host } from './placeholders.ts';
+import { earlyEnd, type Obstacle, startFailure, usePort } from './server-exit.ts';
+import { launchOf } from './sites.ts';
+
+const responseMsMax = 2000;
+/** A command may be a program that starts slowly. */
+const commandMsMax = 5000;
+const pollMs = 50;
+
+/** Asks the servers themselves, not through the proxy. */
+export async function readyServers(cluster: Cluster): Promise<readonly string[]> {
+  const running = cluster.nodes.filter((node) => isRunning(cluster.paths, node));
+  const obstacles = await Promise.all(running.map((node) => obstacleOf(cluster, node, 'ready')));
+  return running.filter((_, at) => obstacles[at] === null);
+}
+
+/** Rejects if one of them ends or the time is over. */
+export async function waitForServers(
+  cluster: Cluster,
+  nodes: readonly string[],
+  limit: WaitLimit,
+  goal: 'listening' | 'ready' = 'ready',
+): Promise<void> {
+  let obstacles: readonly Obstacle[] | null = null;
+  const ask = async (): Promise<true | null> => {
+    const waiting = obstacles?.map(({ node }) => node) ?? nodes;
+    const found = await Promise.all(waiting.map((node) => obstacleOf(cluster, node, goal)));
+    const ended = nodes.find((node) => liveProcess(cluster.paths, node) === null);
+    if (ended !== undefined)
+      throw startFailure(cluster, 'start-failed', await earlyEnd(cluster, ended));
+    obstacles = found.filter((obstacle) => obstacle !== null);
+    return obstacles.length === 0 || null;
+  };
+  await waitUntil({ ...limit, everyMs: pollMs, ask });
+  assertNotInterrupted(limit);
+  const [first] = (obstacles ?? []) as readonly Obstacle[];
+  if (first !== undefined) throw lateServer(cluster, first, limit);
+}
+
+function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: WaitLimit): DsysError {
+  return startFailure(cluster, 'not-ready', {
+    node,
+    what: `is not ready after ${limit.timeoutMs / 1000} s: ${what}`,
+    hint: `${hint}, or allow more time with --timeout`,
+  }).with({ libraryWording: { hint: `${hint}, or raise timeoutMs` }, cause: undefined });
+}
+
+/** null: the server has reached the goal. One without ports only has to run. */
+async function obstacleOf(
+  cluster: Cluster,
+  node: string,
+  goal: 'listening' | 'ready',
+): Promise<Obstacle | null> {
+  const { ports, readyPath, readyCommand } = serviceOf(cluster, node) ?? {};
+  const port = ownPorts(cluster, node).client;
+  if (ports?.length !== 0 && !(await isAnswered(port)))
+    return { node, what: `nothing listens at port ${port}`, hint: usePort };
+  if (goal === 'listening') return null;
+  if (readyCommand !== undefined) return commandObstacle(cluster, node, readyCommand);
+  if (readyPath === undefined) return null;
+  const status = await statusOf(port, readyPath);
+  if (status !== null && status >= 200 && status < 300) return null;
+  const what = `GET ${readyPath} ${status === null ? 'gets no HTTP response' : `answers ${status}`}`;
+  return { node, what, hint: 'give --ready a path that answers 200' };
+}
+
+async function commandObstacle(
+  cluster: Cluster,
+  node: string,
+  command: CommandLine,
+): Promise<Obstacle | null> {
+  const { exitCode, output } = await runBriefly(launchOf(cluster, command, node), commandMsMax);
+  if (exitCode === 0) return null;
+  const end = exitCode === null ? `takes over ${commandMsMax / 1000} s` : `exits with ${exitCode}`;
+  const last = output.trim().split('\n').at(-1);
+  const what = `${command[0]} ${end}${last ? `: ${last}` : ''}`;
+  return { node, what, hint: 'give `ready` a command that exits with 0' };
+}
+
+async function statusOf(port: number, path: string): Promise<number | null> {
+  const { get } = await import('node:http');
+  return new Promise((resolve) => {
+    const finish = (status: number | null): void => {
+      clearTimeout(timer);
+      request.destroy();
+      resolve(status);
+    };
+    const timer = setTimeout(() => finish(null), responseMsMax);
+    const request = get({ host, port, path, agent: false });
+    request.on('response', ({ statusCode = null }) => finish(statusCode));
+    request.on('error', () => finish(null));
+  });
+}

@@ -1,0 +1,46 @@
+// What `status` says about servers of the user besides their processes: services, addresses, URLs and roles.
+
+import { DsysError } from '../../foundation/errors.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { ClusterReport, NodeReport } from '../cluster/status/report.ts';
+import { askRoles, type Roles } from './adapters/roles.ts';
+import { clusterUrl, endpointOf, serversOf } from './sites.ts';
+
+/** `probe`: makes the report on the processes. */
+export async function serverReport(
+  cluster: Cluster,
+  probe: () => Promise<ClusterReport>,
+): Promise<ClusterReport> {
+  // First, so that the connections of the adapter are closed when those that bypass the proxy are listed.
+  const roles = await askRoles(cluster).catch(noRoles);
+  const report = await probe();
+  const nodes = report.nodes.map((node): NodeReport => {
+    const { service, address, addresses, url } = endpointOf(cluster, node.name);
+    const role = roles === null ? {} : { role: roleOf(node.name, roles) };
+    return { ...node, address: address && node.address, service, addresses, url, ...role };
+  });
+  const control = {
+    ...report.consensus.control,
+    leader: roles?.leaders[0] ?? null,
+    nodes: report.consensus.control.nodes.map((node) => ({
+      ...node,
+      role: roles && roleOf(node.name, roles),
+    })),
+  };
+  const services = serversOf(cluster).services.map(({ name }) => name);
+  const facts = { services, url: clusterUrl(cluster), rolesProblem: roles?.problem ?? null };
+  const consensus = { ...report.consensus, control };
+  return { ...report, cluster: { ...report.cluster, ...facts }, nodes, consensus };
+}
+
+function roleOf(node: string, { leaders, followers }: Roles): 'leader' | 'follower' | null {
+  if (leaders.includes(node)) return 'leader';
+  return followers.includes(node) ? 'follower' : null;
+}
+
+/** The adapter may have been edited since the start. */
+function noRoles(cause: unknown): Roles {
+  if (cause instanceof DsysError)
+    return { nodes: [], leaders: [], followers: [], problem: cause.message };
+  throw cause;
+}

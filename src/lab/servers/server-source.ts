@@ -1,0 +1,106 @@
+// Where the description of the servers comes from: a command, a configuration file, or a recipe, which is a
+// configuration file that comes with dsys.
+
+import {
+  constants,
+  copyFileSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
+import { unknownChoice } from '../../foundation/did-you-mean.ts';
+import { type Advice, DsysError } from '../../foundation/errors.ts';
+import { packageRoot, recipeNames } from '../../foundation/package.ts';
+import { type ServerFacts, singleService, type Texts } from '../../foundation/wire/server-facts.ts';
+import { withAdapter } from './adapters/adapter-thread.ts';
+import { readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
+import { findTypo, placeholderNames } from './placeholders.ts';
+
+/** Exactly one of `command`, `config` and `recipe`. */
+export interface ServerSource {
+  readonly command?: readonly string[] | undefined;
+  readonly ready?: string | undefined;
+  readonly config?: string | undefined;
+  readonly recipe?: string | undefined;
+  readonly settings?: Texts | undefined;
+  /** In a configuration file, this is the setting `nodes`. */
+  readonly nodes?: number | undefined;
+}
+
+export const configName = 'dsys.yaml';
+const schemaName = 'dsys.schema.json';
+const nodesDefault = 3;
+
+export async function describeServers(source: ServerSource): Promise<ServerConfig> {
+  const { command, ready, config, recipe, settings = {}, nodes } = source;
+  if ([command, config, recipe].filter((each) => each !== undefined).length > 1)
+    throw usage(
+      'a command, a configuration file and a recipe exclude each other',
+      'use one of them',
+    );
+  const file = recipe === undefined ? config : join(recipeDirectory(recipe), configName);
+  if (file === undefined) {
+    if (Object.keys(settings).length > 0)
+      throw usage('only a recipe or a configuration file has settings', 'leave them out');
+    return {
+      name: undefined,
+      servers: describeCommand(command ?? [], nodes ?? nodesDefault, ready),
+    };
+  }
+  if (ready !== undefined)
+    throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
+  const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
+  const described = await readServerConfig(file, chosen);
+  // A missing driver is reported before a server starts.
+  if (described.servers.adapter !== undefined)
+    await withAdapter(described.servers, () => undefined);
+  return described;
+}
+
+/** Servers that start in the directory and with the environment of this process. */
+function describeCommand(command: readonly string[], count: number, ready?: string): ServerFacts {
+  if (!Array.isArray(command) || command.some((word) => typeof word !== 'string'))
+    throw usage('command must be an array of strings', "for example ['node', 'server.js']");
+  if (!command[0]) throw usage('the command of the server is empty', 'name a program');
+  const readyPath = ready === undefined ? undefined : readyPathOf(ready);
+  if (ready !== undefined && readyPath === undefined)
+    throw usage(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
+  const place = { directory: process.cwd(), env: { ...process.env } as Texts };
+  const servers = singleService({ command, count, readyPath }, place);
+  const known = placeholderNames(servers, servers.services[0]);
+  for (const word of command) {
+    const { name, similar } = findTypo(word, known) ?? {};
+    if (similar) throw usage(`unknown placeholder {${name}}`, `did you mean {${similar}}?`);
+  }
+  return servers;
+}
+
+function recipeDirectory(name: string): string {
+  const names = recipeNames();
+  if (names.includes(name)) return join(packageRoot(), 'templates/recipes', name);
+  throw unknownChoice('recipe', name, names);
+}
+
+/** Copies its files and the JSON Schema into the current directory, and never overwrites a file. */
+export function copyRecipe(name: string): readonly string[] {
+  const directory = recipeDirectory(name);
+  const others = readdirSync(directory).filter((file) => file !== configName);
+  const taken = [configName, ...others].find((file) => existsSync(file));
+  if (taken !== undefined)
+    throw new DsysError({
+      code: 'already-exists',
+      message: `${resolve(taken)} already exists`,
+      hint: 'delete it first, or use another directory',
+    });
+  const text = readFileSync(join(directory, configName), 'utf8');
+  writeFileSync(configName, text.replace(`../../${schemaName}`, `./${schemaName}`), { flag: 'wx' });
+  for (const file of others) copyFileSync(join(directory, file), file, constants.COPYFILE_EXCL);
+  if (!existsSync(schemaName)) copyFileSync(join(directory, '../..', schemaName), schemaName);
+  return [configName, ...others, schemaName].map((file) => resolve(file));
+}
+
+function usage(message: string, hint: Advice): DsysError {
+  return new DsysError({ code: 'usage', message, hint });
+}

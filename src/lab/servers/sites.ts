@@ -1,0 +1,92 @@
+// The directories, addresses and URLs of the servers of a cluster whose ports have been chosen.
+
+import { join } from 'node:path';
+import { assert } from '../../core/model/assert.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { LaunchOptions } from '../cluster/processes/child-process.ts';
+import { linkPort, namedPorts, ownPorts, publicPorts } from '../cluster/processes/proxy-process.ts';
+import { nodesOfService, serviceOf } from './layout.ts';
+import { addressOf, fill, placeholderValues, type Site, variablesOf } from './placeholders.ts';
+
+/** How clients reach a node. */
+export interface Endpoint {
+  readonly name: string;
+  readonly service: string;
+  /** Of its first port, as `HOST:PORT`; empty if it has none. */
+  readonly address: string;
+  /** By the name of the port. */
+  readonly addresses: Texts;
+  readonly url: string | null;
+}
+
+export function serversOf({ file }: Pick<Cluster, 'file'>): ServerFacts {
+  assert(file.servers !== undefined, 'the nodes of this cluster are servers of the user');
+  return file.servers;
+}
+
+export function dataDirectory({ paths }: Cluster, node: string): string {
+  return join(nodePaths(paths, node).root, 'data');
+}
+
+/** `isDirect`: with the ports at which the server listens, so that no fault is in the way. */
+export function endpointOf(cluster: Cluster, node: string, { isDirect = false } = {}): Endpoint {
+  const service = serviceOf(cluster, node);
+  assert(service !== undefined, () => `${node} belongs to no service`);
+  const values = valuesOf(cluster, node, isDirect);
+  const addresses = service.ports.map((port) => [port, values[`address.${port}`]]);
+  return {
+    name: node,
+    service: service.name,
+    address: values.address ?? '',
+    addresses: Object.fromEntries(addresses),
+    url: service.url === undefined ? null : fill(service.url, values),
+  };
+}
+
+/** Of any cluster, as `HOST:PORT`; empty for a server without ports. */
+export function clientAddress(cluster: Cluster, node: string): string {
+  const hasPorts = serviceOf(cluster, node)?.ports.length !== 0;
+  return hasPorts ? addressOf(publicPorts(cluster, node).client) : '';
+}
+
+/** The `url` of the configuration, or else that of the first node that has one. */
+export function clusterUrl(cluster: Cluster): string | null {
+  const { url, services = [] } = cluster.file.servers ?? {};
+  if (url !== undefined) return fill(url, valuesOf(cluster));
+  const first = services.find((service) => service.url !== undefined);
+  return first === undefined ? null : endpointOf(cluster, `${first.name}1`).url;
+}
+
+/** Without `node`, the command belongs to `setup`. */
+export function launchOf(cluster: Cluster, command: CommandLine, node?: string): LaunchOptions {
+  const { directory, env } = serversOf(cluster);
+  const values = valuesOf(cluster, node);
+  const own = Object.entries(serviceOf(cluster, node ?? '')?.env ?? {});
+  const filled = own.map(([name, text]) => [name, fill(text, values)]);
+  return {
+    command: command.map((word) => fill(word, values)),
+    cwd: directory,
+    env: { ...env, ...variablesOf(values), ...Object.fromEntries(filled) },
+  };
+}
+
+export function valuesOf(cluster: Cluster, node?: string, isDirect = false): Texts {
+  const sites = new Map(cluster.nodes.map((each) => [each, siteOf(cluster, each)]));
+  const own = sites.get(node ?? '');
+  if (isDirect && own !== undefined && node !== undefined)
+    sites.set(node, { ...own, ports: own.ports.map((port) => ({ ...port, proxied: port.own })) });
+  return placeholderValues(serversOf(cluster), (each) => sites.get(each) as Site, node);
+}
+
+function siteOf(cluster: Cluster, node: string): Site {
+  const service = serviceOf(cluster, node);
+  const peers = service === undefined ? [] : nodesOfService(service).filter((to) => to !== node);
+  return {
+    directory: dataDirectory(cluster, node),
+    ports: namedPorts(cluster, node),
+    peer: { own: ownPorts(cluster, node).peer, proxied: publicPorts(cluster, node).peer },
+    links: peers.map((to) => linkPort(cluster, node, to)),
+  };
+}

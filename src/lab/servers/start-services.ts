@@ -1,0 +1,82 @@
+// Brings the servers of the user from nothing to a cluster that clients can use.
+//
+//   for each group of services: files ─► init ─► command ─► ready
+//   then, in a new cluster:     setup ─► setUp of the adapter ─► every node has joined, and one leads
+
+import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
+import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
+import { hasAdapter, waitUntilFormed } from './adapters/roles.ts';
+import { nodesOfService, startOrder } from './layout.ts';
+import { waitForServers } from './readiness.ts';
+import { runSetup } from './server-program.ts';
+import { serversOf } from './sites.ts';
+
+const retryMs = 200;
+
+/** Calls `start` with those of the nodes whose dependencies are ready. */
+export async function startInOrder(
+  cluster: Cluster,
+  nodes: readonly string[],
+  limit: WaitLimit,
+  start: (nodes: readonly string[]) => Promise<void>,
+): Promise<void> {
+  let before: readonly string[] = [];
+  for (const services of startOrder(serversOf(cluster))) {
+    await waitForServers(cluster, before, limit);
+    before = services.flatMap(nodesOfService).filter((node) => nodes.includes(node));
+    if (before.length > 0) await start(before);
+  }
+}
+
+/** For a new cluster whose nodes are ready. */
+export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  await runSetup(cluster, limit);
+  if (!hasAdapter(cluster)) return;
+  await withAdapter(serversOf(cluster), async (adapter) => {
+    if (adapter.functions.includes('setUp')) await setUpAdapter(cluster, adapter, limit);
+    const missing = await waitUntilFormed(cluster, adapter, limit);
+    assertNotInterrupted(limit);
+    if (missing === null) return;
+    // A node that has ended explains more.
+    await waitForServers(cluster, cluster.nodes, limit, 'listening');
+    if (adapter.thread.bug !== null) throw adapterFailed(adapter, missing);
+    throw new DsysError({
+      code: 'not-ready',
+      message: `the cluster is not ready after ${limit.timeoutMs / 1000} s: ${missing}`,
+      hint: 'see the logs of the nodes, or allow more time with --timeout',
+      libraryWording: { hint: 'see the logs of the nodes, or raise timeoutMs' },
+    });
+  });
+}
+
+async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: WaitLimit) {
+  const [first = ''] = adaptedNodes(cluster, adapter);
+  const connection = new AdapterConnection(adapter, cluster, first);
+  const endsAt = monotonicMs() + limit.timeoutMs;
+  let failure = null as DsysError | null;
+  const ask = async (): Promise<true | null> => {
+    const leftMs = Math.max(adapter.timeoutMs, Math.round(endsAt - monotonicMs()));
+    const call = connection.call('setUp', [connection.endpoints], leftMs);
+    failure = await call.then(
+      () => null,
+      (cause: DsysError) => cause,
+    );
+    return failure?.outcome !== 'failed' || adapter.thread.bug !== null || null;
+  };
+  await waitUntil({ ...limit, everyMs: retryMs, ask });
+  await connection.close();
+  assertNotInterrupted(limit);
+  if (failure !== null) throw adapterFailed(adapter, `setUp fails at ${first}: ${failure.message}`);
+}
+
+function adapterFailed({ thread }: LoadedAdapter, what: string): DsysError {
+  return new DsysError({
+    code: 'start-failed',
+    message: `${thread.name}: ${what}`,
+    hint: 'fix the adapter, or see the logs of the nodes',
+  });
+}

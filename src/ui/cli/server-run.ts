@@ -1,0 +1,127 @@
+// What `dsys run` does with its cluster: keeps it until Ctrl-C, or plays a workload and checks the history.
+
+import { join } from 'node:path';
+import { advice, dsys } from '../../foundation/errors.ts';
+import { selectedCluster } from '../../foundation/home/home.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import type { Cluster } from '../../lab/cluster/cluster.ts';
+import { faultWarnings } from '../../lab/cluster/faults/fault-warnings.ts';
+import { assertNotInterrupted, type WaitProgress } from '../../lab/cluster/wait-until.ts';
+import { historyOf } from '../../lab/runs/history-file.ts';
+import { checkedTimeline, invalidHistory } from '../../lab/runs/run-timeline.ts';
+import { programTests } from '../../lab/runs/runs.ts';
+import { type NamedPlan, runWorkload, type WorkloadResult } from '../../lab/runs/workload.ts';
+import { askRoles } from '../../lab/servers/adapters/roles.ts';
+import { keepLogs, withKeptLogs } from '../../lab/servers/kept-logs.ts';
+import { clusterUrl, endpointOf } from '../../lab/servers/sites.ts';
+import { checkText } from '../../verification/checkers/check.ts';
+import { resultJson, resultLines } from '../../verification/checkers/report.ts';
+import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import { terminalWidth, wrapWords } from '../terminal/columns.ts';
+import { durationText, oneLine, verdictText } from '../terminal/text.ts';
+import { checkLimits } from './checking.ts';
+import { type CommandResult, verdictCodes } from './output.ts';
+import { writePage } from './viewer.ts';
+import { workloadLines } from './workload.ts';
+
+export async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
+  const { name } = cluster.paths;
+  const [nodes, url] = [
+    cluster.nodes.map((node) => endpointOf(cluster, node)),
+    clusterUrl(cluster),
+  ];
+  const here = (await selectedCluster()) === name ? [] : ['--name', name];
+  const { leaders } = (await askRoles(cluster)) ?? {};
+  const fault = leaders ? ['kill', 'leader'] : ['isolate', cluster.nodes[0] ?? ''];
+  const width = Math.max(8, ...nodes.map((node) => node.name.length));
+  const line = (title: string, text: string) => `  ${title.padEnd(width)}  ${text}`.trimEnd();
+  return {
+    json: { cluster: { name, nodes: nodes.length }, nodes, url, elapsedMs: Math.round(elapsedMs) },
+    text: () => [
+      `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
+      ...nodes.map((node) =>
+        line(
+          node.name,
+          `${node.url ?? node.address}${leaders?.includes(node.name) ? '  leader' : ''}`,
+        ),
+      ),
+      ...(url === null || nodes.some((node) => node.url === url) ? [] : [line('all', url)]),
+      'Ctrl-C stops and deletes it. In another terminal:',
+      formatAdvice(advice`  break it  ${dsys`${fault} ${here}`}`),
+      formatAdvice(advice`  watch     ${dsys`ui --open ${here}`}`),
+    ],
+    names: cluster.nodes,
+    warnings: faultWarnings(cluster),
+  };
+}
+
+/** The history and the logs are stored with the runs of `dsys test`, because the cluster is deleted. */
+export async function recordOnServers(
+  cluster: Cluster,
+  plan: NamedPlan,
+  options: { readonly signal: AbortSignal; readonly progress: WaitProgress },
+): Promise<WorkloadResult> {
+  const result = await runWorkload(cluster, plan, { ...options, keeper: programTests() }).catch(
+    (cause) => {
+      throw withKeptLogs(cluster, cause);
+    },
+  );
+  keepLogs(cluster, result.run.directory);
+  assertNotInterrupted(options);
+  return result;
+}
+
+/** Checks the history, and writes the page of a run that is not valid. */
+export async function presentVerdict(
+  plan: NamedPlan,
+  result: WorkloadResult,
+): Promise<CommandResult> {
+  const { run, model, operations: outcomes, faults, errors } = result;
+  const history = historyOf(run);
+  const endsAt = performance.now() + checkLimits.timeoutMs;
+  const budget = {
+    memoryBytesMax: checkLimits.memoryBytes,
+    isOver: () => performance.now() > endsAt,
+  };
+  const found = checkText(history.text, {
+    model,
+    budget,
+    ...(plan.isolation && { isolation: plan.isolation }),
+  });
+  if ('kind' in found) throw invalidHistory(run.name, found);
+  const checked = withFindings(found, history);
+  const { verdict } = checked;
+  const html = verdict === 'valid' ? undefined : join(run.directory, 'report.html');
+  if (html !== undefined)
+    await writePage(html, `${run.name}: ${verdict}`, checkedTimeline(history, checked));
+  const { workload, seed } = plan;
+  const place = { run: run.name, directory: run.directory, history: run.history, html };
+  return {
+    json: { workload, ...resultJson(checked), outcomes, errors, faults, seed, ...place },
+    text: () => [
+      ...workloadLines(plan, result),
+      `LOGS      ${run.directory}`,
+      '',
+      ...verdictLines(checked, result),
+    ],
+    names: [verdict],
+    exitCode: verdictCodes[verdict],
+  };
+}
+
+function verdictLines(
+  checked: HistoryResult,
+  { run, clientNodes = [] }: WorkloadResult,
+): readonly string[] {
+  const witness = (checked.witness ?? []).map((each) => ({
+    ...each,
+    client: `${each.client} at ${clientNodes[Number(each.client) % clientNodes.length]}`,
+  }));
+  const wrapped = (line: string) =>
+    wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
+  return [
+    `${verdictText(checked.verdict)}  run ${run.name}`,
+    ...resultLines({ ...checked, witness }).map(wrapped),
+    formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
+  ];
+}

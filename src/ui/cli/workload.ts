@@ -1,0 +1,87 @@
+// What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
+
+import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
+import { freshSeed } from '../../lab/cluster/faults/target.ts';
+import type { NamedPlan, WorkloadResult } from '../../lab/runs/workload.ts';
+import { serverNodes } from '../../lab/servers/layout.ts';
+import { countsText, faultName } from '../../verification/checkers/evidence.ts';
+import { parseFaultKinds, randomFaultKinds } from '../../verification/faults/random-faults.ts';
+import { workloadNames } from '../../verification/workloads/workloads.ts';
+import { terminalWidth } from '../terminal/columns.ts';
+import { count, oneLine } from '../terminal/text.ts';
+import { Flags } from './command.ts';
+import { numberFlag, timeFlag } from './flags.ts';
+
+const defaults = { rate: 200, clients: 8, timeMs: 10_000 };
+
+export const faultChoices = ['all', ...randomFaultKinds.map(faultName)];
+
+export const workloadFlags = {
+  rate: numberFlag({
+    description: `operations per second (default ${defaults.rate})`,
+    min: 1,
+    max: 100_000,
+  })(),
+  clients: numberFlag({
+    description: `number of clients (default ${defaults.clients})`,
+    min: 1,
+    max: 1000,
+  })(),
+  duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
+  faults: Flags.string({
+    description: `random faults: all, or some of ${faultChoices.slice(1).join(', ')}`,
+    helpValue: 'KINDS',
+  }),
+  seed: Flags.string({ description: 'seed for operations and faults' }),
+};
+
+interface WorkloadFlags {
+  readonly rate: number | undefined;
+  readonly clients: number | undefined;
+  readonly duration: number | undefined;
+  readonly faults: string | undefined;
+  readonly seed: string | undefined;
+}
+
+export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
+  return {
+    workload: workloadNames.find((name) => name === workload) ?? 'register',
+    rate: flags.rate ?? defaults.rate,
+    clients: flags.clients ?? defaults.clients,
+    timeMs: flags.duration ?? defaults.timeMs,
+    consistency: 'quorum',
+    faults: parseFaultKinds(flags.faults),
+    seed: flags.seed ?? String(freshSeed()),
+  };
+}
+
+/** On servers of the user, every node gets a client, and `all` means the faults that are possible. */
+export async function fitted(
+  plan: NamedPlan,
+  servers: ServerFacts | undefined,
+  flags: WorkloadFlags,
+): Promise<NamedPlan> {
+  if (servers === undefined) return plan;
+  const { possibleFaults } = await import('../../lab/runs/workload.ts');
+  return {
+    ...plan,
+    clients: flags.clients ?? Math.max(plan.clients, serverNodes(servers).length),
+    faults: flags.faults === 'all' ? possibleFaults('servers') : plan.faults,
+  };
+}
+
+export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
+  const { operations, faults, settled, errors = [] } = result;
+  const { ok, fail, unknown } = operations;
+  const level = settled === null ? '' : ` at ${plan.consistency}`;
+  const errorLines = errors.map(({ message, outcome, count: times }, at) => {
+    const line = `${at === 0 ? 'ERRORS' : '      '}    ${times} ${outcome}: ${oneLine(message)}`;
+    return line.length > terminalWidth() ? `${line.slice(0, terminalWidth() - 1)}…` : line;
+  });
+  return [
+    `WORKLOAD  ${plan.workload}${level}, ${count(plan.clients, 'client')}, seed ${plan.seed}`,
+    `RESULTS   ${ok} ok, ${fail} failed, ${unknown} unknown`,
+    ...errorLines,
+    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
+  ];
+}

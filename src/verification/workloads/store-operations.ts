@@ -1,0 +1,125 @@
+// The operations of the workloads on a store, with the client library.
+
+import { pick, type Random } from '../../core/model/random.ts';
+import type { Db, Transaction } from '../../database/client/api.ts';
+import type { ListStep, Operations, Register } from './operations.ts';
+
+export type Consistency = 'one' | 'quorum' | 'all';
+
+interface StoreClient {
+  readonly db: Db;
+  readonly consistency: Consistency;
+  readonly random: Random;
+  /** Those that may be asked alone. */
+  readonly nodes: readonly string[];
+}
+
+const viaShare = 0.25;
+
+export function storeOperations(client: StoreClient): Operations {
+  const { db, consistency } = client;
+  return {
+    register: register(client),
+    append: { transact: (steps) => transact(db, steps) },
+    bank: bank(db),
+    lock: { increment: (key, lock) => incrementWithLock(db, key, lock) },
+    counter: {
+      add: (key, delta) => db.incr(key, delta),
+      read: async (key) => Number((await db.get(key, { consistency })).text ?? 0),
+    },
+    // Every element has a key of its own.
+    set: {
+      add: (key, element) => db.put(`${key}${element}`, '', { consistency }),
+      async read(prefix) {
+        const elements: number[] = [];
+        for await (const { key } of db.scan({ prefix, timeoutMs: 30_000 }))
+          elements.push(Number(key.slice(prefix.length)));
+        return elements;
+      },
+    },
+  };
+}
+
+function register({ db, consistency, random, nodes }: StoreClient): Register {
+  // It stands for the value, because every value is written once.
+  let ifVersion = 0;
+  const cas = {
+    async read(key: string) {
+      const { text, version } = await db.get(key, { consistency });
+      ifVersion = text === null ? 0 : (version?.index ?? 0);
+      return text;
+    },
+    swap: (key: string, _: unknown, value: string) =>
+      db.put(key, value, { consistency, ifVersion }),
+  };
+  return {
+    async read(key) {
+      // Some reads go through a random node, because it may not know what the others know.
+      const via = nodes.length > 0 && random.chance(viaShare) ? { via: pick(random, nodes) } : {};
+      return (await db.get(key, { consistency, ...via })).text;
+    },
+    write: (key, value) => db.put(key, value, { consistency }),
+    cas: consistency === 'one' ? undefined : cas,
+  };
+}
+
+async function transact(db: Db, steps: readonly ListStep[]): Promise<readonly ListStep[]> {
+  const [[f, key] = []] = steps;
+  // A plain read must fit among the transactions, too.
+  if (f === 'r' && key !== undefined && steps.length === 1)
+    return [[f, key, await readList(db, key)]];
+  return db.transaction(async (tx) => {
+    const done: ListStep[] = [];
+    for (const step of steps) done.push(await listStep(tx, step));
+    return done;
+  });
+}
+
+async function listStep(tx: Transaction, step: ListStep): Promise<ListStep> {
+  const [f, key, element] = step;
+  const list = await readList(tx, key);
+  if (f === 'r') return [f, key, list];
+  tx.put(key, JSON.stringify([...list, element]));
+  return step;
+}
+
+async function readList(source: Transaction | Db, key: string): Promise<readonly number[]> {
+  const { text } = await source.get(key);
+  return text === null ? [] : (JSON.parse(text) as number[]);
+}
+
+function bank(db: Db): Operations['bank'] {
+  return {
+    create(key, balances) {
+      const puts = Object.entries(balances).map(([account, balance]) => {
+        return { put: `${key}${account}`, value: String(balance) };
+      });
+      return db.batch(puts, { timeoutMs: 10_000 });
+    },
+    read: (key, accounts) =>
+      db.transaction(async (tx) => {
+        const values = await Promise.all(accounts.map((account) => tx.get(`${key}${account}`)));
+        return Object.fromEntries(
+          accounts.map((account, at) => [account, Number(values[at]?.text)]),
+        );
+      }),
+    transfer: (key, { from, to, amount }) =>
+      db.transaction(async (tx) => {
+        const balance = Number((await tx.get(`${key}${from}`)).text);
+        if (balance < amount || from === to) return;
+        await tx.incr(`${key}${from}`, -amount);
+        await tx.incr(`${key}${to}`, amount);
+      }),
+  };
+}
+
+async function incrementWithLock(db: Db, key: string, lock: string): Promise<void> {
+  const held = await db.lock(lock, { ttlMs: 1000, waitMs: 2000 });
+  try {
+    const { text } = await db.get(key, { fence: held });
+    await db.put(key, String(Number(text ?? 0) + 1), { fence: held });
+  } finally {
+    // If the lock was lost, the fence has protected the counter.
+    await held.release().catch(() => undefined);
+  }
+}

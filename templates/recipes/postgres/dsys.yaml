@@ -1,0 +1,49 @@
+# yaml-language-server: $schema=../../dsys.schema.json
+# A PostgreSQL primary with streaming replicas. Nothing promotes a replica when the primary fails.
+
+settings:
+  replicas: 2
+  # Of the transactions of the workloads append and bank.
+  isolation: [serializable, repeatable-read, read-committed]
+  # With local and off, a commit does not wait for the replicas. The others wait for all of them.
+  synchronous-commit: [local, "off", remote_write, "on", remote_apply]
+  # With replicas, workloads also have clients at the replicas, whose writes fail.
+  reads: [primary, replicas]
+
+# Packages keep the server's programs off PATH.
+path:
+  - /usr/lib/postgresql/*/bin
+  - /usr/pgsql-*/bin
+  - /opt/homebrew/opt/postgresql*/bin
+  - /usr/local/opt/postgresql*/bin
+
+x-server: &server
+  # With mmap, a killed server leaves nothing in /dev/shm.
+  command: >-
+    postgres -D {dir} -h 127.0.0.1 -p {port} -k ''
+    -c dynamic_shared_memory_type=mmap -c shared_buffers=32MB
+    -c wal_keep_size=128MB -c wal_retrieve_retry_interval=200ms -c deadlock_timeout=20ms
+    -c synchronous_commit={settings.synchronous-commit}
+    -c 'synchronous_standby_names={settings.replicas} (*)'
+  ready: pg_isready -h 127.0.0.1 -p {port} -U postgres
+  # SIGTERM would wait for all clients to disconnect.
+  stopSignal: SIGINT
+  url: postgres://postgres@{address}/postgres
+  install: "install PostgreSQL: sudo apt install postgresql, or brew install postgresql@17"
+  allowRoot: false
+
+services:
+  primary:
+    <<: *server
+    ports: [client]
+    init: initdb -D {dir} -U postgres -A trust -E UTF8 --no-locale --no-sync
+  replica:
+    <<: *server
+    ports: [client]
+    count: "{settings.replicas}"
+    dependsOn: [primary]
+    init: >-
+      pg_basebackup -D {dir} --write-recovery-conf --checkpoint=fast --no-sync
+      -d postgres://postgres@{primary1.address}?application_name={node}
+
+adapter: ./adapter.mjs
