@@ -1,0 +1,26 @@
+# yaml-language-server: $schema=../../dsys.schema.json
+# A MongoDB replica set. Its adapter needs the driver in the current project: npm install mongodb
+
+settings:
+  nodes: 3
+  # How many members have a write when it is acknowledged. With 1, a failover can roll it back.
+  w: [majority, "1"]
+  # Of the workload register. With linearizable, only the current primary responds. With majority,
+  # any member returns what cannot be rolled back; with local, the newest that it has. Both can be stale.
+  read-concern: [linearizable, majority, local]
+
+services:
+  node:
+    count: "{settings.nodes}"
+    ports: [client]
+    # A primary that is stopped would otherwise wait 15 seconds for its clients.
+    command: >-
+      mongod --replSet rs --dbpath {dir} --bind_ip 127.0.0.1 --port {port} --nounixsocket
+      --wiredTigerCacheSizeGB 0.25 --oplogSize 64 --quiet
+      --setParameter shutdownTimeoutMillisForSignaledShutdown=1000
+    url: mongodb://{address}/?directConnection=true
+    install: "install MongoDB: conda install -c conda-forge mongodb, or see mongodb.com/docs/manual/installation"
+
+url: mongodb://{node.addresses}/?replicaSet=rs&w={settings.w}
+
+adapter: ./adapter.mjs
