@@ -53,6 +53,12 @@ export default class Run extends DsysCommand<typeof Run> {
       description: 'a file with services (default ./dsys.yaml)',
       helpValue: 'FILE',
     }),
+    upstream: Flags.string({
+      description: 'only the proxy, in front of a server that already runs; can be repeated',
+      helpValue: 'HOST:PORT',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
     set: Flags.string({
       description: 'a setting of the recipe or file; can be repeated',
       helpValue: 'KEY=VALUE',
@@ -110,18 +116,20 @@ type RunFlags = FlagsOf<typeof Run>;
 
 function sourceOf(
   words: readonly string[],
-  { recipe, config, set = [], ready, nodes }: RunFlags,
+  { recipe, config, upstream: upstreams, set = [], ready, nodes }: RunFlags,
 ): ServerSource {
   const settings = set.map((text) => {
     const [, key, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
     if (key === undefined) throw usage(`--set expects KEY=VALUE, found ${JSON.stringify(text)}`);
     return [key, value];
   });
-  const isNamed = words.length > 0 || (recipe ?? config) !== undefined;
-  if (!isNamed && !existsSync(configName)) throw usage('SERVER, --recipe or --config is missing');
+  const isNamed = words.length > 0 || (recipe ?? config ?? upstreams) !== undefined;
+  if (!isNamed && !existsSync(configName))
+    throw usage('SERVER, --recipe, --config or --upstream is missing');
   const command = words.length > 0 ? words : undefined;
   return {
     command,
+    upstreams,
     recipe,
     config: isNamed ? config : configName,
     ready,

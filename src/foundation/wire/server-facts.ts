@@ -38,7 +38,10 @@ export interface Service {
   readonly files: Texts;
   /** Runs once for each node, before its first start. */
   readonly init: readonly CommandLine[];
+  /** Empty if it has `upstreams`. */
   readonly command: CommandLine;
+  /** `HOST:PORT` of each node, if others have started the servers. */
+  readonly upstreams?: readonly string[] | undefined;
   readonly env: Texts;
   /** A node is ready when it listens, and a GET of this path or this command succeeds. */
   readonly readyPath?: string | undefined;
@@ -52,13 +55,12 @@ export interface Service {
 
 /** `dsys run -- SERVER…`: one service, whose nodes are node1, node2, and so on. */
 export function singleService(
-  { command, count, readyPath }: Pick<Service, 'command' | 'count' | 'readyPath'>,
+  given: Pick<Service, 'command' | 'count' | 'readyPath' | 'upstreams'>,
   { directory, env }: Pick<ServerFacts, 'directory' | 'env'>,
 ): ServerFacts {
-  const hasPeerPort = command.some((word) => word.includes('{peer-port}'));
+  const hasPeerPort = given.command.some((word) => word.includes('{peer-port}'));
   const ports = hasPeerPort ? ['client', 'peer'] : ['client'];
-  const service = { name: 'node', count, ports, command, readyPath };
-  const services = [{ ...service, files: {}, init: [], env: {}, dependsOn: [] }];
+  const services = [{ name: 'node', ...given, ports, files: {}, init: [], env: {}, dependsOn: [] }];
   return { services, setup: [], settings: {}, directory, env };
 }
 
@@ -86,6 +88,7 @@ function readService(field: JsonField): Service {
     files: readTexts(field.at('files')),
     init: field.at('init').list().map(readList),
     command: readList(field.at('command')),
+    upstreams: field.at('upstreams').ifPresent(readList) ?? undefined,
     env: readTexts(field.at('env')),
     readyPath: textIn(field, 'readyPath'),
     readyCommand: field.at('readyCommand').ifPresent(readList) ?? undefined,

@@ -158,7 +158,7 @@ export class FaultyProxy {
     };
     const inspector = this.#hasKeyRule(route) ? this.#inspectors.get(route)?.address() : null;
     const port = inspector instanceof Object ? inspector.port : route.target;
-    const relay = new Relay(socket, port, this.#options, forget);
+    const relay = new Relay(socket, { host: route.host ?? loopback, port }, this.#options, forget);
     const number = this.#rules.nextNumber();
     const connection: Connection = {
       number,

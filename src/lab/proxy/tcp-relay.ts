@@ -18,9 +18,13 @@ export class Relay {
   #openSockets = 0;
 
   /** Passes nothing on before the first call of `apply`. `onOver`: both sockets are closed. */
-  constructor(caller: Socket, port: number, context: StreamContext, onOver: () => void) {
-    const dial = () =>
-      this.#watch(connect({ host: loopback, port, ...socketOptions }), 'responses');
+  constructor(
+    caller: Socket,
+    target: { readonly host: string; readonly port: number },
+    context: StreamContext,
+    onOver: () => void,
+  ) {
+    const dial = () => this.#watch(connect({ ...target, ...socketOptions }), 'responses');
     this.#onOver = onOver;
     this.#connection = new FaultyConnection(
       new SocketEndpoint(caller),

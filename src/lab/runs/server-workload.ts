@@ -87,7 +87,7 @@ export async function playOnServers(work: ServerWork): Promise<ServerRun> {
     faults = played.faults;
     clients.steps = played.steps;
     progress.begin('waiting until the cluster has recovered');
-    if (!signal.aborted && recorder.operations.some(isAcknowledged))
+    if (!signal.aborted && acknowledgedKinds(recorder.operations).has('write'))
       problem = await finish(work, system, clients);
   } catch (cause) {
     if (!(cause instanceof DsysError)) throw cause;
@@ -133,17 +133,20 @@ function isAcknowledged({ outcome }: Recorded): boolean {
   return outcome === 'ok';
 }
 
+function acknowledgedKinds(operations: readonly Recorded[]): ReadonlySet<'read' | 'write'> {
+  const stepsOf = ({ f, input }: Recorded) =>
+    f === 'txn' && Array.isArray(input) ? input.map(([step]) => step) : [f];
+  const steps = operations.filter(isAcknowledged).flatMap(stepsOf);
+  return new Set(steps.map((f) => (f === 'r' || f === 'read' ? 'read' : 'write')));
+}
+
 function lackOfEvidence(
   operations: readonly Recorded[],
   [error]: readonly ClientError[],
 ): string | null {
   const done = operations.filter(isAcknowledged);
   const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
-  const stepsOf = ({ f, input }: Recorded) =>
-    f === 'txn' && Array.isArray(input) ? input.map(([step]) => step) : [f];
-  const kinds = new Set(
-    done.flatMap(stepsOf).map((f) => (f === 'r' || f === 'read' ? 'read' : 'write')),
-  );
+  const kinds = acknowledgedKinds(operations);
   const lack = [
     done.length === 0 && 'no operation succeeded',
     !kinds.has('write') && 'no write succeeded',

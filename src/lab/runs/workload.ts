@@ -34,6 +34,7 @@ import {
 import { type Cluster, kindOf } from '../cluster/cluster.ts';
 import { historyEvents, readEvents } from '../cluster/events.ts';
 import { expectFault } from '../cluster/faults/faults.ts';
+import { notOurProcess } from '../cluster/processes/node-actions.ts';
 import { liveProcess } from '../cluster/processes/node-process.ts';
 import { readExitRecord, readLastAction } from '../cluster/processes/processes.ts';
 import { pause, type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
@@ -176,6 +177,9 @@ export async function assertPlayableOn(
 ): Promise<void> {
   if (servers.adapter === undefined) expectCapability('servers', 'workloads');
   assertPossibleFaults('servers', faults);
+  const ofProcess = faults.find((fault) => capabilityFor(fault) === 'processes');
+  if (ofProcess !== undefined && servers.services.some(({ upstreams }) => upstreams))
+    throw notOurProcess(ofProcess).with({ hint: 'use --faults clients' });
   await withAdapter(servers, (adapter) => expectWorkload(adapter, workload));
 }
 

@@ -6,7 +6,7 @@ import { dirname, isAbsolute, resolve } from 'node:path';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { parseWhole, ranges } from '../../foundation/home/settings.ts';
-import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import { isExtension, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import type {
   AdapterFile,
   ServerFacts,
@@ -17,7 +17,7 @@ import { isTargetWord } from '../cluster/faults/target.ts';
 import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled, extendedPath } from './installation.ts';
-import { serverNodes, startOrder } from './layout.ts';
+import { parseUpstream, serverNodes, startOrder } from './layout.ts';
 import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
 
 export interface ServerConfig {
@@ -30,7 +30,7 @@ export interface ServerConfig {
 export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url', 'adapter'];
 export const serviceKeys = [
   ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
-  ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot'],
+  ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'upstream'],
 ];
 
 const portsMax = 16;
@@ -133,6 +133,7 @@ function readService(
   if ((isTargetWord(name) && name !== 'primary') || name === 'settings')
     found.fail(`"${name}" has another meaning in dsys`, 'rename the service');
   found.expectKeys(serviceKeys, 'a service with a `command`');
+  if (found.maybe('upstream') !== null) return readUpstreamService(found, name);
   if (found.maybe('command') === null) found.fail(`the service ${name} has no \`command\``);
   const values = Object.entries(settings).map(([key, value]) => [`settings.${key}`, value]);
   const count = optional(found.maybe('count'), (each) => {
@@ -155,6 +156,24 @@ function readService(
       ?.oneOf(signalNames.filter((each) => effectOf(each) === 'kill')),
     url: optional(found.maybe('url'), readArgument),
   };
+}
+
+/** Servers that others have started. dsys only puts its proxy in front of them. */
+function readUpstreamService(found: YamlValue, name: string): Service {
+  const other = found
+    .keys('a service')
+    .find((key) => !['upstream', 'url'].includes(key) && !isExtension(key));
+  if (other !== undefined)
+    found
+      .at(other)
+      .fail(`a service with \`upstream\` cannot have \`${other}\``, 'dsys does not start it');
+  const addresses = found.at('upstream').oneOrMore();
+  if (addresses.length === 0) found.at('upstream').items('HOST:PORT');
+  for (const each of addresses) each.parsed(parseUpstream);
+  const upstreams = addresses.map((each) => each.text());
+  const url = optional(found.maybe('url'), readArgument);
+  const nothing = { command: [], files: {}, init: [], env: {}, dependsOn: [] };
+  return { name, count: upstreams.length, ports: ['client'], upstreams, url, ...nothing };
 }
 
 /** A service that declares no ports has one if it uses it. */

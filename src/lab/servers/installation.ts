@@ -28,7 +28,9 @@ function matchingPaths(pattern: string): readonly string[] {
 export function assertInstalled(root: YamlValue, { services, setup, env, directory }: ServerFacts) {
   const assertFound = (commands: readonly CommandLine[], path = '', install?: string): void => {
     // A program that is named by its path may be made by a step.
-    const names = commands.map(([name = '']) => name).filter((name) => !/[/{]/.test(name));
+    const names = commands
+      .flatMap((command) => command.slice(0, 1))
+      .filter((name) => !/[/{]/.test(name));
     const places = path.split(delimiter).map((each) => resolve(directory, each));
     const missing = names.find((name) => !places.some((place) => isProgram(join(place, name))));
     if (missing !== undefined) throw notInstalled(missing, install);

@@ -1,5 +1,6 @@
-// Which nodes belong to which service, and in which order they start.
+// Which nodes belong to which service, in which order they start, and which of them run elsewhere.
 
+import { DsysError, withoutPassword } from '../../foundation/errors.ts';
 import type { ClusterFile } from '../../foundation/wire/cluster-file.ts';
 import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
 
@@ -38,4 +39,37 @@ export function startOrder({
     groups.push(next);
     for (const { name } of next) started.add(name);
   }
+}
+
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+interface Upstream extends Address {
+  /** As it was given. */
+  readonly text: string;
+}
+
+/** Where the server of this node is if others have started it; otherwise null. */
+export function upstreamOf(
+  cluster: Parameters<typeof serviceOf>[0],
+  node: string,
+): Upstream | null {
+  const service = serviceOf(cluster, node);
+  const address = service?.upstreams?.[nodesOfService(service).indexOf(node)];
+  return address === undefined ? null : parseUpstream(address);
+}
+
+/** Throws `usage`. An address of IPv6 is in brackets. */
+export function parseUpstream(text: string): Upstream {
+  const [, name, bracketed, port] = /^(?:([\w.-]+)|\[([\da-f:.]+)\]):(\d{1,5})$/i.exec(text) ?? [];
+  const host = name ?? bracketed;
+  if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535)
+    return { host, port: Number(port), text };
+  throw new DsysError({
+    code: 'usage',
+    message: `expected HOST:PORT, found ${JSON.stringify(withoutPassword(text))}`,
+    hint: 'for example 127.0.0.1:5432',
+  });
 }

@@ -1,15 +1,16 @@
 // When a server of the user is ready, and what the user is told if it never is.
 
-import type { DsysError } from '../../foundation/errors.ts';
+import { connect } from 'node:net';
+import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { isAnswered } from '../cluster/ports/port-blocks.ts';
 import { runBriefly } from '../cluster/processes/child-process.ts';
 import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
-import { ownPorts } from '../cluster/processes/proxy-process.ts';
+import { ownPorts, processOf } from '../cluster/processes/proxy-process.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
-import { serviceOf } from './layout.ts';
+import { type Address, serviceOf, upstreamOf } from './layout.ts';
 import { host } from './placeholders.ts';
 import { earlyEnd, type Obstacle, startFailure, usePort } from './server-exit.ts';
 import { launchOf } from './sites.ts';
@@ -19,9 +20,14 @@ const responseMsMax = 2000;
 const commandMsMax = 5000;
 const pollMs = 50;
 
+/** False while it is paused. */
+export function isServing(cluster: Cluster, node: string): boolean {
+  return isRunning(cluster.paths, processOf(cluster, node));
+}
+
 /** Asks the servers themselves, not through the proxy. */
 export async function readyServers(cluster: Cluster): Promise<readonly string[]> {
-  const running = cluster.nodes.filter((node) => isRunning(cluster.paths, node));
+  const running = cluster.nodes.filter((node) => isServing(cluster, node));
   const obstacles = await Promise.all(running.map((node) => obstacleOf(cluster, node, 'ready')));
   return running.filter((_, at) => obstacles[at] === null);
 }
@@ -37,10 +43,15 @@ export async function waitForServers(
   const ask = async (): Promise<true | null> => {
     const waiting = obstacles?.map(({ node }) => node) ?? nodes;
     const found = await Promise.all(waiting.map((node) => obstacleOf(cluster, node, goal)));
-    const ended = nodes.find((node) => liveProcess(cluster.paths, node) === null);
+    const ended = nodes.find(
+      (node) => upstreamOf(cluster, node) === null && liveProcess(cluster.paths, node) === null,
+    );
     if (ended !== undefined)
       throw startFailure(cluster, 'start-failed', await earlyEnd(cluster, ended));
     obstacles = found.filter((obstacle) => obstacle !== null);
+    const absent = obstacles.find(({ isFinal }) => isFinal);
+    if (absent !== undefined)
+      throw new DsysError({ code: 'not-running', message: absent.what, hint: absent.hint });
     return obstacles.length === 0 || null;
   };
   await waitUntil({ ...limit, everyMs: pollMs, ask });
@@ -64,13 +75,17 @@ async function obstacleOf(
   goal: 'listening' | 'ready',
 ): Promise<Obstacle | null> {
   const { ports, readyPath, readyCommand } = serviceOf(cluster, node) ?? {};
-  const port = ownPorts(cluster, node).client;
-  if (ports?.length !== 0 && !(await isAnswered(port)))
+  const upstream = upstreamOf(cluster, node);
+  const { port } = upstream ?? { port: ownPorts(cluster, node).client };
+  const refusal = upstream && (await refusalOf(upstream));
+  if (refusal)
+    return { node, what: refusal, hint: 'start the server, or correct its address', isFinal: true };
+  if (upstream === null && ports?.length !== 0 && !(await isAnswered(port)))
     return { node, what: `nothing listens at port ${port}`, hint: usePort };
   if (goal === 'listening') return null;
   if (readyCommand !== undefined) return commandObstacle(cluster, node, readyCommand);
   if (readyPath === undefined) return null;
-  const status = await statusOf(port, readyPath);
+  const status = await statusOf(upstream ?? { host, port }, readyPath);
   if (status !== null && status >= 200 && status < 300) return null;
   const what = `GET ${readyPath} ${status === null ? 'gets no HTTP response' : `answers ${status}`}`;
   return { node, what, hint: 'give --ready a path that answers 200' };
@@ -89,7 +104,20 @@ async function commandObstacle(
   return { node, what, hint: 'give `ready` a command that exits with 0' };
 }
 
-async function statusOf(port: number, path: string): Promise<number | null> {
+/** Connects, and sends nothing. null: it has worked. */
+function refusalOf({ host, port }: Address): Promise<string | null> {
+  return new Promise((resolve) => {
+    const finish = (reason: string | null): void => {
+      socket.destroy();
+      resolve(reason && `cannot connect to ${host}:${port}: ${reason}`);
+    };
+    const socket = connect({ host, port, timeout: responseMsMax }, () => finish(null));
+    socket.on('timeout', () => finish('no response'));
+    socket.on('error', (error: NodeJS.ErrnoException) => finish(error.code ?? error.message));
+  });
+}
+
+async function statusOf({ host, port }: Address, path: string): Promise<number | null> {
   const { get } = await import('node:http');
   return new Promise((resolve) => {
     const finish = (status: number | null): void => {

@@ -73,6 +73,8 @@ export interface Obstacle {
   readonly subject?: string;
   readonly what: string;
   readonly hint: string;
+  /** Waiting does not help. */
+  readonly isFinal?: boolean;
 }
 
 export const usePort = `let the server listen at ${host} and {port} or $DSYS_PORT`;

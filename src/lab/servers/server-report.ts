@@ -15,9 +15,17 @@ export async function serverReport(
   const roles = await askRoles(cluster).catch(noRoles);
   const report = await probe();
   const nodes = report.nodes.map((node): NodeReport => {
-    const { service, address, addresses, url } = endpointOf(cluster, node.name);
+    const { service, address, addresses, url, upstream } = endpointOf(cluster, node.name);
     const role = roles === null ? {} : { role: roleOf(node.name, roles) };
-    return { ...node, address: address && node.address, service, addresses, url, ...role };
+    return {
+      ...node,
+      address: address && node.address,
+      service,
+      addresses,
+      url,
+      upstream,
+      ...role,
+    };
   });
   const control = {
     ...report.consensus.control,

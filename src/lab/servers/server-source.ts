@@ -12,15 +12,18 @@ import {
 import { join, resolve } from 'node:path';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { type Advice, DsysError } from '../../foundation/errors.ts';
+import { ranges } from '../../foundation/home/settings.ts';
 import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import { type ServerFacts, singleService, type Texts } from '../../foundation/wire/server-facts.ts';
 import { withAdapter } from './adapters/adapter-thread.ts';
 import { readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
+import { parseUpstream } from './layout.ts';
 import { findTypo, placeholderNames } from './placeholders.ts';
 
-/** Exactly one of `command`, `config` and `recipe`. */
+/** Exactly one of `command`, `upstreams`, `config` and `recipe`. */
 export interface ServerSource {
   readonly command?: readonly string[] | undefined;
+  readonly upstreams?: readonly string[] | undefined;
   readonly ready?: string | undefined;
   readonly config?: string | undefined;
   readonly recipe?: string | undefined;
@@ -34,20 +37,26 @@ const schemaName = 'dsys.schema.json';
 const nodesDefault = 3;
 
 export async function describeServers(source: ServerSource): Promise<ServerConfig> {
-  const { command, ready, config, recipe, settings = {}, nodes } = source;
-  if ([command, config, recipe].filter((each) => each !== undefined).length > 1)
+  const { command, upstreams, ready, config, recipe, settings = {}, nodes } = source;
+  if ([command, upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
     throw usage(
-      'a command, a configuration file and a recipe exclude each other',
+      'a command, an upstream, a configuration file and a recipe exclude each other',
       'use one of them',
     );
   const file = recipe === undefined ? config : join(recipeDirectory(recipe), configName);
   if (file === undefined) {
     if (Object.keys(settings).length > 0)
       throw usage('only a recipe or a configuration file has settings', 'leave them out');
-    return {
-      name: undefined,
-      servers: describeCommand(command ?? [], nodes ?? nodesDefault, ready),
-    };
+    const place = { directory: process.cwd(), env: { ...process.env } as Texts };
+    const service = upstreams
+      ? upstreamService(upstreams, nodes)
+      : commandService(command ?? [], nodes);
+    const servers = singleService(
+      { ...service, readyPath: ready === undefined ? undefined : parseReady(ready) },
+      place,
+    );
+    assertNoTypo(servers);
+    return { name: undefined, servers };
   }
   if (ready !== undefined)
     throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
@@ -59,22 +68,36 @@ export async function describeServers(source: ServerSource): Promise<ServerConfi
   return described;
 }
 
-/** Servers that start in the directory and with the environment of this process. */
-function describeCommand(command: readonly string[], count: number, ready?: string): ServerFacts {
+function commandService(command: readonly string[], count = nodesDefault) {
   if (!Array.isArray(command) || command.some((word) => typeof word !== 'string'))
     throw usage('command must be an array of strings', "for example ['node', 'server.js']");
   if (!command[0]) throw usage('the command of the server is empty', 'name a program');
-  const readyPath = ready === undefined ? undefined : readyPathOf(ready);
-  if (ready !== undefined && readyPath === undefined)
-    throw usage(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
-  const place = { directory: process.cwd(), env: { ...process.env } as Texts };
-  const servers = singleService({ command, count, readyPath }, place);
-  const known = placeholderNames(servers, servers.services[0]);
-  for (const word of command) {
+  return { command, count };
+}
+
+function upstreamService(upstreams: readonly string[], count = upstreams.length) {
+  if (count !== upstreams.length || count === 0 || count > ranges.nodes.max)
+    throw usage(
+      'each upstream is one node',
+      `give 1 to ${ranges.nodes.max}, and no number of nodes`,
+    );
+  for (const each of upstreams) parseUpstream(each);
+  return { command: [], upstreams, count };
+}
+
+function parseReady(ready: string): string {
+  const path = readyPathOf(ready);
+  if (path !== undefined) return path;
+  throw usage(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
+}
+
+function assertNoTypo(servers: ServerFacts): void {
+  const [service] = servers.services;
+  const known = placeholderNames(servers, service);
+  for (const word of service?.command ?? []) {
     const { name, similar } = findTypo(word, known) ?? {};
     if (similar) throw usage(`unknown placeholder {${name}}`, `did you mean {${similar}}?`);
   }
-  return servers;
 }
 
 function recipeDirectory(name: string): string {

@@ -7,7 +7,7 @@ import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/serv
 import type { Cluster } from '../cluster/cluster.ts';
 import type { LaunchOptions } from '../cluster/processes/child-process.ts';
 import { linkPort, namedPorts, ownPorts, publicPorts } from '../cluster/processes/proxy-process.ts';
-import { nodesOfService, serviceOf } from './layout.ts';
+import { nodesOfService, serviceOf, upstreamOf } from './layout.ts';
 import { addressOf, fill, placeholderValues, type Site, variablesOf } from './placeholders.ts';
 
 /** How clients reach a node. */
@@ -19,6 +19,8 @@ export interface Endpoint {
   /** By the name of the port. */
   readonly addresses: Texts;
   readonly url: string | null;
+  /** Where its server is, if others have started it. */
+  readonly upstream?: string | undefined;
 }
 
 export function serversOf({ file }: Pick<Cluster, 'file'>): ServerFacts {
@@ -34,7 +36,7 @@ export function dataDirectory({ paths }: Cluster, node: string): string {
 export function endpointOf(cluster: Cluster, node: string, { isDirect = false } = {}): Endpoint {
   const service = serviceOf(cluster, node);
   assert(service !== undefined, () => `${node} belongs to no service`);
-  const values = valuesOf(cluster, node, isDirect);
+  const values = { ...valuesOf(cluster, node), ...(isDirect && directValues(cluster, node)) };
   const addresses = service.ports.map((port) => [port, values[`address.${port}`]]);
   return {
     name: node,
@@ -42,6 +44,7 @@ export function endpointOf(cluster: Cluster, node: string, { isDirect = false } 
     address: values.address ?? '',
     addresses: Object.fromEntries(addresses),
     url: service.url === undefined ? null : fill(service.url, values),
+    upstream: upstreamOf(cluster, node)?.text,
   };
 }
 
@@ -72,12 +75,21 @@ export function launchOf(cluster: Cluster, command: CommandLine, node?: string):
   };
 }
 
-export function valuesOf(cluster: Cluster, node?: string, isDirect = false): Texts {
+export function valuesOf(cluster: Cluster, node?: string): Texts {
   const sites = new Map(cluster.nodes.map((each) => [each, siteOf(cluster, each)]));
-  const own = sites.get(node ?? '');
-  if (isDirect && own !== undefined && node !== undefined)
-    sites.set(node, { ...own, ports: own.ports.map((port) => ({ ...port, proxied: port.own })) });
   return placeholderValues(serversOf(cluster), (each) => sites.get(each) as Site, node);
+}
+
+/** The addresses of the node, with the server itself in place of the proxy. */
+function directValues(cluster: Cluster, node: string): Texts {
+  const upstream = upstreamOf(cluster, node);
+  const entries = namedPorts(cluster, node).flatMap(({ name, own }, at) =>
+    (at === 0 ? ['', `.${name}`] : [`.${name}`]).flatMap((port) => [
+      [`address${port}`, upstream?.text ?? addressOf(own)],
+      [`proxy-port${port}`, String(upstream?.port ?? own)],
+    ]),
+  );
+  return Object.fromEntries(entries);
 }
 
 function siteOf(cluster: Cluster, node: string): Site {

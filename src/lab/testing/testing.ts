@@ -64,6 +64,8 @@ export interface StartOptions {
   readonly recipe?: string;
   /** The nodes are the services of this file (docs/reference/configuration.md). */
   readonly config?: string;
+  /** `HOST:PORT` of servers that already run. The cluster is only the proxy in front of them. */
+  readonly upstream?: string | readonly string[];
   /** With `recipe` or `config`: values of its settings, like `--set`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** `pbft`: one of four nodes may lie, two of seven. Default: raft. */
@@ -95,6 +97,7 @@ const checkOptions = optionsOf<StartOptions>({
   ready: aString,
   recipe: aString,
   config: aString,
+  upstream: anything,
   settings: anObject,
   consensus: oneOf(consensusNames),
   replication: aNumber,
@@ -112,12 +115,13 @@ const timeoutMsDefault = 60_000;
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
   checkOptions(options, 'options', 'startCluster');
   const { timeoutMs = timeoutMsDefault, bug, redis, ...others } = options;
-  const { command, ready, recipe, config, settings: given, ...wanted } = others;
+  const { command, ready, recipe, config, upstream, settings: given, ...wanted } = others;
   const settings = Object.fromEntries(
     Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]),
   );
-  const source = { command, ready, recipe, config, settings, nodes: wanted.nodes };
-  const isStore = (command ?? ready ?? recipe ?? config ?? given) === undefined;
+  const upstreams = upstream === undefined ? undefined : [upstream].flat().map(String);
+  const source = { command, upstreams, ready, recipe, config, settings, nodes: wanted.nodes };
+  const isStore = (command ?? ready ?? recipe ?? config ?? upstream ?? given) === undefined;
   const servers = isStore ? undefined : (await forCaller(describeServers(source))).servers;
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
   const reaper = reapOnExit({ root: home });

@@ -13,7 +13,7 @@ import { programTests } from '../../lab/runs/runs.ts';
 import { type NamedPlan, runWorkload, type WorkloadResult } from '../../lab/runs/workload.ts';
 import { askRoles } from '../../lab/servers/adapters/roles.ts';
 import { keepLogs, withKeptLogs } from '../../lab/servers/kept-logs.ts';
-import { clusterUrl, endpointOf } from '../../lab/servers/sites.ts';
+import { clusterUrl, type Endpoint, endpointOf } from '../../lab/servers/sites.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
@@ -32,19 +32,22 @@ export async function presentReady(cluster: Cluster, elapsedMs: number): Promise
   ];
   const here = (await selectedCluster()) === name ? [] : ['--name', name];
   const { leaders } = (await askRoles(cluster)) ?? {};
-  const fault = leaders ? ['kill', 'leader'] : ['isolate', cluster.nodes[0] ?? ''];
+  const fault = suggestedFault(nodes, leaders !== undefined);
   const width = Math.max(8, ...nodes.map((node) => node.name.length));
   const line = (title: string, text: string) => `  ${title.padEnd(width)}  ${text}`.trimEnd();
+  const placeOf = (node: Endpoint): string => {
+    const note = node.upstream
+      ? `in front of ${node.upstream}`
+      : leaders?.includes(node.name)
+        ? 'leader'
+        : '';
+    return `${node.url ?? node.address}  ${note}`;
+  };
   return {
     json: { cluster: { name, nodes: nodes.length }, nodes, url, elapsedMs: Math.round(elapsedMs) },
     text: () => [
       `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
-      ...nodes.map((node) =>
-        line(
-          node.name,
-          `${node.url ?? node.address}${leaders?.includes(node.name) ? '  leader' : ''}`,
-        ),
-      ),
+      ...nodes.map((node) => line(node.name, placeOf(node))),
       ...(url === null || nodes.some((node) => node.url === url) ? [] : [line('all', url)]),
       'Ctrl-C stops and deletes it. In another terminal:',
       formatAdvice(advice`  break it  ${dsys`${fault} ${here}`}`),
@@ -53,6 +56,15 @@ export async function presentReady(cluster: Cluster, elapsedMs: number): Promise
     names: cluster.nodes,
     warnings: faultWarnings(cluster),
   };
+}
+
+function suggestedFault(
+  [first, ...others]: readonly Endpoint[],
+  hasRoles: boolean,
+): readonly string[] {
+  const name = first?.name ?? '';
+  if (first?.upstream || others.length === 0) return ['clients', 'slow', name, '200ms'];
+  return hasRoles ? ['kill', 'leader'] : ['isolate', name];
 }
 
 /** The history and the logs are stored with the runs of `dsys test`, because the cluster is deleted. */

@@ -53,7 +53,10 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
 async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
   const { name, nodes, command = [], services = [], url, rolesProblem } = report.cluster;
   const hasRoles = report.nodes.some(({ role }) => role !== undefined);
-  const what = services.length > 1 ? `services ${services.join(', ')}` : `program ${command[0]}`;
+  const upstreams = report.nodes.flatMap(({ upstream }) => upstream ?? []);
+  const single =
+    upstreams.length > 0 ? `upstream ${upstreams.join(', ')}` : `program ${command[0]}`;
+  const what = services.length > 1 ? `services ${services.join(', ')}` : single;
   return [
     `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  ${what}`,
     ...(await columns(report.nodes, [
@@ -64,7 +67,11 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       {
         title: 'NETWORK',
         cell: (row) =>
-          row.disturbances || (row.pid === null || report.faultsProblem !== null ? '-' : 'ok'),
+          row.disturbances ||
+          ((row.pid === null && !(row.upstream && row.state === 'up')) ||
+          report.faultsProblem !== null
+            ? '-'
+            : 'ok'),
       },
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },

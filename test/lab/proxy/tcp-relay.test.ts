@@ -47,7 +47,7 @@ async function open(losses: boolean[] = []) {
   const client = connect({ host: loopback, port: front.port, ...socketOptions });
   const inlet = await front.accepted;
   const state = { isOver: false };
-  const relay = new Relay(inlet, back.port, { clock, random }, () => {
+  const relay = new Relay(inlet, { host: '127.0.0.1', port: back.port }, { clock, random }, () => {
     state.isOver = true;
   });
   const treat = (...requests: StreamRule[]) => relay.apply({ requests, responses: [] });

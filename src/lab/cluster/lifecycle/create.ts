@@ -27,6 +27,7 @@ import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
+import { removeSharedMemory } from '../processes/shared-memory.ts';
 import type { WaitLimit } from '../wait-until.ts';
 
 export interface NewCluster {
@@ -64,6 +65,7 @@ export async function createCluster(plan: NewCluster): Promise<Cluster> {
 
 /** No process of the cluster may be running. */
 export function removeCluster(paths: ClusterPaths): void {
+  removeSharedMemory(paths.root);
   rmSync(paths.root, { recursive: true, force: true, maxRetries: 3 });
 }
 

@@ -56,7 +56,9 @@ export async function stopNodes(
   const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
   const ends = await Promise.allSettled(stopped.map((node) => stopNode(cluster, node, timeoutMs)));
   await killLeftovers(cluster.paths, names);
-  await stopIdleProxy(cluster);
+  const { paths, nodes } = cluster;
+  // With all nodes, the proxy of upstreams ends too.
+  await stopIdleProxy(words.length === 0 ? { paths, nodes } : cluster);
   await confirmAddresses(cluster.paths, stopped);
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
   const failed = ends.find((end) => end.status === 'rejected');

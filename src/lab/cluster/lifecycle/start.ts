@@ -7,7 +7,8 @@ import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
-import { waitForServers } from '../../servers/readiness.ts';
+import { upstreamOf } from '../../servers/layout.ts';
+import { isServing, waitForServers } from '../../servers/readiness.ts';
 import { startServer } from '../../servers/server-program.ts';
 import type { Cluster } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
@@ -17,13 +18,7 @@ import { type GroupView, groupViews } from '../membership/pending-moves.ts';
 import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
 import { etcdCommand } from '../processes/etcd-program.ts';
 import { lastLines, Tail } from '../processes/logs.ts';
-import {
-  isRunning,
-  killLeftovers,
-  killProcess,
-  liveProcess,
-  spawnNode,
-} from '../processes/node-process.ts';
+import { killLeftovers, killProcess, liveProcess, spawnNode } from '../processes/node-process.ts';
 import {
   type ExitRecord,
   type PidRecord,
@@ -75,7 +70,8 @@ async function spawnAll(
   if (running.length > 0) throw alreadyStarted(running);
   await killLeftovers(cluster.paths, names);
   await startProxy(cluster);
-  const spawned = await Promise.allSettled(names.map((name) => startNode(cluster, name, limit)));
+  const own = names.filter((name) => upstreamOf(cluster, name) === null);
+  const spawned = await Promise.allSettled(own.map((name) => startNode(cluster, name, limit)));
   const started = spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
   const failed = spawned.find((one) => one.status === 'rejected');
   if (failed === undefined) return started;
@@ -255,19 +251,20 @@ async function waitUntilBack(
   started: readonly StartedNode[],
   timeoutMs: number,
 ): Promise<void> {
-  const { file, paths, nodes } = cluster;
+  const { file, nodes } = cluster;
   const isDisturbed = hasProxy(cluster) && hasFaults(cluster);
   if (file.servers === undefined && !isDisturbed) {
     await waitUntilListening(cluster, started, { timeoutMs });
     return waitUntilResponding(cluster, started, timeoutMs);
   }
-  const isWhole = !isDisturbed && nodes.every((node) => isRunning(paths, node));
+  const isWhole = !isDisturbed && nodes.every((node) => isServing(cluster, node));
   const names = started.map(({ name }) => name);
   return waitForServers(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
 }
 
 /** The ports that must be free before the node starts. */
 export function portsOf(cluster: Cluster, name: string): number[] {
+  if (upstreamOf(cluster, name) !== null) return [];
   if (liveProcess(cluster.paths, proxyName) !== null) {
     const own = namedPorts(cluster, name).map((port) => port.own);
     const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);

@@ -30,6 +30,7 @@ import { assertEtcdInstalled } from '../processes/etcd-program.ts';
 import { bugOf, expectBug } from '../processes/known-bugs.ts';
 import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
+import { processOf } from '../processes/proxy-process.ts';
 import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
@@ -116,7 +117,9 @@ async function planResume(
   expectCapability(kindOf(cluster), 'processes');
   assertSameShape(cluster, options, config);
   const nodes = cluster.nodes.length;
-  const start = cluster.nodes.filter((node) => liveProcess(cluster.paths, node) === null);
+  const start = cluster.nodes.filter(
+    (node) => liveProcess(cluster.paths, processOf(cluster, node)) === null,
+  );
   // The cluster is ready only when every node answers.
   const paused = cluster.nodes.filter((node) => isPaused(cluster, node));
   if (start.length > 0 && paused.length > 0) throw nodesPaused(paused);

@@ -121,7 +121,9 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
       : start(plan.start));
     const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
     const shown = Object.values(pids).join(' ');
-    progress.done(timed(`${nodesText(started.length)} spawned (pids ${shown})`, attempt));
+    const isOnlyProxy = started.length === 0 && hasProxy(cluster);
+    const spawned = `${nodesText(started.length)} spawned (pids ${shown})`;
+    progress.done(timed(isOnlyProxy ? 'the proxy runs' : spawned, attempt));
     recordEvent(cluster.paths, { kind: plan.create ? 'up' : 'resume', detail: { pids } });
     const report = await waitFor(attempt, started);
     await serveRedis(attempt);

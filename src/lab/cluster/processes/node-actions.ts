@@ -2,10 +2,11 @@
 // of them in parallel, and returns when the operating system shows the effect; `resume` also waits
 // until the other nodes trust the node again. The action is recorded in the event history.
 
-import { can, expectCapability } from '../../../database/client/capabilities.ts';
+import { can, expectCapability, unsupported } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
+import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -85,13 +86,17 @@ export async function actOnNodes(cluster: Cluster, request: ActionRequest): Prom
   const conditions = new Map(processes.map((node) => [node, conditionOf(cluster, node)]));
   const starts = action === 'start' || action === 'restart';
   const known = starts ? await removedNodes(cluster) : [];
+  const isUpstream = (node: string): boolean => upstreamOf(cluster, node) !== null;
   const fits = (node: string): boolean =>
-    actsOn[action].includes(conditions.get(node) ?? 'gone') && !known.includes(node);
+    actsOn[action].includes(conditions.get(node) ?? 'gone') &&
+    !known.includes(node) &&
+    !isUpstream(node);
   const drawn = selectTargets(
     words,
     { ...facts, others, candidates: cluster.nodes.filter(fits) },
     request.seed ?? String(freshSeed()),
   );
+  if (drawn.nodes.some(isUpstream) || cluster.nodes.every(isUpstream)) throw notOurProcess(action);
   const unwanted = drawn.nodes.find((node) => known.includes(node));
   if (unwanted !== undefined) throw await refuseRemoved(cluster, unwanted);
   assertActable({ action, drawn, conditions });
@@ -180,6 +185,12 @@ function assertActable(options: {
   const running = drawn.nodes.find((node) => conditions.get(node) !== 'gone');
   if (action !== 'start' || running === undefined) return;
   throw alreadyRunning(running, conditions.get(running) === 'paused');
+}
+
+/** `what`: an action or a fault. */
+export function notOurProcess(what: string): DsysError {
+  const instead = advice`break its connections instead: ${dsys`clients refuse all`}`;
+  return unsupported('servers', `${what} for an upstream, because others have started it`, instead);
 }
 
 function noTarget(action: NodeAction): DsysError {

@@ -30,6 +30,7 @@ import {
   writeLastAction,
   writePidRecord,
 } from './processes.ts';
+import { noteSharedMemory } from './shared-memory.ts';
 
 export type SignalName = NodeJS.Signals;
 
@@ -89,7 +90,7 @@ export async function spawnServer(
       ...identify(child.pid, node, paths),
       startedAt: wallMs(),
       isGroup: true,
-      server: { monitor, marks, logOffset, stopSignal },
+      server: { monitor, marks, logOffset, directory: paths.root, stopSignal },
     });
     await prepare().catch(async (cause: unknown) => {
       await killProcess(record);
@@ -145,6 +146,10 @@ async function endProcess(
   const isKill = signals.includes('SIGKILL');
   // A stopped tree does not grow, and no member reacts to the death of another.
   await tree.freeze(timeoutMs);
+  noteSharedMemory(
+    record,
+    tree.members().map(({ pid }) => pid),
+  );
   for (const signal of isKill ? signals : new Set([...signals, 'SIGCONT'] as const))
     tree.signal(signal);
   const ask = () =>

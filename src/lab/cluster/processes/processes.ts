@@ -39,6 +39,8 @@ interface ServerRecord {
   readonly marks: readonly string[];
   /** The size of the log before the start. */
   readonly logOffset: number;
+  /** Of the node. Absent in the records of earlier releases. */
+  readonly directory?: string;
   /** Default: SIGTERM. */
   readonly stopSignal?: string | undefined;
 }

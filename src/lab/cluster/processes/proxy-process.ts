@@ -13,7 +13,7 @@ import {
 } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
-import { nodesOfService, serviceOf } from '../../servers/layout.ts';
+import { nodesOfService, serviceOf, upstreamOf } from '../../servers/layout.ts';
 import type { NodePort } from '../../servers/placeholders.ts';
 import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
 import { withStartLock } from '../lock-files.ts';
@@ -37,6 +37,8 @@ export interface Route {
   readonly from: 'clients' | 'peers' | { readonly node: NodeId };
   readonly to: NodeId;
   readonly target: number;
+  /** Of an upstream. Default: this machine. */
+  readonly host?: string;
 }
 
 /** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
@@ -123,6 +125,8 @@ export function routesOf(cluster: Cluster): readonly Route[] {
     const [outer, own] = [publicPorts(cluster, to), ownPorts(cluster, to)];
     const ports = namedPorts(cluster, to);
     if (ports.length === 0) return [];
+    const { host, port: target } = upstreamOf(cluster, to) ?? {};
+    if (host && target) return [{ port: outer.client, from: 'clients', to, target, host }];
     return [
       { port: outer.client, from: 'clients', to, target: own.client },
       { port: outer.peer, from: 'peers', to, target: own.peer },
@@ -231,7 +235,7 @@ function stateFile(paths: ClusterPaths): string {
 }
 
 /** A cluster without running nodes has no process and no open port. */
-export async function stopIdleProxy(cluster: Pick<Cluster, 'paths' | 'nodes'>): Promise<void> {
+export async function stopIdleProxy(cluster: Proxied): Promise<void> {
   const { paths } = cluster;
   if (liveProcess(paths, proxyName) === null || !isIdle(cluster)) return;
   const stop = () => killProcess(isIdle(cluster) ? liveProcess(paths, proxyName) : null);
@@ -239,8 +243,18 @@ export async function stopIdleProxy(cluster: Pick<Cluster, 'paths' | 'nodes'>): 
   await withStartLock(paths, stop).catch(stop);
 }
 
-function isIdle({ paths, nodes }: Pick<Cluster, 'paths' | 'nodes'>): boolean {
-  return nodes.every((node) => liveProcess(paths, node) === null);
+/** Without `file`, only the processes of the nodes count. */
+type Proxied = Pick<Cluster, 'paths' | 'nodes'> & Partial<Pick<Cluster, 'file'>>;
+
+function isIdle({ paths, nodes, file }: Proxied): boolean {
+  return nodes.every(
+    (node) => liveProcess(paths, file ? processOf({ file }, node) : node) === null,
+  );
+}
+
+/** The name of the process that stands for a node. For dsys, an upstream runs as long as its proxy does. */
+export function processOf(cluster: Pick<Cluster, 'file'>, node: string): string {
+  return upstreamOf(cluster, node) === null ? node : proxyName;
 }
 
 function firstPort(paths: ClusterPaths): number | null {

@@ -9,6 +9,7 @@ import { pause } from '../wait-until.ts';
 import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
 import { nodeOfCommand, readPidRecord, runningPrograms, signalIfAlive } from './processes.ts';
+import { removeSharedMemory } from './shared-memory.ts';
 
 const pollMs = 20;
 
@@ -50,6 +51,7 @@ async function killServers(root: string): Promise<void> {
   const nodes = readdirSync(root, { withFileTypes: true }).filter((entry) => entry.isDirectory());
   const records = nodes.map(({ name }) => readPidRecord(nodePaths(paths, name)));
   await Promise.all(records.filter((record) => record?.isGroup).map(killProcess));
+  removeSharedMemory(root);
 }
 
 function nodesIn(directory: string): readonly number[] {

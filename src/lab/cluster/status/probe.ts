@@ -12,7 +12,8 @@ import { followJumps } from '../../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { askRoles } from '../../servers/adapters/roles.ts';
-import { readyServers } from '../../servers/readiness.ts';
+import { upstreamOf } from '../../servers/layout.ts';
+import { isServing, readyServers } from '../../servers/readiness.ts';
 import { errorLines, exitOf, outputOf } from '../../servers/server-exit.ts';
 import { serverReport } from '../../servers/server-report.ts';
 import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from '../cluster.ts';
@@ -31,7 +32,7 @@ import {
   readPidRecord,
   recordedProcess,
 } from '../processes/processes.ts';
-import { hasLostProxy } from '../processes/proxy-process.ts';
+import { hasLostProxy, processOf } from '../processes/proxy-process.ts';
 import { gatewayReport } from '../processes/redis-gateway.ts';
 import { waitUntil } from '../wait-until.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
@@ -211,6 +212,8 @@ function knownFaults(cluster: Cluster): {
 
 function processState(cluster: Cluster, name: string): Pick<StateFacts, 'condition' | 'record'> {
   if (!can(kindOf(cluster), 'processes')) return { record: null, condition: 'running' };
+  if (upstreamOf(cluster, name) !== null)
+    return { record: null, condition: isServing(cluster, name) ? 'running' : 'gone' };
   const record = readPidRecord(nodePaths(cluster.paths, name));
   return { record, condition: record === null ? 'gone' : recordedProcess(record).condition };
 }
@@ -346,7 +349,7 @@ export function clusterList(selected: string | null): ListedCluster[] {
     id: file.clusterId,
     nodes: nodes.length,
     running: can(kindOf({ file }), 'processes')
-      ? nodes.filter((node) => liveProcess(paths, node) !== null).length
+      ? nodes.filter((node) => liveProcess(paths, processOf({ file }, node)) !== null).length
       : null,
     basePort: file.basePort,
     createdAt: file.createdAt,

@@ -57,6 +57,8 @@ export interface NodeReport {
   /** `HOST:PORT` by the name of the port. */
   readonly addresses?: Readonly<Record<string, string>>;
   readonly url?: string | null;
+  /** Where its server is, if others have started it. */
+  readonly upstream?: string | undefined;
   /** By its own account; null: it does not say. Absent: no adapter can ask. */
   readonly role?: 'leader' | 'follower' | null;
 }

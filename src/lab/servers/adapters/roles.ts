@@ -5,8 +5,8 @@ import { DsysError } from '../../../foundation/errors.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { areCut } from '../../cluster/faults/fault-effects.ts';
 import { faultsIfReadable } from '../../cluster/faults/faults.ts';
-import { isRunning } from '../../cluster/processes/node-process.ts';
 import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { isServing } from '../readiness.ts';
 import { serversOf } from '../sites.ts';
 import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './connection.ts';
@@ -45,7 +45,7 @@ async function rolesOf(cluster: Cluster, adapter: LoadedAdapter): Promise<Roles>
 }
 
 async function askEach(cluster: Cluster, adapter: LoadedAdapter, name: 'isLeader' | 'isReady') {
-  const nodes = adaptedNodes(cluster, adapter).filter((node) => isRunning(cluster.paths, node));
+  const nodes = adaptedNodes(cluster, adapter).filter((node) => isServing(cluster, node));
   const ask = async (node: string): Promise<boolean | string> => {
     const connection = new AdapterConnection(adapter, cluster, node, { isDirect: true });
     try {
