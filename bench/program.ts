@@ -13,6 +13,8 @@ export interface Flags {
   readonly keys: number;
   /** The path of a program to compare with, in programs that do this. */
   readonly peer: string | undefined;
+  /** The cases to run, by the beginnings of their names, in programs that have several. */
+  readonly only: string | undefined;
   /** False with --no-goals: only correctness counts, and nothing that depends on speed or luck. */
   readonly hasGoals: boolean;
 }
@@ -37,7 +39,7 @@ export interface Outcome {
 export type Cleanup = (undo: () => Promise<void>) => void;
 
 export interface Program {
-  readonly defaults: Omit<Flags, 'keys' | 'peer' | 'hasGoals'>;
+  readonly defaults: Omit<Flags, 'keys' | 'peer' | 'only' | 'hasGoals'>;
   run(flags: Flags, tools: { cleanup: Cleanup; say: (line: string) => void }): Promise<Outcome>;
 }
 
@@ -110,6 +112,7 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
       nodes: { type: 'string', default: String(defaults.nodes) },
       keys: { type: 'string', default: '100000' },
       peer: { type: 'string' },
+      only: { type: 'string' },
       json: { type: 'boolean', default: false },
       'no-goals': { type: 'boolean', default: false },
     },
@@ -118,9 +121,9 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
   const [nodes, keys] = [Number(values.nodes), Number(values.keys)];
   if (!(seconds > 0) || !(rounds > 0) || !(nodes > 0) || !(keys > 0))
     throw new Error('--seconds, --rounds, --nodes and --keys must be greater than 0');
-  const { seed, peer, json } = values;
+  const { seed, peer, only, json } = values;
   return {
-    flags: { seconds, rounds, seed, nodes, keys, peer, hasGoals: !values['no-goals'] },
+    flags: { seconds, rounds, seed, nodes, keys, peer, only, hasGoals: !values['no-goals'] },
     json,
   };
 }

@@ -1,0 +1,50 @@
+// The commands of docs/guide/recipes.md, and what each must report.
+
+export interface RecipeCase {
+  readonly name: string;
+  /** The arguments of `dsys run`. */
+  readonly words: string;
+  /** The name of the anomaly that it must find. null: it is a control, which must be valid. */
+  readonly anomaly: string | null;
+}
+
+const sentinel = '--recipe redis-sentinel --workload set';
+const cluster = '--recipe redis-cluster --workload set';
+const registers = '--recipe postgres --workload register';
+const lists = '--recipe postgres --workload append --rate 1000';
+const mongodb = '--recipe mongodb --workload set --faults split --time 20s --clients 24 --rate 600';
+const etcd = '--recipe etcd --workload register --faults split --time 12s';
+
+const table: readonly (readonly [name: string, anomaly: string | null, words: string])[] = [
+  ['redis-sentinel/split', 'lost-element', `${sentinel} --faults split --time 20s`],
+  ['redis-sentinel/control', null, sentinel],
+  ['redis-cluster/split', 'lost-element', `${cluster} --faults split --time 20s`],
+  ['redis-cluster/control', null, `${cluster} --time 5s`],
+  ['postgres/replicas', 'stale-read', `${registers} --faults split --set reads=replicas`],
+  ['postgres/primary-control', null, `${registers} --faults kill,pause --time 15s`],
+  [
+    'postgres/read-committed',
+    'lost-update',
+    `${lists} --time 5s --set isolation=read-committed --isolation snapshot-isolation`,
+  ],
+  [
+    'postgres/repeatable-read',
+    'G2',
+    `${lists} --time 5s --set isolation=repeatable-read --isolation serializable`,
+  ],
+  [
+    'postgres/serializable-control',
+    null,
+    `${lists} --time 15s --isolation serializable --faults kill,pause`,
+  ],
+  ['mongodb/w-1', 'lost-element', `${mongodb} --set w=1`],
+  ['mongodb/control', null, mongodb],
+  ['etcd/serializable', 'stale-read', `${etcd} --set reads=serializable`],
+  ['etcd/control', null, etcd],
+];
+
+export const recipeCases: readonly RecipeCase[] = table.map(([name, anomaly, words]) => ({
+  name,
+  anomaly,
+  words,
+}));

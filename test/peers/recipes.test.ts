@@ -1,0 +1,169 @@
+// The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
+// installed into a temporary folder. PostgreSQL needs a user other than root.
+
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { projectWithDrivers } from '../../bench/recipes-drivers.ts';
+import { packageRoot } from '../../src/foundation/package.ts';
+import { startCluster, type TestCluster } from '../../src/lab/testing/testing.ts';
+import { eventually } from '../commands/lab.ts';
+import { applications, onPostgres } from './applications.ts';
+
+const isRoot = process.getuid?.() === 0;
+const root = packageRoot();
+let folder: string;
+let project: string;
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'dsys-recipes-'));
+  project = projectWithDrivers(folder);
+  // An adapter finds its driver in the current project.
+  process.chdir(project);
+});
+afterAll(() => {
+  process.chdir(root);
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function start(recipe: string): Promise<TestCluster> {
+  const cluster = await startCluster({ recipe });
+  onTestFinished(() => cluster.stop());
+  return cluster;
+}
+
+async function leadersOf(cluster: TestCluster): Promise<readonly string[]> {
+  const { nodes } = await cluster.status();
+  return nodes.filter((node) => 'role' in node && node.role === 'leader').map(({ name }) => name);
+}
+
+async function bypassesOf(cluster: TestCluster) {
+  return (await cluster.warnings()).filter(({ kind }) => kind === 'bypass');
+}
+
+/** Drivers report errors during a failover. */
+function retried(work: () => Promise<unknown>): Promise<void> {
+  return eventually(() => work().then(Boolean, () => false));
+}
+
+function dsys(cwd: string, ...words: string[]) {
+  const env = { DSYS_HOME: join(mkdtempSync(join(folder, 'home-')), `it's "my" home`) };
+  const args = [join(root, 'bin/dsys.js'), ...words];
+  return execa(process.execPath, args, { cwd, env, reject: false });
+}
+
+test.each(Object.entries(applications))(
+  '%s serves an application through two failovers, and nothing bypasses the proxy',
+  async (recipe, connect) => {
+    const cluster = await start(recipe);
+    const application = await connect(cluster, project);
+    onTestFinished(async () => void (await application.close()));
+    await application.write('note', 'at the start');
+    expect(await application.read('note')).toBe('at the start');
+    expect(await bypassesOf(cluster)).toEqual([]);
+
+    for (const fault of ['kill', 'isolate'] as const) {
+      const before = await leadersOf(cluster);
+      expect(before).toHaveLength(recipe === 'redis-cluster' ? 3 : 1);
+      expect(before).toEqual(expect.arrayContaining([...(await cluster[fault]('leader'))]));
+      await eventually(async () => (await leadersOf(cluster)).some((n) => !before.includes(n)));
+      expect(await bypassesOf(cluster)).toEqual([]);
+
+      await cluster.heal();
+      await cluster.start();
+      await eventually(async () => (await leadersOf(cluster)).length === before.length);
+      await retried(async () => {
+        await application.write('note', fault);
+        return (await application.read('note')) === fault;
+      });
+      expect(await bypassesOf(cluster)).toEqual([]);
+    }
+  },
+);
+
+describe('postgres', () => {
+  test.skipIf(isRoot)('replicates, survives a kill, and stops with an idle client', async () => {
+    const cluster = await start('postgres');
+    const open = async (url: unknown) => {
+      const application = await onPostgres(url);
+      onTestFinished(async () => void (await application.close()));
+      return application;
+    };
+    await (await open(cluster.url)).write('first', 'before the kill');
+    expect(await cluster.kill('leader')).toEqual(['primary1']);
+    expect(await leadersOf(cluster)).toEqual([]);
+
+    await cluster.start();
+    const primary = await open(cluster.url);
+    expect(await primary.read('first')).toBe('before the kill');
+    await primary.write('second', 'after the kill');
+    for (const url of [cluster.urls.replica1, cluster.urls.replica2]) {
+      const replica = await open(url);
+      await retried(async () => (await replica.read('second')) === 'after the kill');
+      await expect(replica.write('third', 'at a replica')).rejects.toThrow('read-only');
+    }
+    expect(await bypassesOf(cluster)).toEqual([]);
+
+    await cluster.stopNodes('primary1');
+    expect((await cluster.status()).nodes[0]).toMatchObject({ name: 'primary1', state: 'stopped' });
+  });
+
+  test.runIf(isRoot)('is refused as root', async () => {
+    const { exitCode, stderr } = await dsys(folder, 'run', '--recipe', 'postgres');
+    expect(stderr).toMatch(/root[\s\S]*user/);
+    expect(exitCode).not.toBe(0);
+  });
+});
+
+describe('init --recipe, in a directory with spaces and quotes', () => {
+  const recipes = readdirSync(join(root, 'templates/recipes'));
+  const run = ['run', '--workload', 'set', '--duration', '1s', '--json'];
+
+  async function copy(recipe: string, parent: string): Promise<string> {
+    const outer = mkdtempSync(join(parent, 'copy-'));
+    onTestFinished(() => rmSync(outer, { recursive: true }));
+    const directory = join(outer, `Bob's "new" app`);
+    mkdirSync(directory);
+    expect(await dsys(directory, 'init', '--recipe', recipe)).toMatchObject({ exitCode: 0 });
+    return directory;
+  }
+
+  test.for(recipes)('%s runs', async (recipe, { skip }) => {
+    skip(isRoot && recipe === 'postgres');
+    const directory = await copy(recipe, recipe === 'mongodb' ? project : folder);
+    const { stdout } = await dsys(directory, ...run);
+    expect(JSON.parse(stdout), stdout).toMatchObject({ verdict: 'valid' });
+  });
+
+  test('mongodb says how to install its driver', async () => {
+    const { stdout, exitCode } = await dsys(await copy('mongodb', folder), ...run);
+    expect(stdout).toContain('npm install mongodb');
+    expect(exitCode).not.toBe(0);
+  });
+});
+
+describe('NATS JetStream, which is not a recipe', () => {
+  const file = (name: string) => join(root, 'test/peers/nats', name);
+  const run = async (...words: string[]) => {
+    const config = ['--config', file('dsys.yaml'), '--workload', 'set', '--json'];
+    return JSON.parse((await dsys(project, 'run', ...config, ...words)).stdout);
+  };
+
+  test('needs fewer than 60 lines', () => {
+    const texts = ['dsys.yaml', 'adapter.mjs'].map((name) => readFileSync(file(name), 'utf8'));
+    expect(texts.join('').split('\n').length).toBeLessThan(60);
+  });
+
+  test('is valid without faults', async () => {
+    expect(await run('--duration', '2s')).toMatchObject({ verdict: 'valid', errors: [] });
+  });
+
+  test('gets a verdict under splits', async () => {
+    const result = await run('--duration', '10s', '--faults', 'split');
+    // Whether it loses messages depends on its version.
+    expect(result.verdict, JSON.stringify(result)).toMatch(/^(valid|invalid)$/);
+    expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
+  });
+});
