@@ -13,7 +13,7 @@ const cluster = '--recipe redis-cluster --workload set';
 const registers = '--recipe postgres --workload register';
 const lists = '--recipe postgres --workload append --rate 1000';
 const mongodb = '--recipe mongodb --workload set --faults split --time 20s --clients 24 --rate 600';
-const etcd = '--recipe etcd --workload register --faults split --time 12s';
+const etcd = '--recipe etcd --workload register --faults split --time 15s --clients 24';
 
 const table: readonly (readonly [name: string, anomaly: string | null, words: string])[] = [
   ['redis-sentinel/split', 'lost-element', `${sentinel} --faults split --time 20s`],

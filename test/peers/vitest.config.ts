@@ -1,5 +1,5 @@
 // Tests that need other software, run by `npm run test:peers`: Redis 7, etcd 3.4 or later,
-// PostgreSQL, lsof, promtool of Prometheus, and Python, Go, Rust and Java.
+// PostgreSQL, MongoDB, NATS, lsof, promtool of Prometheus, and Python, Go, Rust and Java.
 
 import { defineConfig } from 'vitest/config';
 

@@ -19,7 +19,7 @@ services:
       --wiredTigerCacheSizeGB 0.25 --oplogSize 64 --quiet
       --setParameter shutdownTimeoutMillisForSignaledShutdown=1000
     url: mongodb://{address}/?directConnection=true
-    install: "install MongoDB: conda install -c conda-forge mongodb, or see mongodb.com/docs/manual/installation"
+    install: "install MongoDB Community Server, for example: conda install -c conda-forge mongodb"
 
 url: mongodb://{node.addresses}/?replicaSet=rs&w={settings.w}
 
