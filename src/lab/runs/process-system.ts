@@ -116,11 +116,15 @@ export class ProcessSystem implements SystemUnderTest {
   async #end(id: string): Promise<void> {
     this.#review();
     this.#faults.delete(id);
-    try {
-      await endFaults(this.cluster, id);
-    } catch (cause) {
-      // It has expired, was replaced by another one, or somebody else has ended it.
-      if (!(cause instanceof DsysError && cause.code === 'fault-not-found')) throw cause;
-    }
+    await endIfActive(this.cluster, id);
+  }
+}
+
+/** The fault may have expired, or was replaced by another one, or somebody else has ended it. */
+export async function endIfActive(cluster: Cluster, id: string): Promise<void> {
+  try {
+    await endFaults(cluster, id);
+  } catch (cause) {
+    if (!(cause instanceof DsysError && cause.code === 'fault-not-found')) throw cause;
   }
 }

@@ -24,6 +24,7 @@ import {
   clientNodes,
 } from '../servers/adapters/connection.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
+import { loseResponses } from './lost-responses.ts';
 import { ServerSystem } from './server-system.ts';
 
 /** An error that clients have got, with numbers replaced by N. */
@@ -43,11 +44,16 @@ export interface ServerRun {
   readonly clientNodes: readonly string[];
 }
 
+export interface ServerPlan extends LoadPlan {
+  /** Responses to requests that contain this text are lost now and then. */
+  readonly lose?: string | undefined;
+}
+
 export interface ServerWork {
   readonly cluster: Cluster;
   readonly adapter: LoadedAdapter;
   readonly workload: Workload;
-  readonly plan: LoadPlan;
+  readonly plan: ServerPlan;
   readonly recorder: Recorder;
   readonly signal: AbortSignal;
   readonly progress: WaitProgress;
@@ -83,9 +89,7 @@ export async function playOnServers(work: ServerWork): Promise<ServerRun> {
   let [faults, problem]: [FaultCounts, string | null] = [noFaults, null];
   try {
     await clients.setUp(await system.leaderOrFirst());
-    const played = await playWorkload({ ...work, system, clients: clients.all });
-    faults = played.faults;
-    clients.steps = played.steps;
+    faults = await play(work, system, clients);
     progress.begin('waiting until the cluster has recovered');
     if (!signal.aborted && acknowledgedKinds(recorder.operations).has('write'))
       problem = await finish(work, system, clients);
@@ -107,7 +111,7 @@ export async function playOnServers(work: ServerWork): Promise<ServerRun> {
     problem,
     lackOfEvidence(recorder.operations, errors),
     system.bypass,
-    missedAllFaults({ requested: plan.faults, ...faults }) &&
+    missedAllFaults({ requested: requestedFaults(plan), ...faults }) &&
       'none of the requested faults took effect',
   ];
   const idle = clientNodes(cluster, adapter).filter((node) => !nodes.includes(node));
@@ -116,6 +120,29 @@ export async function playOnServers(work: ServerWork): Promise<ServerRun> {
     ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
   ];
   return { faults, doubt: doubts.find(Boolean) || null, warnings, errors, clientNodes: nodes };
+}
+
+export function requestedFaults({ faults, lose }: ServerPlan): readonly string[] {
+  return lose === undefined ? faults : [...faults, 'lose'];
+}
+
+async function play(
+  work: ServerWork,
+  system: ServerSystem,
+  clients: ServerClients,
+): Promise<FaultCounts> {
+  const { cluster, plan } = work;
+  const over = new AbortController();
+  const playing = playWorkload({ ...work, system, clients: clients.all }).finally(() =>
+    over.abort(),
+  );
+  const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
+  // Both end before an error is thrown.
+  await Promise.allSettled([playing, losing]);
+  const [{ faults, steps }, lose] = await Promise.all([playing, losing]);
+  clients.steps = steps;
+  if (lose === 0) return faults;
+  return { injected: { ...faults.injected, lose }, effective: { ...faults.effective, lose } };
 }
 
 /** A deposed leader may still have writes that it is about to lose. Returns why it has failed, or null. */

@@ -47,13 +47,15 @@ import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from '.
 import {
   expectWorkload,
   playOnServers,
+  requestedFaults,
+  type ServerPlan,
   type ServerRun,
   type ServerWork,
 } from './server-workload.ts';
 
 const watchMs = 100;
 
-export interface NamedPlan extends WorkloadPlan {
+export interface NamedPlan extends WorkloadPlan, ServerPlan {
   readonly workload: WorkloadName;
   /** What `dsys check` is to test. Default: its own default. */
   readonly isolation?: string | undefined;
@@ -111,7 +113,10 @@ export async function runWorkload(
       : await playOnStore(work, startedAt);
     const { faults, warnings, ...facts } = played;
     const { model } = workload;
-    const context = { faults: { requested: plan.faults, effective: faults.effective }, warnings };
+    const context = {
+      faults: { requested: requestedFaults(plan), effective: faults.effective },
+      warnings,
+    };
     const findings = { difference: played.settled?.difference ?? null, doubt: played.doubt };
     saveSummary(run, {
       model,
@@ -160,6 +165,8 @@ async function assertPlayable(cluster: Cluster, plan: NamedPlan): Promise<void> 
   if (consistency === 'one') expectCapability(kind, 'reads at one');
   if (consistency === 'all') expectCapability(kind, 'all');
   if (cluster.file.servers !== undefined) return assertPlayableOn(cluster.file.servers, plan);
+  if (plan.lose !== undefined)
+    throw unsupported(kind, '--lose, which is for servers of your own', 'use --faults clients');
   if (!singleKeyWorkloads.includes(workload) && !can(kind, 'transactions'))
     throw unsupported(
       kind,

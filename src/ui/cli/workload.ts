@@ -32,6 +32,10 @@ export const workloadFlags = {
     description: `random faults: all, or some of ${faultChoices.slice(1).join(', ')}`,
     helpValue: 'KINDS',
   }),
+  lose: Flags.string({
+    description: 'now and then, lose the response to a request with this text, such as COMMIT',
+    helpValue: 'TEXT',
+  }),
   seed: Flags.string({ description: 'seed for operations and faults' }),
 };
 
@@ -40,6 +44,7 @@ interface WorkloadFlags {
   readonly clients: number | undefined;
   readonly duration: number | undefined;
   readonly faults: string | undefined;
+  readonly lose: string | undefined;
   readonly seed: string | undefined;
 }
 
@@ -51,6 +56,7 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
     timeMs: flags.duration ?? defaults.timeMs,
     consistency: 'quorum',
     faults: parseFaultKinds(flags.faults),
+    lose: flags.lose,
     seed: flags.seed ?? String(freshSeed()),
   };
 }
@@ -71,7 +77,7 @@ export async function fitted(
 }
 
 export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
-  const { operations, faults, settled, errors = [] } = result;
+  const { operations, faults, settled, evidence, errors = [] } = result;
   const { ok, fail, unknown } = operations;
   const level = settled === null ? '' : ` at ${plan.consistency}`;
   const errorLines = errors.map(({ message, outcome, count: times }, at) => {
@@ -82,6 +88,8 @@ export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[]
     `WORKLOAD  ${plan.workload}${level}, ${count(plan.clients, 'client')}, seed ${plan.seed}`,
     `RESULTS   ${ok} ok, ${fail} failed, ${unknown} unknown`,
     ...errorLines,
-    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
+    ...(evidence.faults?.requested.length === 0
+      ? []
+      : [`FAULTS    ${countsText(faults) || 'none'}`]),
   ];
 }

@@ -107,7 +107,9 @@ function findUnexpected(
 function findDuplicate({ read, elements, set }: SetRead): readonly Anomaly[] {
   if (elements.length === set.size) return [];
   const duplicate = elements.find((element, at) => elements.indexOf(element) !== at) ?? '';
-  const why = `the read on line ${read.line} returned ${duplicate} twice`;
+  const more = elements.length - set.size - 1;
+  const others = more === 0 ? '' : `, and ${more} more ${more === 1 ? 'duplicate' : 'duplicates'}`;
+  const why = `the read on line ${read.line} returned ${duplicate} twice${others}`;
   return [{ name: 'duplicate-element', why, story: [], witness: [read] }];
 }
 
