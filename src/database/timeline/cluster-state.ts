@@ -45,9 +45,15 @@ export class ClusterState {
     return this.opening?.consensus === 'pbft';
   }
 
-  /** The nodes are a user's program, so nothing is known of their roles, beliefs and keys. */
+  /** The nodes are a user's program. At most their roles are known, without terms. */
   get isForeign(): boolean {
     return this.opening?.partitions === 0;
+  }
+
+  /** The nodes that say that they lead the control group. */
+  get leaders(): readonly string[] {
+    const leading = this.sortedNodes.filter(({ replicas }) => replicas.get(0)?.role === 'leader');
+    return leading.map(({ name }) => name);
   }
 
   isCorrupt(node: string): boolean {

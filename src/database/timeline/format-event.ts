@@ -169,6 +169,7 @@ const conditionWords: Readonly<Partial<Record<NodeCondition, Words>>> = {
 
 function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): Statement | null {
   const previous = before.nodes.get(node)?.replicas.get(0);
+  if (before.isForeign) return ofServerRole(node, role === 'leader', previous?.role === 'leader');
   if (role === 'leader') {
     if (previous?.role === 'leader' && previous.term === term) return null;
     const old = before.elected.get(0);
@@ -184,6 +185,18 @@ function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): S
   const compose = (nodes: readonly string[]): string =>
     `${listOf(nodes)} ${nodes.length === 1 ? 'asks' : 'ask'} the others for their votes`;
   return { topic: 'candidate', state: 'candidate', item: node, compose };
+}
+
+/** An adapter says only who leads, not why. */
+function ofServerRole(node: string, leads: boolean, led: boolean): Statement | null {
+  if (leads === led) return null;
+  if (led) return single(`${node} is no longer a leader`);
+  return { topic: 'leads', state: 'leads', item: node, compose: leadersText };
+}
+
+/** For example `db1 and db2 lead`. */
+export function leadersText(nodes: readonly string[]): string {
+  return `${listOf(nodes)} ${nodes.length === 1 ? 'leads' : 'lead'}`;
 }
 
 /** A PBFT cluster moves from view to view. Each has another primary, in a fixed order. */

@@ -76,13 +76,15 @@ export class TopView {
   }
 
   #headLine({ bold, red }: Palette): string {
-    const { opening, nodes, words } = this.#clusterState;
+    const { opening, nodes, words, isForeign, leaders } = this.#clusterState;
     const leader = this.#clusterState.leaderOf(0);
     const leading =
       leader === null
         ? red(`no ${words.leader}`)
         : `${words.leader} ${leader.node} (${words.term} ${leader.term})`;
-    return `${bold(opening?.cluster ?? '')}  ${count(nodes.size, 'node')}  ${leading}`;
+    const claims = leaders.length === 0 ? '' : `leader ${leaders.join(', ')}`;
+    const title = `${bold(opening?.cluster ?? '')}  ${count(nodes.size, 'node')}`;
+    return `${title}  ${isForeign ? claims : leading}`.trimEnd();
   }
 
   #nodeLines({ now, columns, rows, palette }: TopScreen): readonly string[] {
@@ -128,7 +130,7 @@ export class TopView {
       name,
       state: condition,
       role: control?.role ?? null,
-      term: control?.term ?? null,
+      term: this.#clusterState.isForeign ? null : (control?.term ?? null),
       leads: [...replicas].filter(([group, { role }]) => group > 0 && role === 'leader').length,
       operationsPerSecond: sum(({ done }) => done),
       failedPerSecond: sum(({ failed }) => failed),

@@ -26,7 +26,7 @@ interface AppProps {
 export function App(props: AppProps) {
   const { state, cluster, run } = props;
   const { selected, violations } = state;
-  const { opening, words, isPbft, isForeign } = state.eventStore.latest;
+  const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
   const onSelect = (name: string): void => {
     state.selected = selected === name ? null : name;
     if (state.selected === null) return;
@@ -47,7 +47,7 @@ export function App(props: AppProps) {
             {opening === null && <p class="empty">Waiting for the first events…</p>}
           </div>
           <ul class="legend">
-            {!isForeign && <li class="leader">{words.leader}</li>}
+            {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
             <li>{isForeign ? 'node' : words.follower}</li>
             {!isPbft && !isForeign && <li class="ring">partitions it leads</li>}
             <li class="message">message</li>

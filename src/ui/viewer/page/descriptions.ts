@@ -2,7 +2,7 @@
 
 import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
 import type { NodeCondition, TimelineHeader } from '../../../database/timeline/event.ts';
-import { gatewayText, listOf } from '../../../database/timeline/format-event.ts';
+import { gatewayText, leadersText, listOf } from '../../../database/timeline/format-event.ts';
 import { linkStates } from './layout.ts';
 
 /** A suspected node answers us, but not the other nodes. */
@@ -13,8 +13,9 @@ export function summaryOf(clusterState: ClusterState): string {
   const nodes = clusterState.sortedNodes;
   if (nodes.length === 0) return '';
   const up = nodes.filter(({ condition }) => running.includes(condition)).length;
-  const leader = clusterState.leaderOf(0);
-  const { words } = clusterState;
+  const { words, isForeign, leaders } = clusterState;
+  const leader = isForeign && leaders.length > 1 ? null : clusterState.leaderOf(0);
+  const claims = leaders.length === 0 ? '' : leadersText(leaders);
   const leads =
     leader === null
       ? `No ${words.leader}`
@@ -27,7 +28,7 @@ export function summaryOf(clusterState: ClusterState): string {
       ? ''
       : `${listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
-  return [count, clusterState.isForeign ? '' : leads, others, redis]
+  return [count, isForeign ? claims : leads, others, redis]
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');
@@ -66,7 +67,7 @@ export function standingOf(
 ): Standing {
   const control = replicas.get(0);
   const leader = clusterState.leaderOf(0);
-  const isFormer = control?.role === 'leader' && leader?.node !== name;
+  const isFormer = control?.role === 'leader' && leader?.node !== name && !clusterState.isForeign;
   const role = isFormer ? 'former' : (control?.role ?? 'none');
   const leads = [...replicas].filter(
     ([group, { role: each }]) => group > 0 && each === 'leader',
@@ -76,7 +77,8 @@ export function standingOf(
     role === 'former' ? `former ${clusterState.words.leader}` : clusterState.words[role];
   const roleWords = role === 'none' ? '' : named;
   const words = condition === 'up' ? roleWords : isDown ? condition : `${condition} ${roleWords}`;
-  return { role, term: control?.term ?? null, leads, words, isDown };
+  const term = clusterState.isForeign ? null : (control?.term ?? null);
+  return { role, term, leads, words, isDown };
 }
 
 /** For example `node1: leader, term 3, leads 4 partitions`. */
@@ -101,7 +103,8 @@ export function sideWords(nodes: readonly string[], clusterState: ClusterState):
     .sort((a, b) => b.term - a.term)[0];
   const size = `${nodes.length} of ${clusterState.nodes.size} nodes`;
   const { words } = clusterState;
-  if (clusterState.isForeign) return size;
+  const leaders = clusterState.leaders.filter((name) => nodes.includes(name));
+  if (clusterState.isForeign) return leaders.length === 0 ? size : `${size}: ${leadersText(leaders)}`;
   if (leader === undefined) return `${size}: no ${words.leader}`;
   const isNewest = clusterState.leaderOf(0)?.node === leader.name;
   const leads = isNewest ? words.leads : `believes it ${words.leads}`;
