@@ -47,6 +47,26 @@ const fault = (t: number, effect: Effect, phase: 'start' | 'end' = 'start'): Tim
   faultEvent({ t, id: 'f1', phase, effect, nodes });
 
 describe('sentences', () => {
+  it('say of servers only who leads, without terms or reasons', () => {
+    const opening = {
+      source: 'live',
+      cluster: 'x',
+      epochMs: null,
+      partitions: 0,
+      consensus: 'raft',
+    } as const;
+    expect(
+      sentences(
+        { t: 0, kind: 'opening', ...opening },
+        role(0, 'db1', { role: 'leader', term: 0 }),
+        role(0, 'db2', { role: 'leader', term: 0 }),
+        role(0, 'db3', { role: 'follower', term: 0 }),
+        role(2000, 'db3', { role: 'leader', term: 0 }),
+        role(4000, 'db1', { role: 'follower', term: 0 }),
+      ),
+    ).toEqual(['db1 and db2 lead', 'db3 leads', 'db1 is no longer a leader']);
+  });
+
   it('say why there is a new leader', () => {
     expect(
       sentences(

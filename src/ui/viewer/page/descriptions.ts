@@ -104,7 +104,8 @@ export function sideWords(nodes: readonly string[], clusterState: ClusterState):
   const size = `${nodes.length} of ${clusterState.nodes.size} nodes`;
   const { words } = clusterState;
   const leaders = clusterState.leaders.filter((name) => nodes.includes(name));
-  if (clusterState.isForeign) return leaders.length === 0 ? size : `${size}: ${leadersText(leaders)}`;
+  if (clusterState.isForeign)
+    return leaders.length === 0 ? size : `${size}: ${leadersText(leaders)}`;
   if (leader === undefined) return `${size}: no ${words.leader}`;
   const isNewest = clusterState.leaderOf(0)?.node === leader.name;
   const leads = isNewest ? words.leads : `believes it ${words.leads}`;
