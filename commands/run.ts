@@ -5,7 +5,7 @@ import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts'
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
 import type { NodeReport } from '../src/lab/cluster/status/report.ts';
-import { assertPlayableOn } from '../src/lab/runs/workload.ts';
+import { assertPlayableOn, possibleFaults } from '../src/lab/runs/workload.ts';
 import type { ServerConfig } from '../src/lab/servers/config-file.ts';
 import {
   configName,
@@ -16,16 +16,16 @@ import { watchServers, withServers } from '../src/lab/servers/servers.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag, recipeFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { interruptible, withProgress } from '../src/ui/cli/interrupt.ts';
+import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { presentReady, presentVerdict, recordOnServers } from '../src/ui/cli/server-run.ts';
-import { faultChoices, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
+import { faultChoices, faultsFlag, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const defaultTimeoutMs = 30_000;
-const serverWorkloads = workloadNames.filter((name) => name !== 'lock');
+const serverFaults = possibleFaults('servers');
 
 export default class Run extends DsysCommand<typeof Run> {
   static override summary = 'run real servers as a cluster, to inject faults';
@@ -74,11 +74,12 @@ export default class Run extends DsysCommand<typeof Run> {
       helpValue: "'GET /PATH'",
     }),
     workload: Flags.string({
-      description: `play and check a workload: ${serverWorkloads.join(', ')}`,
+      description: 'play this workload, and check it',
       helpValue: 'WORKLOAD',
-      options: [...workloadNames],
+      options: workloadNames.filter((name) => name !== 'lock'),
     }),
     ...workloadFlags,
+    faults: faultsFlag(serverFaults),
     isolation: isolationFlag,
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
     timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
@@ -88,7 +89,7 @@ export default class Run extends DsysCommand<typeof Run> {
     config: 'files',
     recipe: 'recipes',
     name: [],
-    faults: faultChoices,
+    faults: faultChoices(serverFaults),
     isolation: levelNames,
   } as const;
   static override examples = [
@@ -173,13 +174,10 @@ async function test(
     isolation: flags.isolation,
   };
   await assertPlayableOn(servers, plan);
-  const result = await interruptible((signal) =>
-    withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
-      withServers(
-        flags.name ?? temporaryName('run'),
-        { servers, basePort: flags['base-port'], limit, progress },
-        (cluster) => recordOnServers(cluster, plan, { signal, progress }),
-      ),
+  const name = flags.name ?? temporaryName('run');
+  const result = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
+    withServers(name, { servers, basePort: flags['base-port'], limit, progress }, (cluster) =>
+      recordOnServers(cluster, plan, { signal: limit.signal, progress }),
     ),
   );
   return presentVerdict(plan, result);

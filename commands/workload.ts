@@ -36,7 +36,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
     ...workloadFlags,
     consistency: consistencyFlag(),
   };
-  static override completions = { faults: faultChoices } as const;
+  static override completions = { faults: faultChoices() } as const;
   static override examples = [
     '<%= config.bin %> workload register --faults kill,split',
     '<%= config.bin %> check',

@@ -144,14 +144,17 @@ interface Choice {
   readonly name: string;
   /** What selected the cluster, if the user may not be aware of it. */
   readonly by: 'DSYS_CLUSTER' | './dsys.yaml' | null;
+  /** The file describes a cluster for `dsys run`. */
+  readonly hasServices?: boolean;
 }
 
 async function choiceOf(name: string | undefined, home?: string): Promise<Choice | null> {
   if (name !== undefined) return { name, by: null };
   const { DSYS_CLUSTER: variable } = process.env;
   if (variable) return { name: variable, by: 'DSYS_CLUSTER' };
-  const configured = home === undefined ? (await readConfigFile())?.name : undefined;
-  if (configured !== undefined) return { name: configured, by: './dsys.yaml' };
+  const config = home === undefined ? await readConfigFile() : null;
+  if (config?.name !== undefined)
+    return { name: config.name, by: './dsys.yaml', hasServices: config.hasServices === true };
   const used = usedCluster(home);
   return used === null ? null : { name: used, by: null };
 }
@@ -218,7 +221,8 @@ function clusterNotFound(
 
 function notFoundHint(choice: Choice | null, names: readonly string[]): Advice {
   const similar = choice === null ? null : didYouMean(choice.name, names);
-  if (choice?.by) return advice`create it: ${dsys`up`}; or use another one: --name NAME`;
+  const create = choice?.hasServices ? dsys`run` : dsys`up`;
+  if (choice?.by) return advice`create it: ${create}; or use another one: --name NAME`;
   if (similar !== null) return advice`did you mean ${similar}? ${dsys`use ${similar}`}`;
   return names.length === 0
     ? advice`create one: ${dsys`up --nodes 3`}`

@@ -2,7 +2,6 @@
 // has clients on both sides. A run that proves too little gets a doubt, and is then never valid.
 
 import { seededRandom } from '../../core/model/random.ts';
-import { unsupported } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { missedAllFaults } from '../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
@@ -68,18 +67,15 @@ const errorsShown = 5;
 const noFaults: FaultCounts = { injected: {}, effective: {} };
 
 /** Throws `unsupported`. */
-export function expectWorkload({ functions, thread }: LoadedAdapter, workload: WorkloadName): void {
+export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadName): void {
   const names = new Set(
     functions.filter((name) => name.includes('.')).map((name) => name.split('.')[0]),
   );
   if (names.has(workload)) return;
   const instead =
     names.size > 0 ? `use ${[...names].join(', ')}` : 'add `workloads` to the adapter';
-  throw unsupported(
-    'servers',
-    `the workload ${workload}, because ${thread.name} does not have it`,
-    instead,
-  );
+  const message = `the adapter of these servers has no workload ${workload}`;
+  throw new DsysError({ code: 'unsupported', message, hint: instead });
 }
 
 export async function playOnServers(work: ServerWork): Promise<ServerRun> {

@@ -37,6 +37,8 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
   await runSetup(cluster, limit);
   if (!hasAdapter(cluster)) return;
   await withAdapter(serversOf(cluster), async (adapter) => {
+    // Otherwise Ctrl-C would wait for a `setUp` that hangs.
+    limit.signal?.addEventListener('abort', () => adapter.thread.close());
     if (adapter.functions.includes('setUp')) await setUpAdapter(cluster, adapter, limit);
     const missing = await waitUntilFormed(cluster, adapter, limit);
     assertNotInterrupted(limit);

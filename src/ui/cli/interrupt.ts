@@ -30,7 +30,10 @@ export function interrupt(signal: NodeJS.Signals): boolean {
 export async function withProgress<Result>(
   output: Output,
   timeoutMs: number,
-  work: (limit: WaitLimit, progress: WaitProgress) => Promise<Result>,
+  work: (
+    limit: WaitLimit & { readonly signal: AbortSignal },
+    progress: WaitProgress,
+  ) => Promise<Result>,
 ): Promise<Result> {
   return interruptible(async (signal) => {
     const phases = await output.phases();

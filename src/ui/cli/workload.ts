@@ -1,5 +1,7 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
+import { containingCharsMax } from '../../database/faults/fault.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { freshSeed } from '../../lab/cluster/faults/target.ts';
 import type { NamedPlan, WorkloadResult } from '../../lab/runs/workload.ts';
@@ -14,7 +16,14 @@ import { numberFlag, timeFlag } from './flags.ts';
 
 const defaults = { rate: 200, clients: 8, timeMs: 10_000 };
 
-export const faultChoices = ['all', ...randomFaultKinds.map(faultName)];
+export function faultChoices(kinds: readonly string[] = randomFaultKinds): readonly string[] {
+  return ['all', ...kinds.map(faultName)];
+}
+
+export function faultsFlag(kinds: readonly string[]) {
+  const description = `random faults: all, or some of ${kinds.map(faultName).join(', ')}`;
+  return Flags.string({ description, helpValue: 'KINDS' });
+}
 
 export const workloadFlags = {
   rate: numberFlag({
@@ -28,16 +37,20 @@ export const workloadFlags = {
     max: 1000,
   })(),
   duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
-  faults: Flags.string({
-    description: `random faults: all, or some of ${faultChoices.slice(1).join(', ')}`,
-    helpValue: 'KINDS',
-  }),
+  faults: faultsFlag(randomFaultKinds),
   lose: Flags.string({
     description: 'now and then, lose the response to a request with this text, such as COMMIT',
     helpValue: 'TEXT',
+    parse: async (text) => parseLostText(text),
   }),
   seed: Flags.string({ description: 'seed for operations and faults' }),
 };
+
+function parseLostText(text: string): string {
+  if (text !== '' && text.length <= containingCharsMax) return text;
+  const message = `--lose needs a text of 1 to ${containingCharsMax} characters`;
+  throw new DsysError({ code: 'usage', message, hint: 'for example: --lose COMMIT' });
+}
 
 interface WorkloadFlags {
   readonly rate: number | undefined;

@@ -52,6 +52,14 @@ describe('dsys run --workload', () => {
     expect(code).toBe(0);
   });
 
+  test('counts the responses that --lose has lost, whose outcome is unknown', async () => {
+    const { result } = await verdictOf('--nodes 1 --workload set --lose element --time 4s');
+    const { faults, outcomes } = result as unknown as Record<string, Record<string, number>>;
+    expect(result.verdict).toBe('valid');
+    expect(faults?.lose).toBeGreaterThan(0);
+    expect(outcomes?.unknown).toBeGreaterThan(0);
+  });
+
   test('is unknown if its faults hit nothing', async () => {
     const { code, result } = await verdictOf('--nodes 1 --workload set --faults slow --time 3s');
     expect([code, result.why]).toEqual([2, 'none of the requested faults took effect']);
@@ -93,6 +101,7 @@ describe('dsys run --workload', () => {
     ['--workload set --faults skew', 'unsupported', 'use only these'],
     ['--set election=on', 'usage', 'did you mean elections?'],
     ['--faults kill', 'usage', 'for example'],
+    ['--workload set --lose=', 'usage', 'for example'],
   ])('refuses %s before anything starts', async (line, error, hint) => {
     const { lab, code, result } = await verdictOf(line);
     expect(result.error).toMatchObject({ code: error, hint: expect.stringContaining(hint) });
