@@ -9,7 +9,7 @@ import { type Cluster, openCluster } from '../src/lab/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
 import { TimelineCollector } from '../src/lab/cluster/status/timelines.ts';
 import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
-import { expectCapabilities, withLiveSystem } from '../src/lab/runs/live-system.ts';
+import { expectPlayable, withLiveSystem } from '../src/lab/runs/live-system.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -20,7 +20,7 @@ import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
 import { askText, canAsk } from '../src/ui/terminal/prompts.ts';
 import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
-import { capabilitiesFor, playScenario } from '../src/verification/scenarios/player.ts';
+import { playScenario } from '../src/verification/scenarios/player.ts';
 import { readScenario, type Scenario } from '../src/verification/scenarios/scenario.ts';
 
 const startMsMax = 60_000;
@@ -111,7 +111,7 @@ async function play(
       if (flags.step) await askText('Enter: next step', limit.signal);
     };
     const playOn = async (cluster: Cluster): Promise<Evidence> => {
-      await expectCapabilities(cluster, scenario.steps.flatMap(capabilitiesFor));
+      await expectPlayable(cluster, scenario.steps);
       if (flags.html !== undefined) await collector.begin(cluster);
       try {
         const options = { isFresh: flags.fresh };

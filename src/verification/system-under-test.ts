@@ -49,6 +49,8 @@ export interface Adapted {
   /** The nodes that say that they lead, the most likely one first. */
   leaders(): Promise<readonly string[]>;
   followers(): Promise<readonly string[]>;
+  /** What is missing until all nodes have joined and the expected number of them lead; null: nothing. */
+  missing(): Promise<string | null>;
   /** How long it may take until another node leads. */
   readonly failoverMs: number;
   /** A new client. Without `node`, it turns to the leader of each moment. */
@@ -152,6 +154,8 @@ export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promi
     return (await respondingNodes(system)).length < system.nodes.length
       ? 'a node does not answer'
       : '';
+  if (system.adapter !== undefined)
+    return (await unmetCondition(system, 'all-up')) || ((await system.adapter.missing()) ?? '');
   const store = storeOf(system);
   // In this order: a write that is merged in between could be missing on a replica.
   if ((await pendingWrites(store)) > 0) return 'writes at `one` are not merged yet';

@@ -53,6 +53,7 @@ const missing = {
     ],
   },
   workloads: { servers: [unknownProtocol, 'add a client adapter (docs/guide/adapters.md)'] },
+  convergence: { servers: [unknownProtocol, 'wait for all-up, or add a client adapter'] },
   registers: {
     servers: [unknownProtocol, 'add a client adapter with a register (docs/guide/adapters.md)'],
   },

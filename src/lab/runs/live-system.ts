@@ -2,7 +2,9 @@
 // and all nodes run again.
 
 import type { Db } from '../../database/client/api.ts';
-import { type Capability, can, expectCapability } from '../../database/client/capabilities.ts';
+import { type Capability, can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
+import { capabilitiesFor } from '../../verification/scenarios/player.ts';
+import type { Step } from '../../verification/scenarios/scenario.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../../verification/system-under-test.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { connectTo, withConnection } from '../cluster/connection.ts';
@@ -62,21 +64,27 @@ export async function withLiveSystem<Result>(
 }
 
 /** Throws `unsupported`. Servers of the user can do more if their adapter has the functions. */
-export async function expectCapabilities(
-  cluster: Cluster,
-  needed: readonly Capability[],
-): Promise<void> {
-  const functions = hasAdapter(cluster)
-    ? await withAdapter(serversOf(cluster), (each) => each.functions)
-    : [];
-  for (const capability of needed)
-    if (!functions.includes(adapterFunctions[capability] ?? ''))
-      expectCapability(kindOf(cluster), capability);
+export async function expectPlayable(cluster: Cluster, steps: readonly Step[]): Promise<void> {
+  const kind = kindOf(cluster);
+  const functions = hasAdapter(cluster) ? await withAdapter(serversOf(cluster), (each) => each.functions) : [];
+  const isPossible = (capability: Capability): boolean =>
+    can(kind, capability) || functions.includes(adapterFunctions[capability] ?? '');
+  for (const step of steps) {
+    const missing = capabilitiesFor(step).find((capability) => !isPossible(capability));
+    if (missing === 'store' && functions.length > 0)
+      throw unsupported(
+        kind,
+        `the step on line ${step.line}, which needs a dsys store`,
+        'an adapter allows put and get with value, via, expect and within; and load, check and role',
+      );
+    if (missing !== undefined) expectCapability(kind, missing);
+  }
 }
 
 const adapterFunctions: Readonly<Partial<Record<Capability, string>>> = {
   roles: 'isLeader',
   registers: 'register.read',
+  convergence: 'open',
 };
 
 class LiveSystem extends ProcessSystem implements StoreUnderTest {

@@ -11,7 +11,7 @@ import {
   adaptedNodes,
   adapterOperations,
 } from '../servers/adapters/connection.ts';
-import { askRoles } from '../servers/adapters/roles.ts';
+import { askRoles, missingIn } from '../servers/adapters/roles.ts';
 import { readyServers } from '../servers/readiness.ts';
 import { ProcessSystem } from './process-system.ts';
 
@@ -27,6 +27,7 @@ export class ServerSystem extends ProcessSystem {
     this.adapter = {
       leaders: async () => (await askRoles(cluster))?.leaders ?? [],
       followers: async () => (await askRoles(cluster))?.followers ?? [],
+      missing: () => missingIn(cluster, loaded),
       failoverMs: loaded.failoverMs,
       register: (node) => this.#register(loaded, node),
     };

@@ -94,7 +94,7 @@ export async function runWorkload(
 ): Promise<WorkloadResult> {
   await assertPlayable(cluster, plan);
   const run = createRun(keeper, plan.workload);
-  const workload = workloadNamed(plan.workload, `${run.name}/`);
+  const workload = workloadNamed(plan.workload, keyPrefix(cluster, run));
   const startedAt = wallMs();
   const began = monotonicMs();
   const recorder = new Recorder(() => Math.round((monotonicMs() - began) * 1000));
@@ -137,6 +137,12 @@ export async function runWorkload(
     const events = historyEvents(readEvents(cluster.paths), startedAt);
     saveHistory(run, formatHistory(workload.format, recorder.operations, events));
   }
+}
+
+/** An upstream outlives its clusters, so it may have the keys of an earlier run with this name. */
+function keyPrefix({ file: { servers, clusterId } }: Cluster, run: Run): string {
+  const hasUpstream = servers?.services.some(({ upstreams }) => upstreams !== undefined);
+  return hasUpstream ? `${run.name}-${clusterId.slice(0, 8)}/` : `${run.name}/`;
 }
 
 function playOnStore(

@@ -38,7 +38,8 @@ export async function playScenario(
 ): Promise<Evidence> {
   if (scenario.consensus !== null && scenario.consensus !== system.consensus)
     throw wrongConsensus(scenario, scenario.consensus);
-  if (system.nodes.length < scenario.nodes) throw tooSmall(scenario, system);
+  const needsSize = system.db !== undefined || scenario.namesSize;
+  if (needsSize && system.nodes.length < scenario.nodes) throw tooSmall(scenario, system);
   const player = new Player(system, { isFresh });
   const missing = await player.missingNodes();
   if (missing.length > 0) throw nodesMissing(missing);
@@ -64,7 +65,7 @@ export function capabilitiesFor(step: Step): readonly Capability[] {
   if (verb === 'role') return ['roles'];
   if (verb === 'count') return [];
   if (isOf(step, 'call') || isOf(step, 'survey')) return ['store'];
-  if (verb === 'wait' && subject === 'converged') return ['store'];
+  if (verb === 'wait' && subject === 'converged') return ['convergence'];
   const needed = steps.flatMap(capabilitiesFor);
   if (verb === 'cut-power') needed.push('unsynced writes');
   if (isOf(step, 'fault')) needed.push(capabilityFor(verb));

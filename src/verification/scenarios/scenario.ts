@@ -22,6 +22,8 @@ export interface ScenarioHeader {
 
 export interface Scenario extends ScenarioHeader {
   readonly steps: readonly Step[];
+  /** The file has `nodes`. The default does not apply to servers of the user. */
+  readonly namesSize?: boolean;
   /** For `dsys replay`: the seed with which it has failed, and the deliberate bug of the nodes. */
   readonly replay?: { readonly seed: string; readonly bug: string | undefined };
 }
@@ -148,7 +150,8 @@ export async function parseScenario(text: string, file: string): Promise<Scenari
     proseKeys,
   });
   root.expectKeys([...headingKeys, 'steps', 'replay'], 'a scenario with `steps`');
-  const scenario = { ...headingOf(root, file), steps: new StepReader().steps(root.at('steps')) };
+  const size = root.maybe('nodes') === null ? {} : { namesSize: true };
+  const scenario = { ...headingOf(root, file), ...size, steps: new StepReader().steps(root.at('steps')) };
   const replay = root.maybe('replay');
   if (replay === null) return scenario;
   replay.expectKeys(['seed', 'bug'], 'a mapping such as `{ seed: 7 }`');

@@ -83,7 +83,7 @@ export async function waitUntilFormed(
   return missing;
 }
 
-async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<string | null> {
+export async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<string | null> {
   if (adapter.functions.includes('isReady')) {
     const { no, problem } = await askEach(cluster, adapter, 'isReady');
     if (problem !== null || no.length > 0) return problem ?? `isReady is false at ${no.join(', ')}`;

@@ -18,6 +18,9 @@ const messageLengthMax = 300;
 const clients = new Map<number, Promise<unknown>>();
 let adapter: ClientAdapter<unknown> | undefined;
 
+// Stdout belongs to the result of the command.
+process.stdout.write = process.stderr.write.bind(process.stderr);
+
 parentPort?.on('message', ({ id, ...request }: AdapterRequest & { readonly id: number }) => {
   serve(request).then(
     (value) => respond({ id, value }),

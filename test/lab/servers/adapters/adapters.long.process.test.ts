@@ -170,6 +170,14 @@ describe('a running cluster with an adapter', () => {
     });
   });
 
+  test('plays scenarios that come with dsys, unless they need the store', async () => {
+    expect((await lab.json(['play', 'flapping-node'])).json.at('verdict')).toBe('valid');
+    expect((await lab.json(['play', 'lost-leader'])).json.at('error')).toMatchObject({
+      code: 'unsupported',
+      message: expect.stringMatching(/the step on line \d+/),
+    });
+  });
+
   test('plays a scenario whose check finds a stale read', async () => {
     const path = join(lab.home, 'servers/stale.yaml');
     const steps = [

@@ -10,6 +10,7 @@ async function post(url, body) {
 
 export default ({ settings: { bug }, require }) => {
   let writes = 0;
+  console.log('this must not end up in the JSON');
   if (bug === 'driver') require('no-such-driver');
   const write = (url, key, value) => {
     writes += 1;
