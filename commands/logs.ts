@@ -4,6 +4,7 @@ import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { expectNode } from '../src/lab/cluster/faults/target.ts';
 import { followLogs, readLogs } from '../src/lab/cluster/processes/logs.ts';
 import { gatewayOf } from '../src/lab/cluster/processes/redis-gateway.ts';
+import { nodesByService } from '../src/lab/servers/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
@@ -27,10 +28,11 @@ export default class Logs extends DsysCommand<typeof Logs> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Logs>): Promise<CommandResult> {
-    const { paths, nodes } = await openCluster(flags.name);
+    const { paths, nodes, file } = await openCluster(flags.name);
     const all = [...nodes, ...gatewayOf(paths)];
     const words = args.node === undefined ? [] : [args.node].flat();
-    const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
+    const named = (word: string) => nodesByService(file.servers).get(word) ?? expectNode(word, all);
+    const names = words.length === 0 ? all : words.flatMap(named);
     if (!flags.follow) {
       const lines = readLogs(paths, names).slice(-(flags.tail ?? 1_000_000));
       const text = () => lines.map(({ name, line }) => `${name}  ${line}`);

@@ -2,7 +2,12 @@
 // and all nodes run again.
 
 import type { Db } from '../../database/client/api.ts';
-import { type Capability, can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
+import {
+  type Capability,
+  can,
+  expectCapability,
+  unsupported,
+} from '../../database/client/capabilities.ts';
 import { capabilitiesFor } from '../../verification/scenarios/player.ts';
 import type { Step } from '../../verification/scenarios/scenario.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../../verification/system-under-test.ts';
@@ -66,7 +71,9 @@ export async function withLiveSystem<Result>(
 /** Throws `unsupported`. Servers of the user can do more if their adapter has the functions. */
 export async function expectPlayable(cluster: Cluster, steps: readonly Step[]): Promise<void> {
   const kind = kindOf(cluster);
-  const functions = hasAdapter(cluster) ? await withAdapter(serversOf(cluster), (each) => each.functions) : [];
+  const functions = hasAdapter(cluster)
+    ? await withAdapter(serversOf(cluster), (each) => each.functions)
+    : [];
   const isPossible = (capability: Capability): boolean =>
     can(kind, capability) || functions.includes(adapterFunctions[capability] ?? '');
   for (const step of steps) {

@@ -17,6 +17,14 @@ export function serverNodes({
   return services.flatMap(nodesOfService);
 }
 
+/** The service of `dsys run -- SERVER` is left out, because its name `node` is no target. */
+export function nodesByService(
+  servers: ServerFacts | undefined,
+): ReadonlyMap<string, readonly string[]> {
+  const named = servers?.services.filter(({ name }) => name !== 'node') ?? [];
+  return new Map(named.map((service) => [service.name, nodesOfService(service)]));
+}
+
 /** undefined: the nodes of the cluster are not servers of the user. */
 export function serviceOf(
   { file }: { readonly file: Pick<ClusterFile, 'servers'> },

@@ -151,7 +151,11 @@ export async function parseScenario(text: string, file: string): Promise<Scenari
   });
   root.expectKeys([...headingKeys, 'steps', 'replay'], 'a scenario with `steps`');
   const size = root.maybe('nodes') === null ? {} : { namesSize: true };
-  const scenario = { ...headingOf(root, file), ...size, steps: new StepReader().steps(root.at('steps')) };
+  const scenario = {
+    ...headingOf(root, file),
+    ...size,
+    steps: new StepReader().steps(root.at('steps')),
+  };
   const replay = root.maybe('replay');
   if (replay === null) return scenario;
   replay.expectKeys(['seed', 'bug'], 'a mapping such as `{ seed: 7 }`');

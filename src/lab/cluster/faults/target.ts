@@ -10,7 +10,7 @@ import type { LiveEffect } from '../../../database/faults/fault.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { askRoles } from '../../servers/adapters/roles.ts';
-import { nodesOfService } from '../../servers/layout.ts';
+import { nodesByService } from '../../servers/layout.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import { findLeader } from '../status/probe.ts';
 
@@ -26,7 +26,7 @@ export interface TargetFacts {
   /** How many nodes must take part in a decision: the size of a `majority`. */
   readonly quorum: number;
   /** Of servers of the user: the nodes of each service, and those that could lead but do not. */
-  readonly services?: Readonly<Record<string, readonly string[]>>;
+  readonly services?: ReadonlyMap<string, readonly string[]>;
   readonly followers?: readonly string[] | undefined;
 }
 
@@ -64,17 +64,16 @@ export async function targetFacts(
   words: readonly string[],
 ): Promise<Omit<TargetFacts, 'candidates'>> {
   const { nodes, file } = cluster;
-  const isService = (word: string) => file.servers?.services.some(({ name }) => name === word);
-  const namesRole = needsLeader(split(words).filter((word) => !isService(word)));
+  const services = nodesByService(file.servers);
+  const namesRole = needsLeader(split(words).filter((word) => !services.has(word)));
   const roles = namesRole ? await askRoles(cluster) : null;
   const asksStore = namesRole && roles === null;
-  const services = (file.servers?.services ?? []).map((each) => [each.name, nodesOfService(each)]);
   return {
     nodes,
     leader: asksStore ? await findLeader(cluster) : (roles?.leaders[0] ?? null),
     followers: roles?.nodes.filter((node) => !roles.leaders.includes(node)),
     quorum: quorumOf(consensusOf(cluster), nodes.length),
-    services: Object.fromEntries(services.filter(([name]) => name !== 'node')),
+    services,
   };
 }
 
@@ -122,15 +121,18 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
   const names = namesIn(facts);
   const name = nodeNamed(word, names);
   if (name !== null) return { nodes: [name], named: true, isRandom: false };
-  const { services = {} } = facts;
-  if (Object.hasOwn(services, word))
-    return { nodes: services[word] ?? [], named: false, isRandom: false };
+  const service = facts.services?.get(word);
+  if (service !== undefined) return { nodes: service, named: false, isRandom: false };
   if (isRole(word)) return { nodes: nodesOfRole(word, facts), named: false, isRandom: false };
   if (isQuantity(word)) {
     const nodes = selectQuantity(word, facts, random);
     return { nodes, named: false, isRandom: word !== 'all' };
   }
-  throw nodeNotFound(word, facts.nodes, [...names, ...Object.keys(services), ...targetWords]);
+  throw nodeNotFound(word, facts.nodes, [
+    ...names,
+    ...(facts.services?.keys() ?? []),
+    ...targetWords,
+  ]);
 }
 
 function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
