@@ -34,6 +34,8 @@ export interface Service {
   readonly count: number;
   /** Their names. Clients use the first one. */
   readonly ports: readonly string[];
+  /** It has a port only in case it reads DSYS_PORT, so nobody expects it to listen. */
+  readonly isPortOptional?: boolean | undefined;
   /** Contents by their paths in the directory of the node. They are written before `init`. */
   readonly files: Texts;
   /** Runs once for each node, before its first start. */
@@ -85,6 +87,7 @@ function readService(field: JsonField): Service {
     name: readText(field.at('name')),
     count: field.at('count').whole(1, Number.MAX_SAFE_INTEGER),
     ports: readList(field.at('ports')),
+    isPortOptional: field.at('isPortOptional').value === true || undefined,
     files: readTexts(field.at('files')),
     init: field.at('init').list().map(readList),
     command: readList(field.at('command')),

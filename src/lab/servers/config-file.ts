@@ -144,7 +144,7 @@ function readService(
   return {
     name,
     count: count ?? 1,
-    ports: readPorts(found, ready.readyPath !== undefined),
+    ...readPorts(found, ready.readyPath !== undefined),
     files: readTexts(found.maybe('files'), assertFileName),
     init: readSteps(found.maybe('init')),
     command: readCommand(found.at('command')),
@@ -176,14 +176,12 @@ function readUpstreamService(found: YamlValue, name: string): Service {
   return { name, count: upstreams.length, ports: ['client'], upstreams, url, ...nothing };
 }
 
-/** A service that declares no ports has one if it uses it. */
-function readPorts(service: YamlValue, isHttp: boolean): readonly string[] {
+function readPorts(service: YamlValue, isHttp: boolean): Pick<Service, 'ports' | 'isPortOptional'> {
   const found = service.maybe('ports');
   if (found === null) {
-    const used = placeholdersIn(JSON.stringify(service.value));
-    return isHttp || used.some((name) => /^(port|address|proxy-port)$/.test(name))
-      ? ['client']
-      : [];
+    const names = placeholdersIn(JSON.stringify(service.value));
+    const isUsed = isHttp || names.some((name) => /^(port|address|proxy-port)(\.|$)/.test(name));
+    return { ports: ['client'], isPortOptional: !isUsed || undefined };
   }
   const ports = found.oneOrMore().map((each) => {
     const name = each.text();
@@ -195,7 +193,7 @@ function readPorts(service: YamlValue, isHttp: boolean): readonly string[] {
   if (new Set(ports).size < ports.length) found.fail('two ports have the same name', 'rename one');
   if (ports.length > portsMax) found.fail(`a service can have ${portsMax} ports`);
   if (isHttp && ports.length === 0) found.fail('`ready` with GET needs a port');
-  return ports;
+  return { ports };
 }
 
 function readReady(found: YamlValue | null): Pick<Service, 'readyPath' | 'readyCommand'> {

@@ -33,6 +33,10 @@ export function serviceOf(
   return file.servers?.services.find((service) => nodesOfService(service).includes(node));
 }
 
+export function listens({ ports, isPortOptional }: Service): boolean {
+  return ports.length > 0 && !isPortOptional;
+}
+
 /** Each group of services depends only on earlier groups. Those that wait for a cycle are left out. */
 export function startOrder({
   services,

@@ -10,7 +10,7 @@ import { runBriefly } from '../cluster/processes/child-process.ts';
 import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
 import { ownPorts, processOf } from '../cluster/processes/proxy-process.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
-import { type Address, serviceOf, upstreamOf } from './layout.ts';
+import { type Address, listens, serviceOf, upstreamOf } from './layout.ts';
 import { host } from './placeholders.ts';
 import { earlyEnd, type Obstacle, startFailure, usePort } from './server-exit.ts';
 import { launchOf } from './sites.ts';
@@ -68,19 +68,20 @@ function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: Wai
   }).with({ libraryWording: { hint: `${hint}, or raise timeoutMs` }, cause: undefined });
 }
 
-/** null: the server has reached the goal. One without ports only has to run. */
+/** null: the server has reached the goal. One that need not listen only has to run. */
 async function obstacleOf(
   cluster: Cluster,
   node: string,
   goal: 'listening' | 'ready',
 ): Promise<Obstacle | null> {
-  const { ports, readyPath, readyCommand } = serviceOf(cluster, node) ?? {};
+  const service = serviceOf(cluster, node);
+  const { readyPath, readyCommand } = service ?? {};
   const upstream = upstreamOf(cluster, node);
   const { port } = upstream ?? { port: ownPorts(cluster, node).client };
   const refusal = upstream && (await refusalOf(upstream));
   if (refusal)
     return { node, what: refusal, hint: 'start the server, or correct its address', isFinal: true };
-  if (upstream === null && ports?.length !== 0 && !(await isAnswered(port)))
+  if (upstream === null && (service === undefined || listens(service)) && !(await isAnswered(port)))
     return { node, what: `nothing listens at port ${port}`, hint: usePort };
   if (goal === 'listening') return null;
   if (readyCommand !== undefined) return commandObstacle(cluster, node, readyCommand);

@@ -54,7 +54,7 @@ test('the services start in the order of their dependencies', async () => {
         readyCommand: ['./ping', '{port.client}'],
         stopSignal: 'SIGINT',
       },
-      { ports: [], env: { DATABASE: '{db1.address.client}' } },
+      { isPortOptional: true, env: { DATABASE: '{db1.address.client}' } },
     ],
   });
 });
@@ -108,9 +108,9 @@ describe('commands', () => {
     expect(await commandOf(text)).toEqual(words);
   });
 
-  test('a service has a port if it uses one', async () => {
-    for (const line of ['env: { PORT: "{port}" }', 'ready: GET /'])
-      expect((await read(db('command: ./a', line))).services[0]?.ports).toEqual(['client']);
+  test('a service without `ports` must listen if it uses its port', async () => {
+    for (const line of ['env: { PORT: "{port}" }', 'ready: ./b {port.client}', 'ready: GET /'])
+      expect((await read(db('command: ./a', line))).services[0]?.isPortOptional).toBeUndefined();
   });
 
   test('`path` finds the highest version, after PATH', async () => {

@@ -4,7 +4,7 @@
 import { DsysError } from '../../../foundation/errors.ts';
 import type { Operations } from '../../../verification/workloads/operations.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { serviceOf } from '../layout.ts';
+import { listens, serviceOf } from '../layout.ts';
 import { endpointOf } from '../sites.ts';
 import type { AdapterNode } from './adapter.ts';
 import type { LoadedAdapter } from './adapter-thread.ts';
@@ -16,8 +16,8 @@ export function adaptedNodes(
   { services }: Pick<LoadedAdapter, 'services'>,
 ): readonly string[] {
   return cluster.nodes.filter((node) => {
-    const { name = '', ports = [] } = serviceOf(cluster, node) ?? {};
-    return services?.includes(name) ?? ports.length > 0;
+    const service = serviceOf(cluster, node);
+    return service !== undefined && (services?.includes(service.name) ?? listens(service));
   });
 }
 
