@@ -9,20 +9,31 @@ export type Caller =
   | { readonly kind: 'node'; readonly node: NodeId }
   /** A process outside all nodes. */
   | { readonly kind: 'client' }
+  /** A client or some other node, unless it had already closed the connection. */
+  | { readonly kind: 'none-of'; readonly nodes: readonly NodeId[] }
   | { readonly kind: 'unknown'; readonly reason: string };
 
-/** Lists at least these sockets, as far as they exist. Never rejects. */
-export type SocketLookup = (wanted: readonly PortPair[]) => Promise<SocketListing<NodeId>>;
+/** null: the caller must be identified in any case. */
+type Suspects = readonly NodeId[] | null;
+
+export interface SocketQuery {
+  readonly wanted: readonly PortPair[];
+  readonly suspects: Suspects;
+}
+
+/** Lists the wanted sockets that exist; null: none of the suspects has one of them. Never rejects. */
+export type SocketLookup = (query: SocketQuery) => Promise<SocketListing<NodeId> | null>;
 
 interface Question {
   readonly ends: PortPair;
+  readonly suspects: Suspects;
   readonly resolve: (caller: Caller) => void;
   tries: number;
 }
 
 /** The system can skip a socket if others are closed while it lists them. */
 const triesMax = 2;
-const closed = 'the caller closed it too soon';
+export const closedTooSoon = 'the caller closed it too soon';
 
 export class Callers {
   readonly #lookUp: SocketLookup;
@@ -33,14 +44,18 @@ export class Callers {
     this.#lookUp = lookUp;
   }
 
-  /** Uses only listings that begin after this call: an earlier one may lack the owner of the socket. */
-  find({
-    remotePort = -1,
-    localPort = -1,
-  }: Pick<Socket, 'remotePort' | 'localPort'>): Promise<Caller> {
+  /**
+   * Uses only listings that begin after this call: an earlier one may lack the owner of the socket. With
+   * `suspects`, it is enough to know that the caller is none of them, which is often much cheaper.
+   */
+  find(
+    socket: Pick<Socket, 'remotePort' | 'localPort'>,
+    suspects: Suspects = null,
+  ): Promise<Caller> {
+    // As the caller sees them. A socket that was reset has no ports, and matches nothing.
+    const ends: PortPair = `${socket.remotePort ?? -1}>${socket.localPort ?? -1}`;
     return new Promise((resolve) => {
-      // As the caller sees them. A socket that was reset has no ports, and matches nothing.
-      this.#waiting.push({ ends: `${remotePort}>${localPort}`, resolve, tries: 0 });
+      this.#waiting.push({ ends, suspects, resolve, tries: 0 });
       if (this.#isBusy) return;
       this.#isBusy = true;
       queueMicrotask(() => void this.#answerAll());
@@ -50,18 +65,28 @@ export class Callers {
   async #answerAll(): Promise<void> {
     while (this.#waiting.length > 0) {
       const questions = this.#waiting.splice(0);
-      const listing = await this.#lookUp(questions.map(({ ends }) => ends));
-      const callers = callersIn(listing);
-      // A listing that fails can take seconds, so it is not repeated.
-      const hasFailed = listing.problem !== null && listing.sockets.length === 0;
-      for (const question of questions) {
-        const caller = callers.get(question.ends);
-        if (caller === undefined && !hasFailed && ++question.tries < triesMax)
-          this.#waiting.push(question);
-        else question.resolve(caller ?? { kind: 'unknown', reason: listing.problem ?? closed });
-      }
+      const nodes = [...new Set(questions.flatMap(({ suspects }) => suspects ?? []))];
+      const listing = await this.#lookUp({
+        wanted: questions.map(({ ends }) => ends),
+        suspects: questions.some(({ suspects }) => suspects === null) ? null : nodes,
+      });
+      if (listing !== null) this.#answer(questions, listing);
+      else for (const { resolve } of questions) resolve({ kind: 'none-of', nodes });
     }
     this.#isBusy = false;
+  }
+
+  #answer(questions: readonly Question[], listing: SocketListing<NodeId>): void {
+    const callers = callersIn(listing);
+    // A listing that fails can take seconds, so it is not repeated.
+    const hasFailed = listing.problem !== null && listing.sockets.length === 0;
+    for (const question of questions) {
+      const caller = callers.get(question.ends);
+      if (caller === undefined && !hasFailed && ++question.tries < triesMax)
+        this.#waiting.push({ ...question, suspects: null });
+      else
+        question.resolve(caller ?? { kind: 'unknown', reason: listing.problem ?? closedTooSoon });
+    }
   }
 }
 

@@ -11,6 +11,7 @@ import { counterIn } from '../../database/node/loss-counter.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { readCluster } from '../cluster/cluster.ts';
 import { isDown, routesOf, writeProxyState } from '../cluster/processes/proxy-process.ts';
+import { serviceOf } from '../servers/layout.ts';
 import { Callers } from './callers.ts';
 import { FaultyProxy } from './proxy.ts';
 import { lookupInThread } from './socket-lookup.ts';
@@ -27,7 +28,7 @@ const proxy = new FaultyProxy(routesOf(cluster), {
   random,
   callers,
   nodes: cluster.file.members.map(({ node }) => node),
-  serviceOf: () => undefined,
+  serviceOf: (node) => serviceOf(cluster, node)?.name,
   counterOf: (rule) => counterIn(home, rule),
   isDown: (node) => isDown(cluster.paths, node),
   // By then, the ports have been opened.

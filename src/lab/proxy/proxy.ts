@@ -14,7 +14,7 @@ import { noRules } from '../../database/faults/streams/connection.ts';
 import { type Parties, StreamRules } from '../../database/faults/streams/rules.ts';
 import type { StreamContext } from '../../database/faults/streams/stream.ts';
 import type { Call, ProxyState, Route } from '../cluster/processes/proxy-process.ts';
-import type { Caller, Callers } from './callers.ts';
+import { type Caller, type Callers, closedTooSoon } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
 import { loopback, Relay, socketOptions } from './tcp-relay.ts';
 
@@ -41,10 +41,13 @@ interface Connection {
   readonly isDirect: boolean;
   /** Looked up only when a fault may affect the connection, because that takes milliseconds. */
   caller?: Caller;
-  lookup?: Promise<void>;
+  /** While one is in progress. */
+  lookup?: Promise<void> | undefined;
 }
 
 const connectionsMax = 4096;
+/** An end that was already waiting is read within this time. */
+const earlyEndMsMax = 50;
 
 export class FaultyProxy {
   readonly #options: ProxyOptions;
@@ -112,7 +115,8 @@ export class FaultyProxy {
     for (const connection of connections) this.#treat(connection);
     if (!effects.some(isRefusal)) this.#sharingServices.clear();
     // `listen` must know whether nodes use the addresses for clients.
-    else for (const each of connections) if (each.route.from === 'clients') this.#identify(each);
+    else
+      for (const each of connections) if (each.route.from === 'clients') this.#identify(each, null);
     const lookups = connections.flatMap(({ lookup }) => lookup ?? []);
     this.#inEffect = Promise.all([this.#inEffect, ...lookups]).then(() => this.listen());
   }
@@ -184,17 +188,34 @@ export class FaultyProxy {
 
   #treat(connection: Connection): void {
     const { route, relay, caller } = connection;
+    const apply = (known: Caller) =>
+      relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, known)));
     // HTTP/2 can only be understood from its first byte on, so the client must connect again.
     if (connection.isDirect && this.#hasKeyRule(route)) relay.reset();
-    else if (caller !== undefined)
-      relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, caller)));
-    else if (this.#dependsOnCaller(connection)) this.#identify(connection);
-    else relay.apply(noRules);
+    else if (isFinal(caller)) apply(caller);
+    else if (!this.#dependsOnCaller(connection)) relay.apply(noRules);
+    else {
+      const suspects = this.#suspectsOf(connection);
+      if (caller !== undefined && suspects.every((node) => caller.nodes.includes(node)))
+        apply(caller);
+      // At a peer address, a caller that has closed its socket must not pass for a client.
+      else this.#identify(connection, route.from === 'clients' ? suspects : null);
+    }
   }
 
   #dependsOnCaller(connection: Connection): boolean {
     const anyone = { callee: connection.route.to, callers: this.#options.nodes, isClient: true };
     return this.#rules.mayAffect(connection, anyone);
+  }
+
+  /** The nodes that the faults may treat differently from a client. */
+  #suspectsOf(connection: Connection): readonly NodeId[] {
+    const { nodes } = this.#options;
+    const affects = (caller: Caller) =>
+      this.#rules.mayAffect(connection, this.#partiesOf(connection.route, caller));
+    return affects({ kind: 'client' })
+      ? nodes
+      : nodes.filter((node) => affects({ kind: 'node', node }));
   }
 
   #partiesOf({ from, to: callee }: Route, caller: Caller): Parties {
@@ -210,14 +231,25 @@ export class FaultyProxy {
     return { callee, callers: isPeer ? nodes : [], isClient: !isPeer };
   }
 
-  #identify(connection: Connection): void {
-    if (connection.caller !== undefined) return;
+  #identify(connection: Connection, suspects: readonly NodeId[] | null): void {
+    if (isFinal(connection.caller)) return;
     const { route, socket } = connection;
-    connection.lookup ??= this.#options.callers.find(socket).then((caller) => {
+    connection.lookup ??= this.#options.callers.find(socket, suspects).then((caller) => {
       connection.caller = caller;
-      if (caller.kind === 'unknown') this.#noteUnknown(connection, caller);
-      else this.#noteCall(route, caller.kind === 'node' ? { node: caller.node } : 'clients');
+      connection.lookup = undefined;
+      this.#noteCall(
+        route,
+        caller.kind === 'node'
+          ? { node: caller.node }
+          : caller.kind === 'client'
+            ? 'clients'
+            : route.from,
+      );
+      if (caller.kind === 'unknown') this.#watchUnknown(connection, caller.reason);
+      if (caller.kind === 'none-of') this.#watchEarlyEnd(connection);
       if (this.#connections.has(connection)) this.#treat(connection);
+      // The faults may have changed meanwhile, and have other suspects.
+      return connection.lookup;
     });
   }
 
@@ -229,26 +261,38 @@ export class FaultyProxy {
   }
 
   /** A wrong guess does no harm to a connection that carries nothing, such as a port check. */
-  #noteUnknown(connection: Connection, caller: Extract<Caller, { kind: 'unknown' }>): void {
+  #watchUnknown(connection: Connection, reason: string): void {
     const { route, socket } = connection;
-    const note = (): void => {
-      if (this.#guesses.has(route) || !this.#dependsOnCaller(connection)) return;
-      this.#guesses.set(route, {
-        to: route.to,
-        asClient: route.from === 'clients',
-        reason: caller.reason,
-      });
-      this.#options.onChange();
-    };
-    this.#noteCall(route, route.from);
-    const isBroken =
-      route.from === 'peers' &&
-      this.#options.nodes.some(
-        (from) => from !== route.to && linkState(this.#effects, { from, to: route.to }).isBroken,
-      );
-    if (isBroken && !socket.readableEnded) note();
-    else socket.on('data', note);
+    const breaks = (from: NodeId) =>
+      from !== route.to && linkState(this.#effects, { from, to: route.to }).isBroken;
+    const isBroken = route.from === 'peers' && this.#options.nodes.some(breaks);
+    if (isBroken && !socket.readableEnded) this.#noteGuess(connection, reason);
+    else socket.on('data', () => this.#noteGuess(connection, reason));
   }
+
+  /** A node that had closed its socket before the lookup was ruled out wrongly. */
+  #watchEarlyEnd(connection: Connection): void {
+    const { socket } = connection;
+    const { clock } = this.#options;
+    if (socket.bytesWritten > 0) return;
+    const untilMs = clock.monotonicMs() + earlyEndMsMax;
+    socket.once('end', () => {
+      const isEarly = socket.bytesWritten === 0 && clock.monotonicMs() < untilMs;
+      if (isEarly && socket.bytesRead > 0) this.#noteGuess(connection, closedTooSoon);
+    });
+  }
+
+  #noteGuess(connection: Connection, reason: string): void {
+    const { route } = connection;
+    if (this.#guesses.has(route) || !this.#dependsOnCaller(connection)) return;
+    this.#guesses.set(route, { to: route.to, asClient: route.from === 'clients', reason });
+    this.#options.onChange();
+  }
+}
+
+/** Another lookup would not tell more. */
+function isFinal(caller: Caller | undefined): caller is Exclude<Caller, { kind: 'none-of' }> {
+  return caller !== undefined && caller.kind !== 'none-of';
 }
 
 /** It refuses all clients of a node. */

@@ -12,10 +12,10 @@ const program = 'dist/src/lab/proxy/lookup-thread.js';
 /** The thread starts with the first question, and again after an error. */
 export function lookupInThread(cluster: Cluster): SocketLookup {
   let thread: Worker | null = null;
-  return async (wanted) => {
+  return async (query) => {
     try {
       thread ??= new Worker(join(packageRoot(), program), { workerData: cluster });
-      thread.postMessage(wanted);
+      thread.postMessage(query);
       const [listing] = await once(thread, 'message');
       return listing;
     } catch (cause) {

@@ -4,11 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import {
-  findSockets,
-  listSockets,
-  type SocketListing,
-} from '../../../src/lab/cluster/ports/port-occupant.ts';
+import { listSockets, type SocketListing } from '../../../src/lab/cluster/ports/port-occupant.ts';
 import { Callers } from '../../../src/lab/proxy/callers.ts';
 
 const node1 = nodeId('node1');
@@ -66,7 +62,7 @@ test('one listing serves all connections that are waiting', async () => {
   const kinds = (await Promise.all([1, 2, 3].map(find))).map(({ kind }) => kind);
   expect([kinds, lookUp.mock.calls]).toEqual([
     ['client', 'client', 'node'],
-    [[['1>80', '2>80', '3>80']]],
+    [[{ wanted: ['1>80', '2>80', '3>80'], suspects: null }]],
   ]);
 });
 
@@ -92,16 +88,15 @@ test('the listing has both ends of a connection, and its owner', async () => {
     [port, 0],
     [port, client.localPort],
     [client.localPort, port],
-  ].map(([local, remote]) => ({ protocol: 'tcp', local, remote, owner: 'me' }));
+  ].map(([local, remote]) =>
+    expect.objectContaining({ protocol: 'tcp', local, remote, owner: 'me' }),
+  );
   // Linux can skip a socket while other programs close theirs.
   await vi.waitFor(() => {
     expect(listSockets(new Map([[process.pid, 'me']]), ['tcp', 'udp'])).toEqual({
       sockets: expect.arrayContaining(expected),
       problem: null,
     });
-    const wanted = [`${client.localPort ?? 0}>${port}`, `1>${port}`] as const;
-    expect(findSockets(new Map([[process.pid, 'me']]), wanted).sockets).toEqual([expected[2]]);
-    expect(findSockets(new Map(), wanted).sockets).toEqual([{ ...expected[2], owner: null }]);
   }, 200_000);
 });
 

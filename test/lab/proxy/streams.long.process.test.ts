@@ -221,6 +221,29 @@ test('a scenario starts stream faults, and names the line of options that do not
   );
 });
 
+test('a node of another service is subject to the faults of clients and of links', async () => {
+  const config = join(lab.home, 'services.yaml');
+  const service = { command, ports: ['client'] };
+  writeFileSync(config, JSON.stringify({ services: { db: service, app: service } }));
+  await using services = await startCluster({ config, timeoutMs: 200_000 });
+  const [db, app] = services.addresses;
+  const ask = async (line: string) => {
+    const link = open(app);
+    await link.ask(`forward ${db}`);
+    return link.ask(line);
+  };
+  const lost = await services.loseResponse({ containing: 'order', target: 'db1' });
+  expect([await ask('count order'), await ask('count order'), lost.count]).toEqual([
+    '<closed>',
+    '2',
+    1,
+  ]);
+  await services.clients('slow', 'db1', { delayMs: 1 });
+  expect([await ask('echo ok'), await services.warnings()]).toEqual(['ok', []]);
+  await services.flaky(['app1', 'db1'], { afterBytes: 0 });
+  expect([await ask('echo ok'), await open(db).ask('echo ok')]).toEqual(['<closed>', 'ok']);
+});
+
 test('a cluster without a proxy refuses stream faults', async () => {
   await using plain = await startCluster({ nodes: 1, timeoutMs: 200_000 });
   for (const attempt of [

@@ -8,6 +8,7 @@ import { isNetworkEffect, isStreamEffect } from '../../../database/faults/fault.
 import type { ActiveFault } from '../../../database/faults/file.ts';
 import { directionsOf } from '../../../database/faults/streams/rules.ts';
 import type { FaultWarning } from '../../../database/faults/warning.ts';
+import { serviceOf } from '../../servers/layout.ts';
 import type { Cluster } from '../cluster.ts';
 import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
 import { liveProcess, nodesByPid } from '../processes/node-process.ts';
@@ -78,8 +79,9 @@ function affects(cluster: Cluster, { effect }: ActiveFault, link: Link): boolean
   return isNetworkEffect(effect) && directionsOf(effect, parties).length > 0;
 }
 
-function isOfClient(_: Cluster, { from }: Link): boolean {
-  return from === null;
+/** A node is a client of the nodes of other services. */
+function isOfClient(cluster: Cluster, { from, to }: Link): boolean {
+  return from === null || serviceOf(cluster, from) !== serviceOf(cluster, to);
 }
 
 function faultsOn({ cluster, faults }: Facts, links: readonly Link[]): readonly string[] {

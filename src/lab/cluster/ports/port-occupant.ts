@@ -55,6 +55,8 @@ export interface OpenSocket<Owner> {
   readonly remote: number;
   /** null: none of the given processes had it open when the listing began. */
   readonly owner: Owner | null;
+  /** Only on Linux. */
+  readonly inode?: string;
 }
 
 export interface SocketListing<Owner> {
@@ -77,19 +79,6 @@ export function listSockets<Owner>(
     : socketsFromLsof(owners, protocols);
 }
 
-/** Like `listSockets`, but only the TCP sockets with these ports. */
-export function findSockets<Owner>(
-  owners: ReadonlyMap<number, Owner>,
-  wanted: readonly PortPair[],
-): SocketListing<Owner> {
-  const pairs = new Set(wanted);
-  const { sockets, problem } = listSockets(owners, ['tcp']);
-  return {
-    sockets: sockets.filter(({ local, remote }) => pairs.has(`${local}>${remote}`)),
-    problem,
-  };
-}
-
 /** Reads the owners first. A socket that its owner closes in between is then missing, and not ownerless. */
 function socketsFromProc<Owner>(
   owners: ReadonlyMap<number, Owner>,
@@ -106,7 +95,7 @@ function socketsFromProc<Owner>(
     const tables = [`/proc/net/${protocol}`, `/proc/net/${protocol}6`].map(readText);
     if (tables[0] === '') problem = `cannot read /proc/net/${protocol}`;
     return tables.flatMap(socketsIn).map(({ local, remote, inode }) => {
-      return { protocol, local, remote, owner: byInode.get(inode) ?? null };
+      return { protocol, local, remote, inode, owner: byInode.get(inode) ?? null };
     });
   });
   return { sockets, problem };
@@ -144,7 +133,7 @@ function pidFromProc(port: number): number | null {
 }
 
 /** null: the process belongs to another user, or has changed its user. */
-function inodesOf(pid: number): readonly string[] | null {
+export function inodesOf(pid: number): readonly string[] | null {
   try {
     const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
     return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
@@ -161,7 +150,7 @@ async function pidFromLsof(port: number): Promise<number | null> {
   return Number.isInteger(pid) && pid > 0 ? pid : null;
 }
 
-function readText(path: string): string {
+export function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch {

@@ -181,8 +181,10 @@ export function liveProcess(cluster: ClusterPaths, node: string): PidRecord | nu
 }
 
 /** The node of every process that belongs to one, by pid. */
-export function nodesByPid({ paths, file }: Cluster): ReadonlyMap<number, NodeId> {
-  const table = new ProcessTable();
+export function nodesByPid(
+  { paths, file }: Cluster,
+  table = new ProcessTable(),
+): ReadonlyMap<number, NodeId> {
   const nodes = new Map<number, NodeId>();
   for (const { node } of file.members) {
     const record = readPidRecord(nodePaths(paths, node));
