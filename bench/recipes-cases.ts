@@ -1,4 +1,4 @@
-// The commands of docs/guide/recipes.md, and what each must report.
+// The commands of docs/guide/recipes.md and servers.md, and what each must report.
 
 export interface RecipeCase {
   readonly name: string;
@@ -8,6 +8,7 @@ export interface RecipeCase {
   readonly anomaly: string | null;
 }
 
+const orders = '--config templates/samples/orders/dsys.yaml --workload set --lose COMMIT';
 const sentinel = '--recipe redis-sentinel --workload set';
 const cluster = '--recipe redis-cluster --workload set';
 const registers = '--recipe postgres --workload register';
@@ -41,6 +42,8 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
   ['mongodb/control', null, mongodb],
   ['etcd/serializable', 'stale-read', `${etcd} --set reads=serializable`],
   ['etcd/control', null, etcd],
+  ['orders/retry', 'duplicate-element', orders],
+  ['orders/control', null, `${orders} --set idempotency-key=on`],
 ];
 
 export const recipeCases: readonly RecipeCase[] = table.map(([name, anomaly, words]) => ({

@@ -41,7 +41,10 @@ interface Place {
 }
 
 async function runOnce({ words, anomaly }: RecipeCase, place: Place): Promise<Run> {
-  const args = [join(packageRoot(), 'bin/dsys.js'), 'run', ...words.split(' '), '--json'];
+  const located = words
+    .split(' ')
+    .map((word) => (word.startsWith('templates/') ? join(packageRoot(), word) : word));
+  const args = [join(packageRoot(), 'bin/dsys.js'), 'run', ...located, '--json'];
   const env = { ...process.env, DSYS_HOME: place.home };
   const startedAt = performance.now();
   const output = await new Promise<string>((resolve) => {

@@ -8,8 +8,10 @@ import { linkState } from '../src/database/faults/links.ts';
 import { vocabularyOf } from '../src/database/timeline/cluster-state.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import type { Service } from '../src/foundation/wire/server-facts.ts';
 import { type Cluster, consensusOf, kindOf } from '../src/lab/cluster/cluster.ts';
 import { partitionOf, shapedSplit, shapeNamed } from '../src/lab/cluster/faults/target.ts';
+import { nodesOfService } from '../src/lab/servers/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -69,6 +71,8 @@ function sideLines(effect: LiveEffect, cluster: Cluster): readonly string[] {
     return [`${effect.groups[0]?.join(' ')}: receives from all nodes, but reaches only its group`];
   const facts = { nodes: cluster.nodes, consensus: consensusOf(cluster) };
   const sides = sidesOf(effect, facts);
+  const services = cluster.file.servers?.services ?? [];
+  if (services.length > 1) return sides.flatMap(({ nodes }) => sharesOfServices(nodes, services));
   const { enough } = vocabularyOf(facts.consensus);
   const lines = sides.map(({ nodes, hasQuorum }) => {
     const share = `${nodes.length} of ${cluster.nodes.length} nodes`;
@@ -81,6 +85,20 @@ function sideLines(effect: LiveEffect, cluster: Cluster): readonly string[] {
     'try both sides:',
     ...speakers.map((node) => formatAdvice(advice`  ${dsys`put side ${node} --via ${node}`}`)),
   ];
+}
+
+/** Nodes of different services do not vote together, and a service of one node does not vote at all. */
+export function sharesOfServices(
+  side: readonly string[],
+  services: readonly Pick<Service, 'name' | 'count'>[],
+): readonly string[] {
+  const shares = services
+    .filter(({ count }) => count > 1)
+    .map((service) => {
+      const present = nodesOfService(service).filter((node) => side.includes(node));
+      return `${present.length} of ${service.count} ${service.name} nodes`;
+    });
+  return shares.length === 0 ? [] : [`${side.join(' ')}: ${shares.join(', ')}`];
 }
 
 interface Side {

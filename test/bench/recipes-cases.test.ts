@@ -1,12 +1,13 @@
-// The figures of bench:recipes are only of use if it runs what the guide prints.
+// The figures of bench:recipes are only of use if it runs what the guides print.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { recipeCases } from '../../bench/recipes-cases.ts';
 
-test('the benchmark runs exactly the commands of the guide that have a workload', () => {
-  const guide = readFileSync(new URL('../../docs/guide/recipes.md', import.meta.url), 'utf8');
-  const commands = guide
+test('the benchmark runs exactly the commands of the guides that have a workload', () => {
+  const commands = ['recipes', 'servers']
+    .map((name) => readFileSync(new URL(`../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
+    .join('')
     .replaceAll(/\\\n +/g, '')
     .matchAll(/^ +(?:\$ )?dsys run (.*--workload.*)$/gm);
   expect([...commands].map(([, words]) => words).sort()).toEqual(

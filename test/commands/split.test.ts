@@ -1,7 +1,7 @@
 // What a person is told about the sides of a split.
 
 import { expect, test } from 'vitest';
-import { sidesOf } from '../../commands/split.ts';
+import { sharesOfServices, sidesOf } from '../../commands/split.ts';
 import { nodeId } from '../../src/core/model/ids.ts';
 
 const nodes = [1, 2, 3, 4, 5, 6, 7].map((number) => nodeId(`node${number}`));
@@ -19,4 +19,13 @@ test('four of seven nodes can decide with Raft, but not with PBFT', () => {
     [3, false],
     [4, false],
   ]);
+});
+
+test('with several services, each counts its own nodes, unless it has only one', () => {
+  const app = { name: 'app', count: 1 };
+  const services = [app, { name: 'redis', count: 3 }, { name: 'sentinel', count: 5 }];
+  expect(sharesOfServices(['app1', 'redis1', 'sentinel1', 'sentinel4'], services)).toEqual([
+    'app1 redis1 sentinel1 sentinel4: 1 of 3 redis nodes, 2 of 5 sentinel nodes',
+  ]);
+  expect(sharesOfServices(['app1'], [app, { name: 'db', count: 1 }])).toEqual([]);
 });
