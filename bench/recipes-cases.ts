@@ -13,7 +13,7 @@ const sentinel = '--recipe redis-sentinel --workload set';
 const cluster = '--recipe redis-cluster --workload set';
 const registers = '--recipe postgres --workload register';
 const lists = '--recipe postgres --workload append --rate 1000';
-const mongodb = '--recipe mongodb --workload set --faults split --time 20s --clients 24 --rate 600';
+const mongodb = '--recipe mongodb --workload set --faults split --time 25s --clients 24 --rate 600';
 const etcd = '--recipe etcd --workload register --faults split --time 15s --clients 24';
 
 const table: readonly (readonly [name: string, anomaly: string | null, words: string])[] = [
@@ -36,7 +36,7 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
   [
     'postgres/serializable-control',
     null,
-    `${lists} --time 15s --isolation serializable --faults kill,pause`,
+    `${lists} --time 25s --isolation serializable --faults kill,pause`,
   ],
   ['mongodb/w-1', 'lost-element', `${mongodb} --set w=1`],
   ['mongodb/control', null, mongodb],

@@ -2,6 +2,13 @@
 
 const notWritablePrimary = 10107;
 
+/** With chaining, a secondary can replicate from another one, and stalls when that is cut off. */
+const fastFailover = {
+  electionTimeoutMillis: 1000,
+  heartbeatIntervalMillis: 250,
+  chainingAllowed: false,
+};
+
 const admin = (client, command) => client.db('admin').command(command);
 const registers = (client) => client.db('dsys').collection('registers');
 const elements = (client) => client.db('dsys').collection('elements');
@@ -22,8 +29,7 @@ export default ({ settings, require }) => {
     close: (client) => client.close(),
     setUp(client, nodes) {
       const members = nodes.map(({ address }, _id) => ({ _id, host: address }));
-      const timing = { electionTimeoutMillis: 2000, heartbeatIntervalMillis: 500 };
-      return admin(client, { replSetInitiate: { _id: 'rs', members, settings: timing } });
+      return admin(client, { replSetInitiate: { _id: 'rs', members, settings: fastFailover } });
     },
     async isReady(client) {
       const { primary, isWritablePrimary, secondary } = await admin(client, { hello: 1 });

@@ -13,11 +13,13 @@ services:
   node:
     count: "{settings.nodes}"
     ports: [client]
-    # A primary that is stopped would otherwise wait 15 seconds for its clients.
+    # By default, a member that stops waits 15 seconds for its clients, and a secondary waits
+    # 5 more seconds for a primary that is cut off.
     command: >-
       mongod --replSet rs --dbpath {dir} --bind_ip 127.0.0.1 --port {port} --nounixsocket
       --wiredTigerCacheSizeGB 0.25 --oplogSize 64 --quiet
       --setParameter shutdownTimeoutMillisForSignaledShutdown=1000
+      --setParameter oplogNetworkTimeoutBufferSeconds=1
     url: mongodb://{address}/?directConnection=true
     install: "install MongoDB Community Server, for example: conda install -c conda-forge mongodb"
 
