@@ -59,6 +59,10 @@ const prose = [
   'can',
   'cannot',
   'draws',
+  'store',
+  'chooses',
+  'as',
+  'adds',
 ];
 
 function faultOf(
