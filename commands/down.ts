@@ -22,7 +22,7 @@ export default class Down extends DsysCommand<typeof Down> {
   async execute({ args, flags, output }: Input<typeof Down>): Promise<CommandResult> {
     const { openStoppable, stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
     const cluster = await openStoppable(flags.name);
-    const { damage } = cluster;
+    const { damage, upstreams } = cluster;
     if (damage !== null)
       output.note(`cluster.json cannot be used, so nodes are found by their processes: ${damage}`);
     const words = args.node === undefined ? [] : [args.node].flat();
@@ -35,7 +35,11 @@ export default class Down extends DsysCommand<typeof Down> {
       json: { cluster: { name: cluster.paths.name }, ...result, damage },
       text: () => [
         ...stopped.map((node) => `stopped ${node}`),
-        ...already.map((node) => `${node} was not running`),
+        ...already.map((node) =>
+          upstreams.includes(node)
+            ? `${node} is an upstream, which dsys does not stop`
+            : `${node} was not running`,
+        ),
       ],
       names: stopped,
     };

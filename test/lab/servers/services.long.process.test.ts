@@ -179,7 +179,7 @@ describe('an upstream', () => {
     await lab.succeed(['heal']);
     for (const action of ['kill node1', 'pause all', 'stop one', 'restart 1'])
       expect((await lab.json(action.split(' '))).json.at('error', 'code')).toBe('unsupported');
-    await lab.succeed(['down']);
+    expect((await lab.succeed(['down'])).stdout).toContain('node1 is an upstream');
     expect(await send(addresses[0])).toBe('ECONNREFUSED');
     await lab.succeed(['up']);
     expect(await send(addresses[0], 'second')).toBe('second');

@@ -5,6 +5,7 @@ import { readdirSync } from 'node:fs';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths, resolveCluster } from '../../../foundation/home/home.ts';
+import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { expectNode } from '../faults/target.ts';
@@ -24,6 +25,8 @@ interface DownResult {
 interface Stoppable extends Pick<Cluster, 'paths' | 'nodes'> {
   /** Why cluster.json cannot be used, or null. */
   readonly damage: string | null;
+  /** The nodes whose servers others have started. */
+  readonly upstreams: readonly string[];
 }
 
 const damageCodes: readonly ErrorCode[] = ['config-invalid', 'home-unusable'];
@@ -34,11 +37,12 @@ export async function openStoppable(name: string | undefined): Promise<Stoppable
   try {
     const cluster = readCluster(paths);
     expectCapability(kindOf(cluster), 'processes');
-    return { ...cluster, damage: null };
+    const upstreams = cluster.nodes.filter((node) => upstreamOf(cluster, node) !== null);
+    return { ...cluster, damage: null, upstreams };
   } catch (cause) {
     const isDamage = cause instanceof DsysError && damageCodes.includes(cause.code);
     if (!isDamage) throw cause;
-    return { paths, nodes: runningNodes(paths), damage: cause.message };
+    return { paths, nodes: runningNodes(paths), damage: cause.message, upstreams: [] };
   }
 }
 
