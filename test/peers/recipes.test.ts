@@ -36,7 +36,7 @@ async function start(recipe: string): Promise<TestCluster> {
 
 async function leadersOf(cluster: TestCluster): Promise<readonly string[]> {
   const { nodes } = await cluster.status();
-  return nodes.filter((node) => 'role' in node && node.role === 'leader').map(({ name }) => name);
+  return nodes.filter(({ role }) => role === 'leader').map(({ name }) => name);
 }
 
 async function bypassesOf(cluster: TestCluster) {

@@ -155,6 +155,8 @@ export interface ClusterStatus {
     readonly pid: number | null;
     readonly address: string;
     readonly keys: number | null;
+    /** Only for servers with an adapter; null if the node does not say. */
+    readonly role?: 'leader' | 'follower' | null;
   }[];
   readonly consensus: {
     /** Its leader is the target `leader`. */
