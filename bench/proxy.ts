@@ -33,7 +33,7 @@ interface Row {
 }
 
 await runProgram({
-  defaults: { seconds: 0.2, rounds: 25, seed: 'proxy', nodes: 3 },
+  defaults: { seconds: 0.1, rounds: 100, seed: 'proxy', nodes: 3 },
   async run(flags, { cleanup }) {
     const servers = await startCluster({ command: [process.execPath, server, 'echo', '{port}'] });
     cleanup(() => servers.stop());

@@ -6,6 +6,8 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultTimeoutMs = 10_000;
 
+const leftAlone = 'is an upstream, which dsys does not stop';
+
 export default class Down extends DsysCommand<typeof Down> {
   static override summary = 'stop a cluster and keep its data';
   static override group = 'cluster';
@@ -35,10 +37,8 @@ export default class Down extends DsysCommand<typeof Down> {
       json: { cluster: { name: cluster.paths.name }, ...result, damage },
       text: () => [
         ...stopped.map((node) => `stopped ${node}`),
-        ...already.map((node) =>
-          upstreams.includes(node)
-            ? `${node} is an upstream, which dsys does not stop`
-            : `${node} was not running`,
+        ...already.map(
+          (node) => `${node} ${upstreams.includes(node) ? leftAlone : 'was not running'}`,
         ),
       ],
       names: stopped,
