@@ -1,7 +1,7 @@
 // `dsys test --new LANGUAGE`: copies a first program from templates/programs into the current directory,
 // or with `samples` all the samples.
 
-import { existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -64,9 +64,9 @@ export function writeStarter(language: Language): Starter {
 /** Keeps the paths that the samples have in the repository, so the commands in the manual work as printed. */
 export function writeSamples(): Starter {
   const folder = 'templates/samples';
-  const samples = readdirSync(join(packageRoot(), folder), { withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ name }) => `${folder}/${name}`);
+  const samples = readdirSync(join(packageRoot(), folder), { recursive: true, encoding: 'utf8' })
+    .map((name) => `${folder}/${name}`)
+    .filter((file) => statSync(join(packageRoot(), file)).isFile());
   // The sample in Rust includes this file.
   const files = [...samples.sort(), 'templates/programs/json.rs'];
   copyFiles('.', files);
