@@ -114,7 +114,7 @@ function errorOf(cause: unknown): AdapterError {
 /** Drivers throw these classes too, so only an error in the adapter's own code counts. */
 function isProgrammingError(cause: unknown): boolean {
   if (!(cause instanceof TypeError || cause instanceof ReferenceError)) return false;
-  return framesOf(cause)[0]?.includes(pathToFileURL(path).href) === true;
+  return lineIn(framesOf(cause)[0] ?? '') !== undefined;
 }
 
 function framesOf(cause: unknown): readonly string[] {
@@ -122,15 +122,16 @@ function framesOf(cause: unknown): readonly string[] {
   return stack.split('\n').filter((line) => /^\s+at /.test(line));
 }
 
+/** Of the adapter. Frames of an ES module have its URL, and those of a CommonJS module its path. */
+function lineIn(frame: string): string | undefined {
+  const rest = frame.split(pathToFileURL(path).href)[1] ?? frame.split(path)[1];
+  return /^:(\d+)/.exec(rest ?? '')?.[1];
+}
+
 /** Such as ` (adapter.mjs, line 12)`. */
 function placeOf(cause: unknown): string {
-  const { href } = pathToFileURL(path);
-  const line = /^:(\d+)/.exec(
-    framesOf(cause)
-      .find((each) => each.includes(href))
-      ?.split(href)[1] ?? '',
-  );
-  return line === null ? '' : ` (${basename(path)}, line ${line[1]})`;
+  const line = framesOf(cause).map(lineIn).find(Boolean);
+  return line === undefined ? '' : ` (${basename(path)}, line ${line})`;
 }
 
 function textOf(cause: unknown): string {
