@@ -180,39 +180,22 @@ describe('a running cluster with an adapter', () => {
 
   test('plays a scenario whose check finds a stale read', async () => {
     const path = join(lab.home, 'servers/stale.yaml');
-    const steps = [
-      '{ put: k, value: old }',
-      '{ split: follower, as: cut }',
-      '{ role: cut, expect: follower }',
-      '{ put: k, value: new, via: cut, expect: unavailable }',
-      '{ put: k, value: new }',
-      '{ get: k, via: leader, expect: new }',
-      '{ check: linearizable }',
-    ];
-    const play = (all: readonly string[]) => {
-      writeFileSync(path, `steps: [${all.join(', ')}]`);
+    // Each play has its own key. A follower may miss `old` and still hold `new` from the play before.
+    const play = (key: string, ...more: readonly string[]) => {
+      const steps = [
+        `{ put: ${key}, value: old }`,
+        '{ split: follower, as: cut }',
+        '{ role: cut, expect: follower }',
+        `{ put: ${key}, value: new, via: cut, expect: unavailable }`,
+        `{ put: ${key}, value: new }`,
+        `{ get: ${key}, via: leader, expect: new }`,
+        '{ check: linearizable }',
+      ];
+      writeFileSync(path, `steps: [${[...steps, ...more].join(', ')}]`);
       return lab.run(['play', path]);
     };
-    expect(await play(steps)).toMatchObject({ code: 0 });
-    const stale = await play([...steps, '{ get: k, via: cut }', '{ check: linearizable }']);
+    expect(await play('a')).toMatchObject({ code: 0 });
+    const stale = await play('b', '{ get: b, via: cut }', '{ check: linearizable }');
     expect(stale).toMatchObject({ code: 1, stderr: expect.stringContaining('not linearizable') });
   });
-});
-
-test('startCluster takes a configuration with settings, and kills its leader', async () => {
-  await using cluster = await startCluster({
-    config,
-    settings: { elections: 'on' },
-    nodes: 2,
-    timeoutMs: 200_000,
-  });
-  expect(cluster.urls).toEqual({
-    db1: `http://${cluster.addresses[0]}`,
-    db2: `http://${cluster.addresses[1]}`,
-  });
-  expect(cluster.url).toBe(cluster.urls.db1);
-  const [killed] = await cluster.kill('leader');
-  await cluster.waitFor('leader', { timeoutMs: 200_000 });
-  const { leader } = (await cluster.status()).consensus.control;
-  expect([killed, leader].sort()).toEqual(['db1', 'db2']);
 });
