@@ -82,7 +82,7 @@ function searchSeeds(settings: Settings): Promise<SearchResult<FaultPlan, Progra
   return search<FaultPlan, ProgramRunResult>(
     {
       concurrency: 1,
-      generate: (seed, points) => generatePlan(seed, points, settings),
+      generate: (seed, baseline) => generatePlan(seed, baseline?.points ?? null, settings),
       run: (plan) => new SimulationRun(plan, settings).play(),
       followUp({ plan, run: { points: reached, hasRecovered } }, known, round) {
         // After a pause, programs also poll more often, but that is the same code as before.

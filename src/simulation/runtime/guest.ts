@@ -21,6 +21,8 @@ export interface GuestOptions {
   readonly onRefusal: (error: DsysError) => void;
   /** Before each of its events. */
   readonly onTurn?: () => void;
+  /** When the program sets a timer. */
+  readonly onTimerSet?: (ms: number) => void;
   /** Before a timer of the program fires. It may pause or kill the guest. */
   readonly onTimer?: (ms: number) => void;
 }
@@ -94,6 +96,7 @@ export class Guest {
 
   /** Like `after`, for a timer that the program itself has set. */
   setTimer(ms: number, callback: () => void): () => void {
+    this.#options.onTimerSet?.(ms);
     let cancel = this.after(ms, () => {
       outside(() => this.#options.onTimer?.(ms));
       if (this.#held === null) this.attempt(callback);

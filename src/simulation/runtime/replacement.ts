@@ -8,6 +8,8 @@ export type AnyFunction = (...given: unknown[]) => unknown;
 export interface Call {
   readonly guest: Guest;
   readonly isNew: boolean;
+  /** `this` of the call. */
+  readonly self: unknown;
   /** Calls or constructs the original. */
   readonly real: AnyFunction;
 }
@@ -32,14 +34,15 @@ export function replace(owner: object, replacements: Readonly<Record<string, Rep
 }
 
 function proxyOf(original: AnyFunction, replacement: Replacement): AnyFunction {
-  const call = (real: AnyFunction, given: unknown[], isNew: boolean): unknown => {
+  const call = (real: AnyFunction, self: unknown, given: unknown[], isNew: boolean): unknown => {
     const guest = currentGuest();
     if (guest === undefined) return real(...given);
-    return replacement({ guest, isNew, real }, ...(given as never[]));
+    return replacement({ guest, isNew, self, real }, ...(given as never[]));
   };
   return new Proxy(original, {
-    apply: (_, self, given) => call((...all) => Reflect.apply(original, self, all), given, false),
+    apply: (_, self, given) =>
+      call((...all) => Reflect.apply(original, self, all), self, given, false),
     construct: (_, given, target) =>
-      call((...all) => Reflect.construct(original, all, target), given, true) as object,
+      call((...all) => Reflect.construct(original, all, target), undefined, given, true) as object,
   });
 }

@@ -46,8 +46,8 @@ export interface RunResult {
 export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   /** How many runs can be in progress at the same time. */
   readonly concurrency: number;
-  /** null: the baseline, which has no faults. */
-  generate(seed: string, points: Run['points'] | null): Plan;
+  /** `baseline`: the run without faults; null for the plan of that run itself. */
+  generate(seed: string, baseline: Run | null): Plan;
   run(plan: Plan): Promise<Run>;
   /**
    * A plan that also hits what the run has newly reached. `known`: the points of earlier runs of its seed.
@@ -94,7 +94,7 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   let [completed, undecided, evidence] = [0, 0, noEvidence];
   let unresponsive: Attempt<Plan, Run> | undefined;
   const start = (seed: string, at: number) =>
-    runSeed(target, seed, { points: baseline.run.points, repeats: at % repeatEvery === 0 });
+    runSeed(target, seed, { baseline: baseline.run, repeats: at % repeatEvery === 0 });
   for await (const attempts of runSeeds(seeds, start, 2 * target.concurrency - 1)) {
     for (const each of attempts) {
       latest[each.run.verdict] = each;
@@ -124,15 +124,15 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
 async function runSeed<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
   seed: string,
-  { points, repeats }: { readonly points: Run['points']; readonly repeats: boolean },
+  { baseline, repeats }: { readonly baseline: Run; readonly repeats: boolean },
 ): Promise<readonly [Attempt<Plan, Run>, ...Attempt<Plan, Run>[]]> {
   const first = await attempt(
     target,
-    target.generate(seed, seed === baselineSeed ? null : points),
+    target.generate(seed, seed === baselineSeed ? null : baseline),
     repeats,
   );
   const followUps: Attempt<Plan, Run>[] = [];
-  let [last, known] = [first, points];
+  let [last, known] = [first, baseline.points];
   while (last.run.verdict !== 'invalid' && followUps.length < followUpsMax) {
     const plan = target.followUp?.(last, known, followUps.length) ?? null;
     if (plan === null) break;

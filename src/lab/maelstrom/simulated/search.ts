@@ -27,7 +27,7 @@ export async function searchTestRuns(
   const threads = new WorkerPool(signal, onSlowRun);
   const target: SearchTarget<SimulatedTestPlan, SimulatedTestResult> = {
     concurrency: threads.size,
-    generate: (seed, points) => generatePlan(seed, points, test),
+    generate: (seed, baseline) => generatePlan(seed, baseline?.points ?? null, test),
     run: (plan) => threads.play({ plan, run: null, port: null }),
     simpler: shorter,
   };
