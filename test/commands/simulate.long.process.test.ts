@@ -124,7 +124,7 @@ test.each([
   ],
   ['d.mjs', 'process.exit(3)', /exit code 3/],
   ['e.mjs', '\nlet = = 1', /e.mjs.*\(2:/],
-  ['f.mjs', 'import "./missing.mjs"', /cannot find the module .\/missing.mjs/],
+  ['f.mjs', 'import "./missing.mjs"', /Cannot find module .*missing.mjs. imported from .*f.mjs/],
   ['g.mjs', 'console.log("hello")', /not a message/],
   ['h.mjs', serving('process.cpuUsage().user'), /not deterministic.*first run.*second run/s],
   [

@@ -1,44 +1,75 @@
 // Gives each simulated process its own global variables, although all share one realm. With a realm for each,
 // `instanceof` and deep comparisons would fail on every object that comes from Node.js.
+//
+// What a process has added to `globalThis` or replaced in it is put away while another guest runs. Guests
+// that are plain functions use the globals of the host, that is, of the test runner.
 
-import { currentGuest } from './guest.ts';
+type Name = string | symbol;
 
-/** The descriptors of what a process has added to `globalThis`. */
-type Variables = Map<string | symbol, PropertyDescriptor>;
+/** Those of a process are empty while it runs, because they are in `globalThis` then. */
+export type GlobalVariables = Map<Name, PropertyDescriptor>;
 
-export interface Scope {
-  readonly process: object;
-  readonly console: object;
-  readonly variables: Variables;
+/** As they were when the host last ran. */
+const host: GlobalVariables = new Map();
+/** The descriptors that `redirectGlobal` has replaced. */
+const redirected: GlobalVariables = new Map();
+/** undefined: those of the host. */
+let active: GlobalVariables | undefined;
+
+/** Before each event of a guest. undefined: it uses those of the host. */
+export function enterGlobals(variables: GlobalVariables | undefined): void {
+  if (variables === active) return;
+  if (active !== undefined) putAway(active);
+  else for (const name of changedNames()) host.set(name, descriptorOf(name));
+  for (const [name, descriptor] of variables ?? [])
+    Reflect.defineProperty(globalThis, name, descriptor);
+  variables?.clear();
+  active = variables;
 }
 
-const namesNow = () => [...Object.keys(globalThis), ...Object.getOwnPropertySymbols(globalThis)];
+/**
+ * Makes a global depend on who reads it, because dsys needs the real one during the event of a process.
+ * `ownerNow` returns the object whose property the caller gets instead.
+ */
+export function redirectGlobal(name: string, ownerNow: () => object | undefined): void {
+  if (redirected.has(name)) return;
+  const real = { [name]: Reflect.get(globalThis, name) };
+  redirected.set(name, descriptorOf(name));
+  Reflect.defineProperty(globalThis, name, {
+    get: () => Reflect.get(ownerNow() ?? real, name),
+    set: (value) => Reflect.set(ownerNow() ?? real, name, value),
+  });
+  host.set(name, descriptorOf(name));
+}
 
-/** There is one for each thread. */
-export class Globals {
-  readonly #common = new Set(Reflect.ownKeys(globalThis));
-  #scope: Scope | null = null;
+/** After the last simulation. */
+export function restoreGlobals(): void {
+  enterGlobals(undefined);
+  for (const [name, descriptor] of redirected) Reflect.defineProperty(globalThis, name, descriptor);
+  redirected.clear();
+  host.clear();
+}
 
-  constructor() {
-    for (const name of ['process', 'console'] as const) {
-      const real = globalThis[name];
-      Object.defineProperty(globalThis, name, {
-        get: () => (currentGuest() === undefined ? real : this.#scope?.[name]),
-        set: (value) => Object.assign(this.#scope ?? {}, { [name]: value }),
-      });
-    }
+function putAway(variables: GlobalVariables): void {
+  for (const name of changedNames()) {
+    const [descriptor, original] = [descriptorOf(name), host.get(name)];
+    // Node.js defines some globals for good when they are first needed, such as the dispatcher of `fetch`.
+    if (!descriptor.configurable) continue;
+    variables.set(name, descriptor);
+    if (original === undefined) Reflect.deleteProperty(globalThis, name);
+    else Reflect.defineProperty(globalThis, name, original);
   }
+}
 
-  /** Puts away the variables of the process that ran last, and brings back those of this one. */
-  enter(scope: Scope): void {
-    if (scope === this.#scope) return;
-    for (const name of namesNow().filter((each) => !this.#common.has(each))) {
-      this.#scope?.variables.set(name, Object.getOwnPropertyDescriptor(globalThis, name) ?? {});
-      Reflect.deleteProperty(globalThis, name);
-    }
-    for (const [name, descriptor] of scope.variables)
-      Reflect.defineProperty(globalThis, name, descriptor);
-    scope.variables.clear();
-    this.#scope = scope;
-  }
+/** It calls no getter of the host: those of Node.js load a module, and then replace themselves. */
+function changedNames(): readonly Name[] {
+  return Reflect.ownKeys(globalThis).filter((name) => {
+    const known = host.get(name);
+    if (known === undefined) return true;
+    return known.writable === true && !Object.is(known.value, Reflect.get(globalThis, name));
+  });
+}
+
+function descriptorOf(name: Name): PropertyDescriptor {
+  return Object.getOwnPropertyDescriptor(globalThis, name) ?? {};
 }

@@ -5,10 +5,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Random } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { enterGlobals, type GlobalVariables } from './globals.ts';
 import type { Scheduler } from './scheduler.ts';
 import { locationIn, stackHere } from './source-locations.ts';
 
 export type ErrorEvent = 'uncaughtException' | 'unhandledRejection';
+
+type ErrorTest = (error: unknown) => boolean;
 
 export interface GuestOptions {
   readonly scheduler: Scheduler;
@@ -19,6 +22,10 @@ export interface GuestOptions {
   readonly onError: (error: unknown, event: ErrorEvent) => void;
   /** It has used something that is not simulated. This counts even if the program catches the error. */
   readonly onRefusal: (error: DsysError) => void;
+  /** Default: it uses those of the host. */
+  readonly globals?: GlobalVariables;
+  /** Nothing holds it any more, so a process would exit. It is called in an event of the guest. */
+  readonly onIdle?: () => void;
   /** Before each of its events. */
   readonly onTurn?: () => void;
   /** When the program sets a timer. */
@@ -54,6 +61,9 @@ export class Guest {
   #isAlive = true;
   #clockReads = 0;
   #immediates = 0;
+  #holds = 0;
+  #isIdleCheckDue = false;
+  readonly #declined: { readonly refusal: DsysError; readonly hasCaused: ErrorTest }[] = [];
 
   constructor(options: GuestOptions) {
     this.random = options.random;
@@ -64,6 +74,24 @@ export class Guest {
 
   get isAlive(): boolean {
     return this.#isAlive;
+  }
+
+  get isHeld(): boolean {
+    return this.#holds > 0;
+  }
+
+  /**
+   * Keeps the process alive, as a referenced handle of Node.js does. Returns what releases it, which can be
+   * called more than once.
+   */
+  hold(): () => void {
+    let isReleased = false;
+    this.#holds += 1;
+    return () => {
+      if (isReleased) return;
+      isReleased = true;
+      if (--this.#holds === 0) this.#checkIdle();
+    };
   }
 
   uptimeMs(): number {
@@ -80,16 +108,24 @@ export class Guest {
     if (this.#isAlive) this.#options.log(line);
   }
 
-  /** Runs code of the guest later, unless it has died by then. Returns what cancels it. */
+  /**
+   * Runs code of the guest later, unless it has died by then. Returns what cancels it. It holds the guest
+   * only if `ms` is 0.
+   */
   after(ms: number, callback: () => void): () => void {
     let isCanceled = false;
+    const release = ms === 0 ? this.hold() : undefined;
     const turn = (): void => {
       if (this.#held !== null) this.#held.push({ turn, isTimer: ms > 0 });
-      else if (!isCanceled) this.#turn(callback);
+      else if (!isCanceled) {
+        release?.();
+        this.#turn(callback);
+      }
     };
     const cancel = this.#options.scheduler.after(ms, turn);
     return () => {
       isCanceled = true;
+      release?.();
       cancel();
     };
   }
@@ -106,7 +142,8 @@ export class Guest {
   }
 
   sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.after(ms, resolve));
+    const release = this.hold();
+    return new Promise((resolve) => this.after(ms, () => resolve(release())));
   }
 
   /** As `setImmediate`. */
@@ -128,19 +165,28 @@ export class Guest {
   }
 
   fail(error: unknown, event: ErrorEvent = 'uncaughtException'): void {
-    if (this.#isAlive) outside(() => this.#options.onError(error, event));
+    if (!this.#isAlive) return;
+    outside(() => {
+      const declined = this.#declined.find(({ hasCaused }) => hasCaused(error));
+      if (declined === undefined) this.#options.onError(error, event);
+      else this.#options.onRefusal(declined.refusal);
+    });
   }
 
   /** Ends the simulation. Returns the error for the caller of `what`. */
   refuse(what: string, hint: string): DsysError {
     return outside(() => {
-      const place = locationIn(stackHere());
-      const message = `${what} is not simulated${place === null ? '' : `, at ${place}`}`;
-      const details = { call: what, place };
-      const error = new DsysError({ code: 'not-simulated', message, hint, details });
+      const error = refusalOf(what, hint);
       if (this.#isAlive) this.#options.onRefusal(error);
       return error;
     });
+  }
+
+  /** Like `refuse`, but the simulation ends only if the program later fails because of it. */
+  decline(what: string, hint: string, hasCaused: ErrorTest): DsysError {
+    const refusal = outside(() => refusalOf(what, hint));
+    this.#declined.push({ refusal, hasCaused });
+    return refusal;
   }
 
   pause(): void {
@@ -163,12 +209,32 @@ export class Guest {
   #turn(callback: () => void): void {
     this.#clockReads = 0;
     this.#immediates = 0;
+    enterGlobals(this.#options.globals);
     this.#options.onTurn?.();
     running.run(this, () => this.attempt(callback));
+  }
+
+  /** In an event of its own, because the promises of the current one may hold the guest again. */
+  #checkIdle(): void {
+    const { onIdle, scheduler } = this.#options;
+    if (onIdle === undefined || this.#isIdleCheckDue) return;
+    const turn = (): void => {
+      this.#isIdleCheckDue = this.#held !== null;
+      if (this.#held !== null) this.#held.push({ turn, isTimer: false });
+      else if (!this.isHeld) this.#turn(onIdle);
+    };
+    this.#isIdleCheckDue = true;
+    scheduler.after(0, turn);
   }
 
   #countClockRead(): void {
     if (++this.#clockReads > clockReadsMax)
       throw this.refuse('a loop that waits for the clock', 'wait with a timer');
   }
+}
+
+function refusalOf(what: string, hint: string): DsysError {
+  const place = locationIn(stackHere());
+  const message = `${what} is not simulated${place === null ? '' : `, at ${place}`}`;
+  return new DsysError({ code: 'not-simulated', message, hint, details: { call: what, place } });
 }

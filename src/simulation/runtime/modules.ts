@@ -1,123 +1,195 @@
-// The modules of one simulated process. Node.js evaluates a module only once, but every node and every start
-// needs its own state, also in packages. Needs the flag --experimental-vm-modules.
+// The modules of one simulated process. Node.js evaluates a module only once, but every program and every
+// start needs its own state, also in packages.
 
-import nodeModule, { createRequire, isBuiltin } from 'node:module';
 import { dirname } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
-import vm from 'node:vm';
+import { fileURLToPath } from 'node:url';
+import { declineAddon } from './addons.ts';
+import { EsModule, ForeignModule, type ImportedModule } from './es-module.ts';
 import { type Guest, outside } from './guest.ts';
-import { commonJsNames, commonJsOf, expectWellFormed, locate, sourceOf } from './sources.ts';
+import {
+  type EsSource,
+  locate,
+  nodeModule,
+  resolveUrl,
+  searchPathsOf,
+  sourceOf,
+} from './sources.ts';
 
-const requireReal = createRequire(import.meta.url);
+/** The `module` of CommonJS. */
+interface CommonJsModule {
+  readonly id: string;
+  readonly filename: string;
+  readonly path: string;
+  readonly paths: readonly string[];
+  readonly parent: CommonJsModule | null;
+  readonly children: CommonJsModule[];
+  readonly require: (name: string) => unknown;
+  exports: unknown;
+  loaded: boolean;
+}
+
+const realRequire = nodeModule.createRequire(import.meta.url);
 
 export class Modules {
   readonly #guest: Guest;
   readonly #main: string;
-  readonly #builtins: Readonly<Record<string, unknown>>;
-  readonly #required: Record<string, { exports: unknown }> = {};
-  readonly #imported = new Map<string, vm.Module>();
-  #linked: Promise<unknown> = Promise.resolve();
+  readonly #provided: ReadonlyMap<string, unknown>;
+  /** `require.cache`. */
+  readonly #required: Record<string, CommonJsModule> = Object.create(null);
+  readonly #imported = new Map<string, ImportedModule>();
 
-  /** `builtins`: the modules of Node.js of which this process has its own, such as `node:process`. */
-  constructor(guest: Guest, main: string, builtins: Readonly<Record<string, unknown>>) {
-    const ownRequire = (from: string | URL) =>
+  /** `provided`: the exports of modules that are not loaded, by names such as `node:process` or `dsys`. */
+  constructor(guest: Guest, main: string, provided: Readonly<Record<string, unknown>>) {
+    const createRequire = (from: string | URL) =>
       this.#requireFrom(String(from).startsWith('file:') ? fileURLToPath(from) : String(from));
+    const module = { ...nodeModule, createRequire, _cache: this.#required };
     this.#guest = guest;
     this.#main = main;
-    this.#builtins = { ...builtins, 'node:module': { ...nodeModule, createRequire: ownRequire } };
+    this.#provided = new Map(
+      Object.entries({ ...provided, 'node:module': Object.assign(module, { Module: module }) }),
+    );
   }
 
   /** With a top-level await, it may never resolve. */
   async runMain(): Promise<void> {
-    await this.#import(this.#main);
+    if (sourceOf(this.#main).format === 'module') await this.#import(this.#main);
+    else this.#require(this.#main, null);
   }
 
-  async #import(path: string): Promise<vm.Module> {
-    const module = this.#moduleOf(path);
-    const link = async (): Promise<void> => {
-      if (module.status !== 'unlinked') return;
-      await module.link((name, { identifier }) =>
-        this.#moduleOf(locate(name, fileURLToPath(identifier), 'import')),
-      );
-    };
-    // One after the other, because two imports may share a module that is only half linked.
-    this.#linked = this.#linked.then(link, link);
-    await this.#linked;
+  /** As `process.getBuiltinModule`. */
+  builtin(name: string): unknown {
+    if (!nodeModule.isBuiltin(name)) return undefined;
+    return this.#require(locate(name, this.#main, 'require'), null);
+  }
+
+  #locate(name: string, parent: string, how: 'import' | 'require'): string {
+    return this.#provided.has(name) ? name : locate(name, parent, how);
+  }
+
+  #isFile(id: string): boolean {
+    return !id.startsWith('node:') && !this.#provided.has(id);
+  }
+
+  async #import(id: string): Promise<object> {
+    const module = this.#moduleOf(id);
+    if (module instanceof EsModule) module.link();
+    // A module never runs within the call of `import()`.
+    await undefined;
     await module.evaluate();
-    return module;
+    return module.namespace;
   }
 
-  #moduleOf(path: string): vm.Module {
-    const isModule = !isBuiltin(path) && sourceOf(path).format === 'module';
+  #importFrom(parent: string): (name: unknown) => Promise<object> {
+    return async (name) => this.#import(this.#locate(String(name), parent, 'import'));
+  }
+
+  #moduleOf(id: string): ImportedModule {
+    const known = this.#imported.get(id);
+    if (known !== undefined) return known;
+    const source = this.#isFile(id) && !id.endsWith('.node') ? sourceOf(id) : null;
     const module =
-      this.#imported.get(path) ?? (isModule ? this.#compile(path) : wrapped(this.#require(path)));
-    this.#imported.set(path, module);
+      source?.format === 'module'
+        ? this.#instantiate(source)
+        : new ForeignModule(() => this.#require(id, null));
+    this.#imported.set(id, module);
     return module;
   }
 
-  #compile(path: string): vm.Module {
-    const url = pathToFileURL(path).href;
-    const resolve = (name: string): string => outside(() => import.meta.resolve(name, url));
-    const facts = {
-      url,
-      filename: path,
+  #instantiate(source: EsSource): EsModule {
+    const { path, url } = source;
+    const meta = {
       dirname: dirname(path),
+      filename: path,
       main: path === this.#main,
-      resolve,
+      resolve: (name: string): string => resolveUrl(name, url),
+      url,
     };
-    try {
-      return new vm.SourceTextModule(sourceOf(path).text, {
-        identifier: url,
-        initializeImportMeta: (meta) => Object.assign(meta, facts),
-        ...this.#importsFrom(path),
-      });
-    } catch (error) {
-      expectWellFormed(path);
-      throw error;
-    }
+    return new EsModule(source, Object.assign(this.#importFrom(path), { meta }), (name) =>
+      this.#moduleOf(this.#locate(name, path, 'import')),
+    );
   }
 
-  #importsFrom(parent: string): object {
-    return {
-      importModuleDynamically: (name: string) => this.#import(locate(name, parent, 'import')),
-    };
-  }
-
-  #require(path: string): unknown {
-    if (isBuiltin(path)) return this.#builtins[path] ?? outside(() => requireReal(path));
-    if (path.endsWith('.node'))
-      throw this.#guest.refuse(`the native addon ${path}`, 'use a package in pure JavaScript');
-    const known = this.#required[path];
+  #require(id: string, parent: CommonJsModule | null): unknown {
+    if (!this.#isFile(id)) return this.#provided.get(id) ?? outside(() => realRequire(id));
+    const known = this.#required[id];
     if (known !== undefined) return known.exports;
-    const module = { id: path, filename: path, exports: {} as unknown };
-    this.#required[path] = module;
+    if (id.endsWith('.node')) throw declineAddon(this.#guest, id);
+    const module = this.#register(id, parent);
     try {
-      if (sourceOf(path).format === 'json') module.exports = JSON.parse(sourceOf(path).text);
-      else this.#evaluate(path, module);
+      this.#evaluate(module);
     } catch (error) {
-      delete this.#required[path];
+      delete this.#required[id];
       throw error;
     }
+    module.loaded = true;
     return module.exports;
   }
 
-  #evaluate(path: string, module: { readonly exports: unknown }): void {
-    const options = { filename: path, ...this.#importsFrom(path) };
-    const body = vm.compileFunction(commonJsOf(path), commonJsNames, options);
-    body.call(module.exports, module.exports, this.#requireFrom(path), module, path, dirname(path));
+  #register(filename: string, parent: CommonJsModule | null): CommonJsModule {
+    const module: CommonJsModule = {
+      id: filename === this.#main ? '.' : filename,
+      filename,
+      path: dirname(filename),
+      paths: searchPathsOf(filename).slice(),
+      parent,
+      children: [],
+      require: (name) => this.#require(this.#locate(name, filename, 'require'), module),
+      exports: {},
+      loaded: false,
+    };
+    parent?.children.push(module);
+    this.#required[filename] = module;
+    return module;
+  }
+
+  #evaluate(module: CommonJsModule): void {
+    const { filename, path, exports } = module;
+    const source = sourceOf(filename);
+    if (source.format === 'json') module.exports = JSON.parse(source.text);
+    else if (source.format === 'module') module.exports = this.#requireEsModule(filename);
+    else {
+      const require = this.#requireFrom(filename);
+      source.run.call(
+        exports,
+        exports,
+        require,
+        module,
+        filename,
+        path,
+        this.#importFrom(filename),
+      );
+    }
+  }
+
+  #requireEsModule(path: string): unknown {
+    const module = this.#moduleOf(path) as EsModule;
+    module.link();
+    if (module.isAsync()) {
+      const error = new Error(`require() cannot load ${path}, which needs a top-level await`);
+      throw Object.assign(error, { code: 'ERR_REQUIRE_ASYNC_MODULE' });
+    }
+    void module.evaluate();
+    const { namespace } = module;
+    if ('module.exports' in namespace) return namespace['module.exports'];
+    if (!('default' in namespace) || '__esModule' in namespace) return namespace;
+    // Compiled code looks for this mark before it uses the default export.
+    const __esModule = { value: true, enumerable: true };
+    return Object.create(null, { ...Object.getOwnPropertyDescriptors(namespace), __esModule });
   }
 
   #requireFrom(parent: string): (name: string) => unknown {
-    const resolve = (name: string): string => locate(name, parent, 'require');
-    const facts = { resolve, cache: this.#required, main: this.#required[this.#main] };
-    return Object.assign((name: string) => this.#require(resolve(name)), facts);
+    const real = () => nodeModule.createRequire(parent).resolve;
+    const resolve = (name: string, options?: { paths?: string[] }): string => {
+      if (options !== undefined) return outside(() => real()(name, options));
+      return nodeModule.isBuiltin(name) ? name : locate(name, parent, 'require');
+    };
+    const require = (name: string): unknown =>
+      this.#require(this.#locate(name, parent, 'require'), this.#required[parent] ?? null);
+    return Object.assign(require, {
+      resolve: Object.assign(resolve, { paths: (name: string) => real().paths(name) }),
+      cache: this.#required,
+      extensions: { ...realRequire.extensions },
+      main: this.#required[this.#main],
+    });
   }
-}
-
-/** What `require` has returned, as an ES module. */
-function wrapped(exports: unknown): vm.Module {
-  const named: Record<string, unknown> = outside(() => ({ ...Object(exports), default: exports }));
-  return new vm.SyntheticModule(Object.keys(named), function () {
-    for (const [name, value] of Object.entries(named)) this.setExport(name, value);
-  });
 }

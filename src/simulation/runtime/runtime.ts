@@ -8,6 +8,8 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { runInThisContext } from 'node:vm';
+import { replaceAddons } from './addons.ts';
+import { restoreGlobals } from './globals.ts';
 import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 import { replaceClocks, replaceTimers } from './timers.ts';
@@ -18,6 +20,7 @@ export function installRuntime(): void {
   replaceTimers();
   replaceClocks();
   replaceRandomness();
+  replaceAddons();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
@@ -37,7 +40,10 @@ export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Re
   try {
     return await work();
   } finally {
-    if (--simulations === 0) realIoDetector.disable();
+    if (--simulations === 0) {
+      realIoDetector.disable();
+      restoreGlobals();
+    }
   }
 }
 

@@ -1,21 +1,41 @@
-// Finds and reads the modules of a user's program, once for all its runs. TypeScript loses its types and
-// keeps its line numbers. Needs the flag --experimental-import-meta-resolve.
+// Finds, reads and compiles the modules of a user's program, once for all its starts. TypeScript loses its
+// types and keeps its line numbers.
 
 import { readFileSync, realpathSync, statSync } from 'node:fs';
-import { createRequire, isBuiltin } from 'node:module';
+import { isBuiltin } from 'node:module';
 import { dirname, extname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { compileFunction } from 'node:vm';
-import { type Transform, transform } from 'sucrase';
+import { runInThisContext } from 'node:vm';
+import { resolve as importMetaResolve, moduleResolve } from 'import-meta-resolve';
+import { transform } from 'sucrase';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { outside } from './guest.ts';
+import {
+  importName,
+  type ModuleHooks,
+  type RewrittenModule,
+  rewriteCommonJs,
+  rewriteModule,
+} from './module-syntax.ts';
+import type { AnyFunction } from './replacement.ts';
 
-export interface Source {
-  readonly format: 'module' | 'commonjs' | 'json';
-  readonly text: string;
+export type Source =
+  | EsSource
+  | { readonly format: 'commonjs'; readonly run: AnyFunction }
+  | { readonly format: 'json'; readonly text: string };
+
+export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
+  readonly format: 'module';
+  readonly path: string;
+  readonly url: string;
+  instantiate(hooks: ModuleHooks, context: object): Generator | AsyncGenerator;
 }
 
-export const commonJsNames = ['exports', 'require', 'module', '__filename', '__dirname'];
+/** Jest replaces this module by one with its own resolver. */
+export const nodeModule: typeof import('node:module') =
+  runInThisContext('process').getBuiltinModule('node:module');
+
+const conditions = new Set(['node', 'import', 'module-sync', 'node-addons']);
 
 /** Returns a path, or a name that begins with `node:`. */
 export const locate = remembered((name: string, parent: string, how: 'import' | 'require') => {
@@ -23,38 +43,90 @@ export const locate = remembered((name: string, parent: string, how: 'import' | 
   const typed =
     isTypeScript(parent) && name.startsWith('.') && typedFile(resolve(dirname(parent), name));
   if (typed) return realpathSync(typed);
-  if (how === 'require') return createRequire(parent).resolve(name);
-  const url = import.meta.resolve(name, pathToFileURL(parent).href);
-  if (isBuiltin(url)) return url;
-  if (isFile(fileURLToPath(url))) return fileURLToPath(url);
-  const error = new Error(`cannot find the module ${name}, which ${parent} imports`);
-  throw Object.assign(error, { code: 'ERR_MODULE_NOT_FOUND' });
+  if (how === 'require') return nodeModule.createRequire(parent).resolve(name);
+  const url = moduleResolve(name, pathToFileURL(parent), conditions);
+  return url.protocol === 'node:' ? url.href : fileURLToPath(url);
 });
 
+/** As `import.meta.resolve`. */
+export const resolveUrl = remembered(importMetaResolve);
+
+/** The folders in which `require` looks for packages. */
+export const searchPathsOf = remembered(
+  (path: string): readonly string[] => nodeModule.createRequire(path).resolve.paths('name') ?? [],
+);
+
+/** As Node.js decides the format: by the extension, then by package.json, then by the syntax. */
 export const sourceOf = remembered((path: string): Source => {
   const saved = readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
-  const text = isTypeScript(path) ? transformed(saved, path, 'typescript') : saved;
-  return { format: formatOf(path, text), text };
+  const extension = extname(path);
+  if (extension === '.json') return { format: 'json', text: saved };
+  const text = (isTypeScript(path) ? withoutTypes(saved, path) : saved).replace(/^#!/, '//');
+  const isModule =
+    extension.startsWith('.m') ||
+    (!extension.startsWith('.c') && packageType(dirname(path)) === 'module');
+  if (isModule) return esSource(text, path);
+  try {
+    return commonJsSource(text, path);
+  } catch (error) {
+    if (extension === '.cjs') throw located(error, path);
+    return esSource(text, path);
+  }
 });
 
-/** `require` cannot wait until an ES module is linked, so it gets one as CommonJS. */
-export const commonJsOf = remembered((path: string): string => {
-  const { format, text } = sourceOf(path);
-  return format === 'module' ? transformed(text, path, 'imports') : text;
-});
-
-/** V8 does not say where an ES module is malformed. This throws an error that does. */
-export function expectWellFormed(path: string): void {
-  transformed(sourceOf(path).text, path, 'imports');
+function commonJsSource(text: string, path: string): Source {
+  const head = `function (exports, require, module, __filename, __dirname, ${importName}) {`;
+  return { format: 'commonjs', run: compile(head, rewriteCommonJs(text), path, path) };
 }
 
+function esSource(text: string, path: string): EsSource {
+  try {
+    const { head, body, ...syntax } = rewriteModule(text);
+    const url = pathToFileURL(path).href;
+    const compiled = compile(head, body, path, url);
+    const instantiate = (hooks: ModuleHooks, context: object) =>
+      compiled(hooks, context) as Generator;
+    return { ...syntax, format: 'module', path, url, instantiate };
+  } catch (error) {
+    throw located(error, path);
+  }
+}
+
+/** Jest runs dsys in a context of its own, whose globals only `eval` can reach. */
+const isMainContext = runInThisContext('globalThis') === globalThis;
+const { eval: evalInOwnContext } = globalThis;
+
+/** `filename`: for stack traces. */
+function compile(head: string, body: string, path: string, filename: string): AnyFunction {
+  const code = `(${head}${body}\n})`;
+  if (isMainContext) return runInThisContext(code, { filename, columnOffset: -head.length - 1 });
+  return evalInOwnContext(`${code}\n//# sourceURL=${pathToFileURL(path)}`);
+}
+
+/** The parser names the line, but not the file. */
+function located(error: unknown, path: string): unknown {
+  if (!(error instanceof SyntaxError && 'loc' in error)) return error;
+  return new SyntaxError(`${path}: ${error.message}`);
+}
+
+/** Also remembers errors, because packages look for optional modules at every start. */
 function remembered<Given extends string[], Result>(find: (...given: Given) => Result) {
-  const known = new Map<string, Result>();
+  const known = new Map<string, () => Result>();
+  const attempt = (given: Given): (() => Result) => {
+    try {
+      const result = find(...given);
+      return () => result;
+    } catch (error) {
+      return () => {
+        throw error;
+      };
+    }
+  };
   return (...given: Given): Result => {
     const key = given.join('\0');
-    const result = known.get(key) ?? outside(() => find(...given));
-    known.set(key, result);
-    return result;
+    const outcome = known.get(key) ?? outside(() => attempt(given));
+    known.set(key, outcome);
+    return outcome();
   };
 }
 
@@ -73,24 +145,9 @@ function typedFile(path: string): string | undefined {
   );
 }
 
-function transformed(text: string, filePath: string, how: Transform): string {
+function withoutTypes(text: string, filePath: string): string {
   const options = { filePath, disableESTransforms: true, preserveDynamicImport: true };
-  return transform(text, { transforms: [how], ...options }).code;
-}
-
-/** As Node.js decides it: by the extension, then by package.json, then by the syntax. */
-function formatOf(path: string, text: string): Source['format'] {
-  const extension = extname(path);
-  if (extension === '.json') return 'json';
-  if (extension === '.cjs') return 'commonjs';
-  if (extension.startsWith('.m')) return 'module';
-  if (extension !== '.cts' && packageType(dirname(path)) === 'module') return 'module';
-  try {
-    compileFunction(text, commonJsNames);
-    return 'commonjs';
-  } catch {
-    return 'module';
-  }
+  return transform(text, { transforms: ['typescript'], ...options }).code;
 }
 
 function packageType(directory: string): unknown {

@@ -71,6 +71,8 @@ class Timer {
   #cancel: (() => void) | null = () => undefined;
   #number: number | null = null;
   #hasRef = true;
+  #isPending = false;
+  #release: (() => void) | null = null;
 
   constructor(guest: Guest, callback: (timer: Timer) => void, ms: number, repeats: boolean) {
     this.#guest = guest;
@@ -83,25 +85,29 @@ class Timer {
   refresh(): this {
     if (this.#cancel === null) return this;
     this.#cancel();
-    const fire = (): void => this.#callback(this.#repeats ? this.refresh() : this);
+    const fire = (): void => {
+      if (this.#repeats) this.refresh();
+      else this.#setPending(false);
+      this.#callback(this);
+    };
     this.#cancel = this.#ms === 0 ? this.#guest.soon(fire) : this.#guest.setTimer(this.#ms, fire);
-    return this;
+    return this.#setPending(true);
   }
 
   close(): this {
     this.#cancel?.();
     this.#cancel = null;
-    return this;
+    return this.#setPending(false);
   }
 
   ref(): this {
     this.#hasRef = true;
-    return this;
+    return this.#setPending(this.#isPending);
   }
 
   unref(): this {
     this.#hasRef = false;
-    return this;
+    return this.#setPending(this.#isPending);
   }
 
   hasRef(): boolean {
@@ -117,6 +123,17 @@ class Timer {
     numbered.set(this.#guest, known);
     this.#number ??= known.push(this);
     return this.#number;
+  }
+
+  /** It holds its guest while it is pending and referenced. */
+  #setPending(isPending: boolean): this {
+    this.#isPending = isPending;
+    if (isPending && this.#hasRef) this.#release ??= this.#guest.hold();
+    else {
+      this.#release?.();
+      this.#release = null;
+    }
+    return this;
   }
 }
 
@@ -141,13 +158,14 @@ function delayOf(given: unknown): number {
 
 interface Abortable {
   readonly signal?: AbortSignal;
+  readonly ref?: boolean;
 }
 
 function wait(
   guest: Guest,
   ms: number,
   value: unknown,
-  { signal }: Abortable = {},
+  { signal, ref = true }: Abortable = {},
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const fire = (): void => {
@@ -155,6 +173,7 @@ function wait(
       resolve(value);
     };
     const timer = new Timer(guest, fire, ms, false);
+    if (!ref) timer.unref();
     const abort = (): void => {
       timer.close();
       const error = new Error('The operation was aborted', { cause: signal?.reason });

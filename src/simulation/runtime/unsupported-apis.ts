@@ -43,7 +43,7 @@ export function refuseUnsupportedApis(): void {
   refuse('dns.', dns, functionsOf(dns), hints.sockets);
   refuse('dns.promises.', dns.promises, functionsOf(dns.promises), hints.sockets);
   refuse('child_process.', childProcess, functionsOf(childProcess), hints.processes);
-  refuse('process.', process, ['kill', 'dlopen'], hints.processes);
+  refuse('process.', process, ['kill'], hints.processes);
   refuse('process.', process, ['exit', 'abort'], hints.exit);
   for (const owner of [globalThis, threads])
     refuse('new ', owner, ['Worker', 'MessageChannel', 'BroadcastChannel'], hints.processes);

@@ -6,7 +6,6 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
 import { Directory } from '../../../simulation/runtime/directory.ts';
-import type { Globals } from '../../../simulation/runtime/globals.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
 import type { RunResult } from '../../../simulation/search/search.ts';
@@ -41,7 +40,6 @@ export interface SimulatedTestResult extends RunResult {
 }
 
 interface RunContext {
-  readonly globals: Globals;
   /** Where it is recorded; null: nowhere. */
   readonly run: Run | null;
   /** Before code of this node runs; null: of dsys. */
@@ -162,7 +160,6 @@ export class SimulatedTestRun implements ProgramHost {
       argv: command,
       env,
       directory: state.directory,
-      globals: this.#context.globals,
       onTurn: () => this.#context.onTurn(node),
       onStdout: (text) => this.#mayPrint(text) && stdoutLines.add(text),
       onStderr: (text) => {

@@ -1,5 +1,5 @@
-// Plays simulated tests of a program on all cores. Threads can have the flags of Node.js that the
-// deterministic runtime needs, end with this process, and can be stopped in an endless loop.
+// Plays simulated tests of a program on all cores. Threads end with this process, and can be stopped in an
+// endless loop.
 
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -38,10 +38,8 @@ export const noNode = -1;
 /** Called now and then while one run takes long. */
 export type OnSlowRun = (seed: string, messages: number) => void;
 
-const flags = ['--experimental-vm-modules', '--experimental-import-meta-resolve', '--no-warnings'];
+const flags = ['--no-warnings'];
 const threadsMax = 8;
-/** Node.js frees some modules only with their thread. */
-const jobsPerThread = 120;
 const heartbeatMs = 250;
 const slowRunMs = 5000;
 
@@ -87,14 +85,12 @@ class Thread {
   };
   readonly #onSlowRun: OnSlowRun;
   #thread: Worker | null = null;
-  #jobs = 0;
 
   constructor(onSlowRun: OnSlowRun) {
     this.#onSlowRun = onSlowRun;
   }
 
   async play(job: Job, signal: AbortSignal): Promise<SimulatedTestResult> {
-    if (++this.#jobs % jobsPerThread === 0) await this.close();
     assertNotInterrupted({ signal });
     const path = join(packageRoot(), 'dist/src/lab/maelstrom/simulated/worker.js');
     this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#heartbeat });

@@ -3,13 +3,11 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { DsysError } from '../../../foundation/errors.ts';
 import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
-import { Globals } from '../../../simulation/runtime/globals.ts';
 import { inRuntime } from '../../../simulation/runtime/runtime.ts';
 import { SimulatedTestRun } from './test-run.ts';
 import { type Heartbeat, type Job, noNode, type WorkerReply } from './worker-pool.ts';
 
 const { turns, node: lastNode, messages }: Heartbeat = workerData;
-const globals = new Globals();
 
 function onTurn(node: string | null): void {
   Atomics.add(turns, 0, 1);
@@ -24,9 +22,7 @@ async function respondTo({ plan, run, port }: Job): Promise<WorkerReply> {
   if (port !== null) awaitDebugger(port);
   try {
     return {
-      played: await inRuntime(() =>
-        new SimulatedTestRun(plan, { globals, run, onTurn, onMessage }).play(),
-      ),
+      played: await inRuntime(() => new SimulatedTestRun(plan, { run, onTurn, onMessage }).play()),
     };
   } catch (error) {
     if (error instanceof DsysError) return { error: { ...error, message: error.message } };
