@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Random } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { enterGlobals, type GlobalVariables } from './globals.ts';
+import type { UseKind, UseLog } from './leftover-state.ts';
 import type { Scheduler } from './scheduler.ts';
 import { locationIn, stackHere } from './source-locations.ts';
 
@@ -26,6 +27,8 @@ export interface GuestOptions {
   readonly globals?: GlobalVariables;
   /** Nothing holds it any more, so a process would exit. It is called in an event of the guest. */
   readonly onIdle?: () => void;
+  /** Of its run, to explain why two runs differ. */
+  readonly uses?: UseLog;
   /** Before each of its events. */
   readonly onTurn?: () => void;
   /** When the program sets a timer. */
@@ -104,6 +107,10 @@ export class Guest {
     return Math.floor(this.#options.wallMs());
   }
 
+  noteUse(kind: UseKind): void {
+    this.#options.uses?.add(kind, this.#options.scheduler.nowMs);
+  }
+
   log(line: string): void {
     if (this.#isAlive) this.#options.log(line);
   }
@@ -133,6 +140,7 @@ export class Guest {
   /** Like `after`, for a timer that the program itself has set. */
   setTimer(ms: number, callback: () => void): () => void {
     this.#options.onTimerSet?.(ms);
+    this.noteUse('timer');
     let cancel = this.after(ms, () => {
       outside(() => this.#options.onTimer?.(ms));
       if (this.#held === null) this.attempt(callback);
@@ -144,6 +152,14 @@ export class Guest {
   sleep(ms: number): Promise<void> {
     const release = this.hold();
     return new Promise((resolve) => this.after(ms, () => resolve(release())));
+  }
+
+  /** For real work of Node.js. Simulated time stands still until it has ended. */
+  waitFor<Result>(start: () => Promise<Result>): Promise<Result> {
+    const work = outside(start);
+    const ended = Promise.allSettled([work]);
+    this.#options.scheduler.after(0, () => ended);
+    return new Promise<void>((resolve) => this.soon(resolve)).then(() => work);
   }
 
   /** As `setImmediate`. */
@@ -228,6 +244,7 @@ export class Guest {
   }
 
   #countClockRead(): void {
+    this.noteUse('clock');
     if (++this.#clockReads > clockReadsMax)
       throw this.refuse('a loop that waits for the clock', 'wait with a timer');
   }

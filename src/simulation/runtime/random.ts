@@ -4,12 +4,20 @@ import crypto from 'node:crypto';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
+/** More than any id or key needs. */
+const poolBytesMin = 256;
+
 export function replaceRandomness(): void {
+  const randomBytes = withCallback((call, size: number) => fill(call, Buffer.alloc(size)));
   replace(Math, { random: ({ guest }) => fraction(guest) });
   replace(crypto.webcrypto, { getRandomValues: fill, randomUUID });
   replace(crypto, {
     randomUUID,
-    randomBytes: withCallback((call, size: number) => fill(call, Buffer.alloc(size))),
+    randomUUIDv7,
+    randomBytes,
+    pseudoRandomBytes: randomBytes,
+    prng: randomBytes,
+    rng: randomBytes,
     randomInt: withCallback(randomInt),
     randomFill: withCallback(fill),
     randomFillSync: fill,
@@ -17,7 +25,9 @@ export function replaceRandomness(): void {
 }
 
 /** With 53 bits, because programs make ids of it. */
-function fraction({ random }: Guest): number {
+function fraction(guest: Guest): number {
+  const { random } = guest;
+  guest.noteUse('randomness');
   return (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
 }
 
@@ -32,6 +42,7 @@ function fill<Target extends ArrayBufferView | ArrayBuffer>(
   const width = 'BYTES_PER_ELEMENT' in view ? Number(view.BYTES_PER_ELEMENT) : 1;
   const all = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
   const bytes = all.subarray(offset * width, (offset + size) * width);
+  guest.noteUse(bytes.length >= poolBytesMin ? 'pool' : 'randomness');
   for (let at = 0; at < bytes.length; at++) bytes[at] = guest.random.below(256);
   return target;
 }
@@ -42,6 +53,12 @@ function randomUUID({ guest: { random } }: Call): string {
     Array.from({ length: count }, () => random.below(16).toString(16)).join('');
   const variant = random.between(8, 11).toString(16);
   return `${digits(8)}-${digits(4)}-4${digits(3)}-${variant}${digits(3)}-${digits(12)}`;
+}
+
+/** Version 7, which begins with the time. */
+function randomUUIDv7(call: Call): string {
+  const time = call.guest.wallMs().toString(16).padStart(12, '0');
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID(call).slice(15)}`;
 }
 
 function randomInt({ guest, real }: Call, first: number, second?: number): number {

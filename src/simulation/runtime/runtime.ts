@@ -9,17 +9,22 @@ import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { replaceAddons } from './addons.ts';
+import { replaceClocks } from './clocks.ts';
 import { restoreGlobals } from './globals.ts';
 import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
-import { replaceClocks, replaceTimers } from './timers.ts';
+import { replaceThreadPool } from './thread-pool.ts';
+import { replaceTimers } from './timers.ts';
 import { realIoDetector, refuseUnsupportedApis } from './unsupported-apis.ts';
+import { replaceUserTiming } from './user-timing.ts';
 
 /** Can be repeated, for example after a test has installed fake timers. */
 export function installRuntime(): void {
   replaceTimers();
   replaceClocks();
+  replaceUserTiming();
   replaceRandomness();
+  replaceThreadPool();
   replaceAddons();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });

@@ -18,11 +18,23 @@ export function stackHere(): string {
 
 /** For example `shop.js:12:5`. A package is named only if the program itself is not on the stack. */
 export function locationIn(stack: string): string | null {
-  const places = [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
-    .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
-    .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
+  const places = placesIn(stack);
   const place = places.find((each) => !each.includes(`${sep}node_modules${sep}`)) ?? places[0];
   return place === undefined ? null : nearby(place);
+}
+
+/** The innermost package on the stack, other than dsys. */
+export function packageIn(stack: string): string | null {
+  const names = placesIn(stack).map(
+    (place) => /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(place)?.[1],
+  );
+  return names.find((name) => name !== undefined) ?? null;
+}
+
+function placesIn(stack: string): readonly string[] {
+  return [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
+    .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
+    .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
 }
 
 /** The frames of dsys and of Node.js say nothing about the program. */

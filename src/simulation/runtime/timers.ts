@@ -1,9 +1,9 @@
-// The timers and clocks of guests.
+// The timers of guests.
 
 import { AsyncResource } from 'node:async_hooks';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import { currentGuest, type Guest } from './guest.ts';
+import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 
 export function replaceTimers(): void {
@@ -32,29 +32,6 @@ export function replaceTimers(): void {
     yield: ({ guest }) => wait(guest, 0, undefined),
   });
   replace(AbortSignal, { timeout });
-}
-
-export function replaceClocks(): void {
-  const nanoseconds = ({ guest }: Call): number => Math.round(guest.uptimeMs() * 1e6);
-  replace(Date, { now: ({ guest }) => guest.wallMs() });
-  replace(globalThis, {
-    Date: ({ guest, isNew, real }, ...given: unknown[]) =>
-      isNew ? real(...(given.length > 0 ? given : [guest.wallMs()])) : String(new Date()),
-  });
-  replace(performance, { now: ({ guest }) => guest.uptimeMs() });
-  const { timeOrigin } = performance;
-  Reflect.defineProperty(performance, 'timeOrigin', {
-    configurable: true,
-    get: () => currentGuest()?.timeOrigin ?? timeOrigin,
-  });
-  replace(process.hrtime, { bigint: (call) => BigInt(nanoseconds(call)) });
-  replace(process, {
-    uptime: ({ guest }) => guest.uptimeMs() / 1000,
-    hrtime(call, [seconds, rest]: readonly [number, number] = [0, 0]) {
-      const since = nanoseconds(call) - seconds * 1e9 - rest;
-      return [Math.floor(since / 1e9), since % 1e9];
-    },
-  });
 }
 
 /** The timers that a guest has turned into numbers. The number is the position, counted from 1. */

@@ -3,7 +3,6 @@
 
 import { createHook } from 'node:async_hooks';
 import childProcess from 'node:child_process';
-import crypto from 'node:crypto';
 import dgram from 'node:dgram';
 import dns from 'node:dns';
 import fs from 'node:fs';
@@ -11,7 +10,6 @@ import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import threads from 'node:worker_threads';
-import zlib from 'node:zlib';
 import { currentGuest, outside } from './guest.ts';
 import { type Call, type Replacement, replace } from './replacement.ts';
 
@@ -19,15 +17,11 @@ const hints = {
   files: 'keep state in the cluster, or as a node in $DSYS_DIR; import what is only read',
   sockets: 'pass the program a function that stands for the other side',
   processes: 'run the other program as a simulated one, or leave it out',
-  threads: 'this work runs on another thread; use a synchronous function',
   exit: 'return from the program, or call crash()',
   early: 'import dsys/sim before the program, and all modules before the simulation begins',
 };
 
 export function refuseUnsupportedApis(): void {
-  const { subtle } = crypto.webcrypto;
-  const withSyncTwin = (owner: object) =>
-    Object.keys(owner).filter((name) => `${name}Sync` in owner);
   const synchronous = functionsOf(fs).filter((name) => name.endsWith('Sync'));
   replace(fs, Object.fromEntries(synchronous.map((name) => [name, unlessForNode(name)])));
   replace(fs.promises, { readFile: readForImport });
@@ -48,10 +42,6 @@ export function refuseUnsupportedApis(): void {
   for (const owner of [globalThis, threads])
     refuse('new ', owner, ['Worker', 'MessageChannel', 'BroadcastChannel'], hints.processes);
   refuse('Atomics.', Atomics, ['wait', 'waitAsync'], 'wait with a timer');
-  refuse('crypto.', crypto, withSyncTwin(crypto), hints.threads);
-  refuse('crypto.subtle.', subtle, functionsOf(Object.getPrototypeOf(subtle)), hints.threads);
-  const streams = functionsOf(zlib).filter((name) => name.startsWith('create'));
-  refuse('zlib.', zlib, [...withSyncTwin(zlib), ...streams], hints.threads);
 }
 
 function functionsOf(owner: object): readonly string[] {

@@ -2,14 +2,25 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { execSync } from 'node:child_process';
-import { pbkdf2, randomBytes, randomFillSync, randomInt, randomUUID } from 'node:crypto';
+import {
+  pbkdf2,
+  pseudoRandomBytes,
+  randomBytes,
+  randomFillSync,
+  randomInt,
+  randomUUID,
+} from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { createServer } from 'node:net';
+import { uptime } from 'node:os';
+import { performance as imported } from 'node:perf_hooks';
+import { buffer } from 'node:stream/consumers';
 import { setInterval as every, setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
+import { brotliCompress, createGunzip, gunzip, gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { setTimeout as realTimeout } from '../../../src/foundation/real-time.ts';
@@ -68,6 +79,60 @@ test('all clocks show simulated time, but only to the guest', async () => {
   expect(new Date().constructor).toBe(Date);
 });
 
+const seconds = new Intl.DateTimeFormat('en', {
+  second: 'numeric',
+  year: 'numeric',
+  timeZone: 'UTC',
+});
+const { format } = seconds;
+
+test.each<[() => unknown, unknown]>([
+  [() => seconds.format(), format(7000)],
+  [() => seconds.formatToParts(), seconds.formatToParts(7000)],
+  [() => Reflect.get(globalThis, 'Temporal')?.Now.instant().epochMilliseconds ?? Date.now(), 7000],
+  [() => uptime(), 2],
+  [() => imported.now() + imported.timeOrigin, 7000],
+  [() => performance.toJSON().nodeTiming.duration, 2000],
+  [() => performance.eventLoopUtilization(), { idle: 2000, active: 0, utilization: 0 }],
+  [() => process.cpuUsage(), { user: 0, system: 0 }],
+  [() => process.resourceUsage().userCPUTime, 0],
+  [() => new File([], 'a').lastModified, 7000],
+  [() => sleep(5, new Event('a')).then((event) => event.timeStamp), 2000],
+])('%s shows simulated time', async (read, shown) => {
+  expect(await run(() => sleep(2000).then(read))).toEqual(shown);
+});
+
+test('marks and measures belong to their guest', async () => {
+  const measured = async () => {
+    await sleep(5);
+    performance.mark('start');
+    await sleep(20);
+    performance.measure('work', 'start');
+    return performance.getEntries().map((entry) => [entry.name, entry.startTime, entry.duration]);
+  };
+  await run(measured);
+  expect((await run(measured)) as unknown[]).toEqual([
+    ['start', 5, 0],
+    ['work', 5, 20],
+  ]);
+  expect(performance.getEntriesByName('start')).toEqual([]);
+});
+
+const zipped = gzipSync(Buffer.alloc(100_000, 'abc'));
+
+test.each<() => Promise<unknown>>([
+  () => promisify(pbkdf2)('a', 'b', 2000, 8, 'sha1'),
+  () => crypto.subtle.digest('SHA-1', new Uint8Array(1)).then(Buffer.from),
+  () => crypto.subtle.digest('unknown', new Uint8Array(1)),
+  () => promisify(brotliCompress)('abc'),
+  () => promisify(gunzip)('not gzip'),
+  () => buffer(createGunzip().end(zipped)).then((bytes) => bytes.toString()),
+])('%s has its real result, and takes no time', async (work) => {
+  const outcome = () => work().catch(String);
+  const timed = async () => [await Promise.race([outcome(), sleep(1)]), performance.now()];
+  expect(await run(timed)).toEqual([await outcome(), 0]);
+});
+
 test('a signal with a timeout ends a sleep', async () => {
   const ended = () => sleep(9000, null, { signal: AbortSignal.timeout(40) });
   expect(await run(() => ended().catch((error) => [error.cause.name, performance.now()]))).toEqual([
@@ -96,6 +161,7 @@ test.each([
   () => crypto.randomUUID(),
   () => randomInt(2 ** 40),
   () => promisify(randomBytes)(8),
+  () => pseudoRandomBytes(8),
   () => randomFillSync(new Uint32Array(3), 1),
   () => crypto.getRandomValues(new Uint8Array(8)),
 ])('%s follows from the seed', async (draw) => {
@@ -137,8 +203,6 @@ test.each([
   ['fetch', () => fetch('data:,')],
   ['child_process.execSync', () => execSync('true')],
   ['new Worker', () => new Worker('', { eval: true })],
-  ['crypto.pbkdf2', () => promisify(pbkdf2)('a', 'b', 1, 8, 'sha1')],
-  ['crypto.subtle.digest', () => crypto.subtle.digest('SHA-1', new Uint8Array(1))],
   ['a real timer', () => realTimeout(() => undefined, 1)],
   ['a loop that waits for the clock', spin],
 ])('%s is refused with its place, even if the error is caught', async (call, use) => {

@@ -57,7 +57,8 @@ const programs: Readonly<Record<string, Files>> = {
       import * as all from './index.mjs'
       import shape from './shape.mjs'
       console.log(count, add(), count, all.count, all.inner.count, all.renamed, a, rest, spaced)
-      console.log(Object.keys(all), unnamed.name, unnamed(), shape.name, this)`,
+      console.log(Object.keys(all).filter((name) => name !== 'module.exports'))
+      console.log(unnamed.name, unnamed(), shape.name, this)`,
     'counter.mjs': `export let count = 0
       export function add() { count++; [count] = [count + 1]; { let count = 7; count += 1 } return this }
       export const { a, ...rest } = { a: 1, b: 2 }

@@ -1,0 +1,67 @@
+// Names the modules that have probably kept state from one run to the next, once two runs of a seed have
+// differed. Only programs that are functions have this problem, because files get fresh modules.
+
+import { locationIn, packageIn } from './source-locations.ts';
+
+/** `pool`: so many random bytes at once that they are probably kept for later. */
+export type UseKind = 'clock' | 'randomness' | 'pool' | 'timer' | 'call';
+
+interface Use {
+  readonly kind: UseKind;
+  readonly atMs: number;
+  /** V8 formats it only when it is read. */
+  readonly stack: string;
+}
+
+/** Leftover state shows early in a run. */
+const usesMax = 300;
+const suspectsMax = 3;
+
+/** From all runs, because a pool can last for many of them. */
+const poolOwners = new Set<string>();
+
+/** What the programs of one run have asked of their environment. */
+export class UseLog {
+  readonly #uses: Use[] = [];
+
+  add(kind: UseKind, atMs: number): void {
+    if (this.#uses.length >= usesMax && kind !== 'pool') return;
+    const use = { kind, atMs, stack: '' };
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 14;
+    Error.captureStackTrace(use, this.add);
+    Error.stackTraceLimit = stackTraceLimit;
+    if (kind === 'pool') for (const owner of packageOf(use)) poolOwners.add(owner);
+    else this.#uses.push(use);
+  }
+
+  /** Packages and places in the program, the most likely first. `other`: a run that should be the same. */
+  suspects(other: UseLog): readonly string[] {
+    const differing = this.#firstDifference(other);
+    const packages = [...differing.flatMap(packageOf), ...this.#idGenerators(), ...poolOwners];
+    const places = differing.flatMap(({ stack }) => locationIn(stack) ?? []);
+    return [...[...new Set(packages)].slice(0, suspectsMax), ...places.slice(0, 1)];
+  }
+
+  #firstDifference(other: UseLog): readonly Use[] {
+    for (let at = 0; at < usesMax; at++) {
+      const [one, another] = [this.#uses[at], other.#uses[at]];
+      if (one?.kind !== another?.kind || one?.atMs !== another?.atMs)
+        return [one ?? [], another ?? []].flat().sort((a, b) => a.atMs - b.atMs);
+    }
+    return [];
+  }
+
+  /** A package that combines the time with randomness makes ordered ids, and remembers the last one. */
+  #idGenerators(): readonly string[] {
+    const usersOf = (wanted: UseKind) =>
+      this.#uses.filter(({ kind }) => kind === wanted).flatMap(packageOf);
+    const clockReaders = new Set(usersOf('clock'));
+    return usersOf('randomness').filter((name) => clockReaders.has(name));
+  }
+}
+
+function packageOf({ stack }: Use): readonly string[] {
+  const name = packageIn(stack);
+  return name === null ? [] : [name];
+}

@@ -1,0 +1,31 @@
+// Packages that keep state between two runs are named.
+
+import { runInThisContext } from 'node:vm';
+import { expect, test } from 'vitest';
+import { seededRandom } from '../../../src/core/model/random.ts';
+import { Guest } from '../../../src/simulation/runtime/guest.ts';
+import { UseLog } from '../../../src/simulation/runtime/leftover-state.ts';
+import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
+import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
+
+async function usesOf(program: () => void): Promise<UseLog> {
+  const [scheduler, uses, ignore] = [new Scheduler(), new UseLog(), () => undefined];
+  const guest = new Guest({
+    ...{ scheduler, uses, random: seededRandom(1), wallMs: () => 0 },
+    ...{ log: ignore, onError: ignore, onRefusal: ignore },
+  });
+  guest.after(0, program);
+  await inRuntime(() => scheduler.run(scheduler.sleep(1)));
+  return uses;
+}
+
+test.each([
+  ['stateless', '() => setTimeout(Date.now, 5)', []],
+  ['@a/queue', 'let isBusy; () => { isBusy ||= setTimeout(Date.now, 5) }', ['@a/queue']],
+  ['ordered-ids', 'let last; () => { last = Date.now() + Math.random() }', ['ordered-ids']],
+  ['ids', 'let pool; () => { pool ??= crypto.getRandomValues(new Uint8Array(999)) }', ['ids']],
+])('the suspects of the package %s', async (name, code, suspects) => {
+  const use = runInThisContext(`{ ${code} }`, `/app/node_modules/${name}/index.js`);
+  const [first, second] = [await usesOf(use), await usesOf(use)];
+  expect(first.suspects(second).slice(0, 1)).toEqual(suspects);
+});
