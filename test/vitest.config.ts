@@ -23,7 +23,7 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
 const isolated = files.filter(
   (path) =>
     isLong(path) ||
-    /^test\/(simulation\/(runtime|api)|database\/transport)\//.test(path) ||
+    /^test\/(simulation\/(runtime|api|files|network)|database\/transport)\//.test(path) ||
     /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8')),
 );
 

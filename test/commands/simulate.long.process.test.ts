@@ -109,8 +109,8 @@ const ping = `console.log(JSON.stringify({ src: 'n1', dest: 'n1', body: { x: 'x'
 test.each([
   [
     'a.cjs',
-    '\ntry { require("fs").readFileSync(__filename) } catch {}',
-    /^n1: fs.readFileSync is not simulated, at .*a.cjs:2:/,
+    '\ntry { require("fs").watch(__filename) } catch {}',
+    /^n1: fs.watch is not simulated, at .*a.cjs:2:/,
   ],
   [
     'b.mts',

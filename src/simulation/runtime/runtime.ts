@@ -8,6 +8,7 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { runInThisContext } from 'node:vm';
+import { replaceFiles } from '../files/files.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
 import { restoreGlobals } from './globals.ts';
@@ -26,6 +27,7 @@ export function installRuntime(): void {
   replaceRandomness();
   replaceThreadPool();
   replaceAddons();
+  replaceFiles();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });

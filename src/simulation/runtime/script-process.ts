@@ -1,5 +1,5 @@
 // `node SCRIPT` as a guest: with its own modules, global variables, `process`, standard streams and
-// directory. Like a real process, it exits when it has nothing left to wait for.
+// disk. Like a real process, it exits when it has nothing left to wait for.
 
 import { Console } from 'node:console';
 import { EventEmitter } from 'node:events';
@@ -9,7 +9,8 @@ import { Readable, Writable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { inspect } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
-import type { Directory } from './directory.ts';
+import type { Disk } from '../files/disk.ts';
+import type { FileObserver } from '../files/operation.ts';
 import { redirectGlobal } from './globals.ts';
 import { currentGuest, type ErrorEvent, Guest, type GuestOptions, outside } from './guest.ts';
 import { Modules } from './modules.ts';
@@ -22,7 +23,9 @@ export interface ScriptOptions
   readonly env: NodeJS.ProcessEnv;
   /** The exports of modules that it shares with its host, by the names under which it imports them. */
   readonly shared?: Readonly<Record<string, unknown>>;
-  readonly directory?: Directory;
+  /** Without one, it is refused all files. */
+  readonly disk?: Disk;
+  readonly fileObserver?: FileObserver;
   readonly onStdout: (text: string) => void;
   readonly onStderr: (text: string) => void;
   /** The main module has been evaluated, including its top-level await. */
@@ -64,7 +67,7 @@ export class ScriptProcess {
   #isExiting = false;
 
   constructor(options: ScriptOptions) {
-    const { argv, directory, shared } = options;
+    const { argv, disk, fileObserver, shared } = options;
     this.#options = options;
     this.guest = new Guest({
       ...options,
@@ -84,12 +87,12 @@ export class ScriptProcess {
     );
     ownObjects.set(this.guest, { process, console });
     for (const name of ['process', 'console']) redirectGlobal(name, ownObjectsNow);
-    const fs = directory?.moduleFor(this.guest, [stdout, stderr]);
+    const print = { 1: stdout.write.bind(stdout), 2: stderr.write.bind(stderr) };
+    disk?.mount(this.guest, fileObserver, (fd, data) => print[fd](Buffer.from(data)));
     this.#modules = new Modules(this.guest, argv[0] ?? '', {
       ...shared,
       'node:process': process,
       'node:console': console,
-      ...(fs && { 'node:fs': fs, 'node:fs/promises': fs.promises }),
     });
     // Its standard input never ends, so a process that has begun to read it stays alive.
     this.#stdin._read = () => {

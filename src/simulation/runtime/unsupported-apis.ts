@@ -5,16 +5,14 @@ import { createHook } from 'node:async_hooks';
 import childProcess from 'node:child_process';
 import dgram from 'node:dgram';
 import dns from 'node:dns';
-import fs from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import threads from 'node:worker_threads';
-import { currentGuest, outside } from './guest.ts';
-import { type Call, type Replacement, replace } from './replacement.ts';
+import { currentGuest } from './guest.ts';
+import { type Call, replace } from './replacement.ts';
 
 const hints = {
-  files: 'keep state in the cluster, or as a node in $DSYS_DIR; import what is only read',
   sockets: 'pass the program a function that stands for the other side',
   processes: 'run the other program as a simulated one, or leave it out',
   exit: 'return from the program, or call crash()',
@@ -22,11 +20,6 @@ const hints = {
 };
 
 export function refuseUnsupportedApis(): void {
-  const synchronous = functionsOf(fs).filter((name) => name.endsWith('Sync'));
-  replace(fs, Object.fromEntries(synchronous.map((name) => [name, unlessForNode(name)])));
-  replace(fs.promises, { readFile: readForImport });
-  refuse('fs.', fs, functionsOf(fs), hints.files);
-  refuse('fs.promises.', fs.promises, functionsOf(fs.promises), hints.files);
   refuse('', globalThis, ['fetch'], hints.sockets);
   refuse('net.', net, ['connect', 'createConnection', 'createServer'], hints.sockets);
   refuse('socket.', net.Socket.prototype, ['connect'], hints.sockets);
@@ -55,31 +48,6 @@ function refuse(prefix: string, owner: object, names: readonly string[], hint: s
         throw guest.refuse(`${prefix}${name}`, hint);
       },
     });
-}
-
-/** Source files are read for `require`, for the message of an assertion, and for source maps. */
-function unlessForNode(name: string): Replacement {
-  return ({ guest, real }, ...given) => {
-    if (readsSource()) return outside(() => real(...given));
-    throw guest.refuse(`fs.${name}`, hints.files);
-  };
-}
-
-/** Node.js 20 reads modules on another thread, which would take real time. */
-function readForImport({ guest }: Call, path: string | URL): Promise<Buffer> {
-  if (readsSource()) return outside(async () => fs.readFileSync(path));
-  throw guest.refuse('fs.promises.readFile', hints.files);
-}
-
-function readsSource(): boolean {
-  const { prepareStackTrace } = Error;
-  Error.prepareStackTrace = (_, frames) => frames.map((frame) => frame.getFileName());
-  const files: unknown = new Error().stack;
-  Error.prepareStackTrace = prepareStackTrace;
-  // V8 does not call that function while it formats another stack trace.
-  if (!Array.isArray(files)) return true;
-  // Above the caller are this function, the replacement, and two functions of its proxy.
-  return /^node:(assert|internal\/(assert|modules|source_map))/.test(String(files[4]));
 }
 
 /** By the type of the resource in async_hooks. */

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
-import { Directory } from '../../../simulation/runtime/directory.ts';
+import { Disk } from '../../../simulation/files/disk.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
 import type { RunResult } from '../../../simulation/search/search.ts';
@@ -61,10 +61,7 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #test: TestRun;
   readonly #nemesis: Nemesis;
   readonly #messageTypes = new MessageTypes();
-  readonly #nodes = new Map<
-    string,
-    { readonly directory: Directory; starts: number; log: string }
-  >();
+  readonly #nodes = new Map<string, { readonly disk: Disk; starts: number; log: string }>();
   readonly #steps: Step[] = [];
   readonly #trace: string[] = [];
   /** How many messages of each type were sent. */
@@ -146,11 +143,11 @@ export class SimulatedTestRun implements ProgramHost {
 
   start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
     const state = this.#nodes.get(node) ?? {
-      directory: new Directory(`/dsys/${node}`),
+      disk: new Disk({ directory: `/dsys/${node}` }),
       starts: 0,
       log: '',
     };
-    const { command, env } = commandOf(node, this.#plan.test, state.directory.path);
+    const { command, env } = commandOf(node, this.#plan.test, state.disk.directory);
     const stdoutLines = new LineSplitter(onLine);
     this.#nodes.set(node, state);
     const script = new ScriptProcess({
@@ -159,7 +156,7 @@ export class SimulatedTestRun implements ProgramHost {
       wallMs: () => globalTimeMs(this.monotonicMs(), 1),
       argv: command,
       env,
-      directory: state.directory,
+      disk: state.disk,
       onTurn: () => this.#context.onTurn(node),
       onStdout: (text) => this.#mayPrint(text) && stdoutLines.add(text),
       onStderr: (text) => {

@@ -1,0 +1,61 @@
+// The open files of one process.
+
+import type { Guest } from '../runtime/guest.ts';
+import { Errno } from './errors.ts';
+import type { Inode } from './inodes.ts';
+import { isRealDescriptor } from './real-files.ts';
+
+export interface OpenFile {
+  readonly inode: Inode;
+  readonly path: string;
+  readonly flags: number;
+  /** For a device: takes what is written to it. */
+  readonly output?: (data: Uint8Array) => void;
+  position: number;
+  /** The last write was cut short by an injected ENOSPC, which the next one reports. */
+  isOutOfSpace: boolean;
+}
+
+/** Far above the real ones, so that a descriptor that escapes from the simulation refers to nothing. */
+const first = 1_000_000;
+const countMax = 16_384;
+
+export class Descriptors {
+  readonly #guest: Guest;
+  readonly #files: Map<number, OpenFile>;
+  /** Invariant: all from `first` up to this one are in use. */
+  #lowestFree = first;
+
+  constructor(guest: Guest, stdout: OpenFile, stderr: OpenFile) {
+    this.#guest = guest;
+    this.#files = new Map([stdout, stderr].map((file, index) => [index + 1, file]));
+  }
+
+  get inodes(): readonly Inode[] {
+    return [...this.#files.values()].map(({ inode }) => inode);
+  }
+
+  /** Calls `open` only if a descriptor is free. */
+  add(open: () => OpenFile): number {
+    if (this.#files.size >= countMax) throw new Errno('EMFILE');
+    while (this.#files.has(this.#lowestFree)) this.#lowestFree += 1;
+    this.#files.set(this.#lowestFree, open());
+    return this.#lowestFree;
+  }
+
+  find(fd: number): OpenFile | undefined {
+    const file = this.#files.get(fd);
+    if (file !== undefined || fd >= first || !isRealDescriptor(fd)) return file;
+    throw fd === 0
+      ? this.#guest.refuse('file descriptor 0', 'read from process.stdin')
+      : this.#guest.refuse(
+          'a file that was opened before the simulation',
+          'open it in the program',
+        );
+  }
+
+  remove(fd: number): void {
+    this.#files.delete(fd);
+    if (fd >= first) this.#lowestFree = Math.min(this.#lowestFree, fd);
+  }
+}

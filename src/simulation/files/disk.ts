@@ -1,0 +1,70 @@
+// The disk of one simulated program. It outlives the program's processes, and only a power cut loses data.
+
+import { resolve } from 'node:path';
+import type { Random } from '../../core/model/random.ts';
+import type { Guest } from '../runtime/guest.ts';
+import { FileSystem } from './file-system.ts';
+import { Mount } from './mount.ts';
+import type { FileObserver, Loss } from './operation.ts';
+import { type Output, SystemCalls } from './system-calls.ts';
+
+export interface DiskOptions {
+  /** It exists and is empty at first, whatever the real file system has there. */
+  readonly directory: string;
+  /** Default: 256 MiB. */
+  readonly capacityBytes?: number;
+}
+
+/** A mount is made when it is first used, because most programs never touch a file. */
+const mounts = new WeakMap<Guest, () => Mount>();
+
+/** undefined: the guest has no disk. */
+export function mountOf(guest: Guest): Mount | undefined {
+  return mounts.get(guest)?.();
+}
+
+export class Disk {
+  readonly directory: string;
+  readonly #capacityBytes: number;
+  #fileSystem: FileSystem | null = null;
+  #inUse: Mount[] = [];
+
+  constructor({ directory, capacityBytes = 256 * 2 ** 20 }: DiskOptions) {
+    this.directory = resolve(directory);
+    this.#capacityBytes = capacityBytes;
+  }
+
+  /** From now on, `node:fs` leads this guest here. By default, its descriptors 1 and 2 go to its log. */
+  mount(guest: Guest, observer?: FileObserver, output: Output = logOf(guest)): void {
+    let mount: Mount | undefined;
+    mounts.set(guest, () => {
+      mount ??= this.#use(guest, observer, output);
+      return mount;
+    });
+  }
+
+  /** Drops or tears what was not synced. The guests of this disk must have been killed. */
+  cutPower(random: Random): readonly Loss[] {
+    return this.#fileSystem?.cutPower(random) ?? [];
+  }
+
+  #use(guest: Guest, observer: FileObserver | undefined, output: Output): Mount {
+    this.#fileSystem ??= new FileSystem({
+      directory: this.directory,
+      capacityBytes: this.#capacityBytes,
+      originMs: guest.timeOrigin,
+      openInodes: () => this.#living().flatMap(({ calls }) => calls.descriptors.inodes),
+    });
+    const mount = new Mount(guest, new SystemCalls(guest, this.#fileSystem, output), observer);
+    this.#inUse = [...this.#living(), mount];
+    return mount;
+  }
+
+  #living(): readonly Mount[] {
+    return this.#inUse.filter(({ guest }) => guest.isAlive);
+  }
+}
+
+function logOf(guest: Guest): Output {
+  return (_, data) => guest.log(Buffer.from(data).toString());
+}

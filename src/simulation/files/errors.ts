@@ -1,0 +1,62 @@
+// The errors of `node:fs`, with the codes, fields and messages that Node.js gives them.
+
+import { getSystemErrorMap } from 'node:util';
+
+/** Thrown inside the file system, which knows neither the call nor the paths that the program has used. */
+export class Errno {
+  readonly code: string;
+  readonly isInjected: boolean;
+
+  constructor(code: string, isInjected = false) {
+    this.code = code;
+    this.isInjected = isInjected;
+  }
+}
+
+/** What an error says about the call that has failed. */
+export interface FailedCall {
+  readonly syscall: string;
+  readonly path?: string;
+  readonly dest?: string;
+}
+
+const errnos = new WeakMap<object, Errno>();
+const descriptions = new Map(
+  [...getSystemErrorMap()].map(([errno, [code, text]]) => [code, { errno, text }]),
+);
+
+export function systemError(cause: Errno, call: FailedCall): Error {
+  const { code } = cause;
+  const { errno, text } = descriptions.get(code) ?? {};
+  const from = call.path === undefined ? '' : ` '${call.path}'`;
+  const to = call.dest === undefined ? '' : ` -> '${call.dest}'`;
+  const error = new Error(`${code}: ${text}, ${call.syscall}${from}${to}`);
+  errnos.set(error, cause);
+  return Object.assign(error, { errno, code }, call);
+}
+
+/** undefined: the error does not come from a simulated system call. */
+export function errnoOf(error: unknown): Errno | undefined {
+  return errnos.get(Object(error));
+}
+
+/** For a function that makes several system calls, and reports the failure of each as its own. */
+export function attributedTo(call: FailedCall, error: unknown): unknown {
+  const errno = errnoOf(error);
+  return errno === undefined ? error : systemError(errno, call);
+}
+
+export function isInjectedFileError(error: unknown): boolean {
+  return errnoOf(error)?.isInjected ?? false;
+}
+
+/** An error that Node.js itself raises about a path, such as ERR_FS_EISDIR. */
+export function nodeError(code: string, message: string, call?: FailedCall): Error {
+  return Object.assign(new Error(message), { code }, call);
+}
+
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (!signal?.aborted) return;
+  const error = new Error('The operation was aborted', { cause: signal.reason });
+  throw Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' });
+}

@@ -1,0 +1,244 @@
+// The changes that programs can make to a disk. Each one checks its conditions in the order of Linux, so that
+// it fails with the same error, and then goes into the journal together with what undoes it.
+
+import { constants } from 'node:fs';
+import type { Random } from '../../core/model/random.ts';
+import { Contents, pageBytes } from './contents.ts';
+import { Errno } from './errors.ts';
+import {
+  type Attributes,
+  type Directory,
+  existing,
+  type File,
+  type Inode,
+  Inodes,
+  isDots,
+  type Location,
+} from './inodes.ts';
+import { Journal } from './journal.ts';
+import type { FileOperation, InjectedErrorCode, Loss } from './operation.ts';
+
+/** The circumstances of one system call. */
+export interface Request {
+  readonly operation: FileOperation;
+  readonly nowMs: number;
+  /** It takes effect only if the call would have succeeded. */
+  readonly injected: InjectedErrorCode | null;
+}
+
+export interface FileSystemOptions {
+  /** It is empty at first, whatever the real one holds. */
+  readonly directory: string;
+  readonly capacityBytes: number;
+  readonly originMs: number;
+  /** These take space even if they have no name any more. */
+  readonly openInodes: () => readonly Inode[];
+}
+
+type Entry = readonly [location: Location, inode: Inode | null];
+
+const umask = 0o022;
+
+export class FileSystem {
+  readonly inodes: Inodes;
+  readonly capacityPages: number;
+  readonly #journal = new Journal();
+  readonly #openInodes: () => readonly Inode[];
+  /** Never less than the truth. Space that was freed is found by counting again when this is too much. */
+  #usedPages = 0;
+
+  constructor({ directory, capacityBytes, originMs, openInodes }: FileSystemOptions) {
+    this.inodes = new Inodes(originMs);
+    this.capacityPages = Math.floor(capacityBytes / pageBytes);
+    this.#openInodes = openInodes;
+    let path = '';
+    for (const each of directory.split('/').slice(1)) {
+      path += `/${each}`;
+      const { parent, name, inode } = this.inodes.locate(path, 'always');
+      if (inode?.kind !== 'directory' || path === directory)
+        parent.entries.set(name, this.#newDirectory(0o777, originMs));
+    }
+  }
+
+  createFile(at: Location, mode: number, request: Request): File {
+    const body = { kind: 'file', contents: new Contents() } as const;
+    const file = this.inodes.create(body, mode & 0o7777 & ~umask, request.nowMs);
+    this.#add(at, file, request);
+    return file;
+  }
+
+  mkdir(at: Location, mode: number, request: Request): void {
+    this.#add(at, this.#newDirectory(mode, request.nowMs), request);
+  }
+
+  symlink(at: Location, target: string, request: Request): void {
+    this.#add(at, this.inodes.create({ kind: 'symlink', target }, 0o777, request.nowMs), request);
+  }
+
+  link(inode: Inode, at: Location, request: Request): void {
+    expectFree(at, false);
+    if (inode.kind === 'directory') throw new Errno('EPERM');
+    this.#allocate(1);
+    this.#setEntries([[at, inode]], request);
+  }
+
+  unlink(at: Location, request: Request): void {
+    if (existing(at).kind === 'directory') throw new Errno('EISDIR');
+    this.#setEntries([[at, null]], request);
+  }
+
+  rmdir(at: Location, request: Request): void {
+    if (isDots(at.name)) throw new Errno(at.name === '.' ? 'EINVAL' : 'ENOTEMPTY');
+    this.#expectEmptyDirectory(existing(at));
+    this.#setEntries([[at, null]], request);
+  }
+
+  rename(from: Location, to: Location, request: Request): void {
+    if (isDots(from.name) || isDots(to.name)) throw new Errno('EBUSY');
+    const [moved, replaced] = [existing(from), to.inode];
+    if (moved.kind !== 'directory' && to.endsInSlash) throw new Errno('ENOTDIR');
+    if (to.ancestors.some((each) => each === moved)) throw new Errno('EINVAL');
+    if (from.ancestors.some((each) => each === replaced)) throw new Errno('ENOTEMPTY');
+    if (moved === replaced) return;
+    if (moved.kind === 'directory' && replaced !== null) this.#expectEmptyDirectory(replaced);
+    else if (replaced?.kind === 'directory') throw new Errno('EISDIR');
+    const removal: Entry = [from, null];
+    this.#setEntries([removal, [to, moved]], request);
+  }
+
+  setAttributes(inode: Inode, changed: Partial<Attributes>, request: Request): void {
+    this.#change([inode], request, () => {
+      const type = inode.attributes.mode & constants.S_IFMT;
+      update(inode, {
+        ...changed,
+        mode: type | ((changed.mode ?? inode.attributes.mode) & 0o7777),
+      });
+      return () => undefined;
+    });
+  }
+
+  truncate(file: File, size: number, request: Request): void {
+    const { contents } = file;
+    this.#change([file], request, () => {
+      file.contents = contents.resized(size);
+      update(file, { mtimeMs: request.nowMs });
+      return () => {
+        file.contents = contents;
+      };
+    });
+  }
+
+  /** Returns how many bytes there was space for. */
+  write(file: File, data: Uint8Array, position: number, request: Request): number {
+    const gaps = file.contents.gapsIn(position, position + data.length);
+    const firstWithoutSpace = gaps[this.#allocateUpTo(gaps.length)];
+    const part =
+      firstWithoutSpace === undefined ? data : data.subarray(0, firstWithoutSpace - position);
+    if (part.length === 0) throw new Errno('ENOSPC');
+    this.#change([file], request, () => {
+      update(file, { mtimeMs: request.nowMs });
+      return this.#journal.write(file, part, position);
+    });
+    return part.length;
+  }
+
+  sync(inode: Inode): void {
+    this.#journal.sync(inode);
+  }
+
+  cutPower(random: Random): readonly Loss[] {
+    const losses = this.#journal.cutPower(random, () => this.inodes.paths());
+    this.countFreePages();
+    return losses;
+  }
+
+  /** Each name takes a page, so that endless empty files fill the disk too. */
+  countFreePages(): number {
+    this.#usedPages = 0;
+    for (const inode of new Set([...this.inodes.paths().keys(), ...this.#openInodes()]))
+      if (inode.isSimulated)
+        this.#usedPages +=
+          inode.attributes.nlink + (inode.kind === 'file' ? inode.contents.pageCount : 0);
+    return Math.max(0, this.capacityPages - this.#usedPages);
+  }
+
+  #newDirectory(mode: number, nowMs: number): Directory {
+    const body = { kind: 'directory', entries: new Map() } as const;
+    return this.inodes.create(body, mode & 0o1777 & ~umask, nowMs);
+  }
+
+  #expectEmptyDirectory(inode: Inode): void {
+    if (inode.kind !== 'directory') throw new Errno('ENOTDIR');
+    if (this.inodes.children(inode).length > 0) throw new Errno('ENOTEMPTY');
+  }
+
+  #add(at: Location, inode: Inode, request: Request): void {
+    expectFree(at, inode.kind === 'directory');
+    this.#allocate(1);
+    update(inode, { nlink: 0 });
+    this.#setEntries([[at, inode]], request);
+  }
+
+  #allocate(pages: number): void {
+    if (this.#allocateUpTo(pages) < pages) throw new Errno('ENOSPC');
+  }
+
+  #allocateUpTo(pages: number): number {
+    const fits = this.#usedPages + pages <= this.capacityPages;
+    const granted = fits ? pages : Math.min(pages, this.countFreePages());
+    this.#usedPages += granted;
+    return granted;
+  }
+
+  #setEntries(entries: readonly Entry[], request: Request): void {
+    const inodes = entries.flatMap(([at, inode]) =>
+      [at.parent, at.inode ?? [], inode ?? []].flat(),
+    );
+    this.#change(inodes, request, () => {
+      for (const [at, inode] of entries) {
+        setEntry(at, inode);
+        update(at.parent, { mtimeMs: request.nowMs });
+        if (at.inode) update(at.inode, { nlink: at.inode.attributes.nlink - 1 });
+        if (inode) update(inode, { nlink: inode.attributes.nlink + 1 });
+      }
+      return () => {
+        for (const [at] of entries) setEntry(at, at.inode);
+      };
+    });
+  }
+
+  /** `apply` returns what undoes it, except for the attributes of `inodes`. */
+  #change(inodes: readonly Inode[], request: Request, apply: () => () => void): void {
+    const { operation, nowMs, injected } = request;
+    if (injected !== null) throw new Errno(injected, true);
+    const before = inodes.map((inode) => [inode, inode.attributes] as const);
+    for (const inode of inodes) {
+      inode.isSimulated = true;
+      update(inode, { ctimeMs: nowMs });
+    }
+    const undoRest = apply();
+    const undo = (): void => {
+      undoRest();
+      for (const [inode, attributes] of before) inode.attributes = attributes;
+    };
+    this.#journal.record({
+      operation: operation.method === 'write' ? null : operation,
+      inodes,
+      undo,
+    });
+  }
+}
+
+function expectFree({ inode, endsInSlash }: Location, isForDirectory: boolean): void {
+  if (inode !== null) throw new Errno('EEXIST');
+  if (endsInSlash && !isForDirectory) throw new Errno('ENOENT');
+}
+
+function setEntry({ parent, name }: Location, inode: Inode | null): void {
+  if (inode === null && parent.realPath === null) parent.entries.delete(name);
+  else parent.entries.set(name, inode);
+}
+
+function update(inode: Inode, changed: Partial<Attributes>): void {
+  inode.attributes = { ...inode.attributes, ...changed };
+}

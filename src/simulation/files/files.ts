@@ -1,0 +1,165 @@
+// The simulated file system. A guest that calls `node:fs` reaches its own disk instead of the real one.
+//
+//   fs, fs.promises ─► node/ ─► SystemCalls ─► FileSystem ─► Inodes ─► real files, only to read them
+//                                    │              └► Journal: what a power cut can take back
+//                                  Mount: simulated time, the observer, injected errors
+//
+// The streams of Node.js are used as they are, because they call the functions that are replaced here.
+
+import fs from 'node:fs';
+import process from 'node:process';
+import { type Guest, outside } from '../runtime/guest.ts';
+import { type AnyFunction, type Call, type Replacement, replace } from '../runtime/replacement.ts';
+import { mountOf } from './disk.ts';
+import type { Mount } from './mount.ts';
+import { callBack, splitCallback } from './node/callbacks.ts';
+import { opendir } from './node/dir.ts';
+import { FileHandle } from './node/file-handle.ts';
+import {
+  exists,
+  type FileFunction,
+  functions,
+  promiseFunctions,
+  transfers,
+} from './node/functions.ts';
+
+const hints = {
+  noDisk: 'keep state in the cluster; import what is only read',
+  unsupported: 'read, list or poll the files with other functions of node:fs',
+  early: 'import dsys/sim before the program and its packages',
+};
+
+/** What Node.js itself calls to read source files. */
+const sourceReaders = /^(readFile|realpath|stat|exists|open|read|close)$/;
+
+export function replaceFiles(): void {
+  for (const [name, start] of Object.entries<FileFunction>({ ...functions, opendir })) {
+    replace(fs, { [name]: callbackForm(name, start), [`${name}Sync`]: syncForm(name, start) });
+  }
+  for (const [name, start] of Object.entries<FileFunction>({ ...promiseFunctions, opendir }))
+    replace(fs.promises, { [name]: promiseForm(name, start) });
+  replace(fs.realpath, { native: callbackForm('realpath', functions.realpath) });
+  replace(fs.realpathSync, { native: syncForm('realpath', functions.realpath) });
+  replace(fs, {
+    exists: existsWithCallback,
+    existsSync: syncForm('exists', exists),
+    createReadStream: createStream,
+    createWriteStream: createStream,
+  });
+  refuseOthers('fs.', fs);
+  refuseOthers('fs.promises.', fs.promises);
+  guardRealFiles();
+}
+
+function syncForm(name: string, start: FileFunction): Replacement {
+  const mayReadSource = sourceReaders.test(name);
+  return ({ guest, real }, ...given) => {
+    if (mayReadSource && isCalledByNode()) return outside(() => real(...given));
+    const mount = expectMount(guest, `fs.${name}Sync`);
+    const result = mount.runSync(start(mount.calls, ...given));
+    return name in transfers ? Object.values(result as object)[0] : result;
+  };
+}
+
+function callbackForm(name: string, start: FileFunction): Replacement {
+  return ({ guest }, ...all: unknown[]) => {
+    const mount = expectMount(guest, `fs.${name}`);
+    if (name === 'close' && all[1] === undefined) all[1] = throwIfFailed;
+    const [callback, given] = splitCallback(all);
+    let result: Promise<unknown>;
+    try {
+      result = mount.runAsync(start(mount.calls, ...given));
+    } catch (error) {
+      if (Object(error).code !== 'ABORT_ERR') throw error;
+      result = Promise.reject(error);
+    }
+    callBack(
+      callback,
+      result,
+      name in transfers ? (both) => Object.values(Object(both)) : undefined,
+    );
+  };
+}
+
+function promiseForm(name: string, start: FileFunction): Replacement {
+  const run = async (mount: Mount, given: unknown[]): Promise<unknown> => {
+    const result = await mount.runAsync(start(mount.calls, ...given));
+    return name === 'open' ? new FileHandle(mount, result as number) : result;
+  };
+  return ({ guest }, ...given: unknown[]) => {
+    // Node.js 20 reads modules on another thread, which would take real time.
+    if (name === 'readFile' && isCalledByNode())
+      return outside(async () => fs.readFileSync(given[0] as URL));
+    return run(expectMount(guest, `fs.promises.${name}`), given);
+  };
+}
+
+function existsWithCallback({ guest }: Call, ...all: unknown[]): void {
+  const mount = expectMount(guest, 'fs.exists');
+  const [callback, [path]] = splitCallback(all);
+  callBack((_, found) => callback(found), mount.runAsync(exists(mount.calls, path)));
+}
+
+function createStream({ real }: Call, path: unknown, options: unknown): unknown {
+  const { fd } = Object(options);
+  if (!(fd instanceof FileHandle)) return real(path, options);
+  return fd.stream((own) => real(path, own) as fs.ReadStream, Object(options));
+}
+
+function throwIfFailed(error: unknown): void {
+  if (error) throw error;
+}
+
+function expectMount(guest: Guest, what: string): Mount {
+  const mount = mountOf(guest);
+  if (mount === undefined) throw guest.refuse(what, hints.noDisk);
+  return mount;
+}
+
+/** Watchers, globs, and whatever later versions of Node.js add. `replace` skips what is simulated. */
+function refuseOthers(prefix: string, owner: object): void {
+  for (const name of Object.keys(owner).filter((each) => /^[a-z]/.test(each)))
+    replace(owner, {
+      [name]: ({ guest }: Call) => {
+        throw guest.refuse(`${prefix}${name}`, hints.unsupported);
+      },
+    });
+}
+
+/** Source files are read for `require`, for the message of an assertion, and for source maps. */
+function isCalledByNode(): boolean {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  // Above the caller are this function, the replacement, and two functions of its proxy.
+  const depth = 4;
+  Error.stackTraceLimit = depth + 1;
+  Error.prepareStackTrace = (_, frames) => frames.map((frame) => frame.getFileName());
+  const files: unknown = new Error().stack;
+  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  // V8 does not call that function while it formats another stack trace.
+  if (!Array.isArray(files)) return true;
+  return /^node:(assert|internal\/(assert|errors|modules|source_map))/.test(String(files[depth]));
+}
+
+/**
+ * A module that was loaded before dsys can hold an original function of `node:fs`. All of those end in the
+ * native binding, so the calls that would change a real file are refused there.
+ */
+function guardRealFiles(): void {
+  const binding = (Reflect.get(process, 'binding') as AnyFunction | undefined)?.('fs') ?? {};
+  const refuse = ({ guest }: Call): never => {
+    throw guest.refuse('a change to a real file', hints.early);
+  };
+  const { O_CREAT, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
+  const unlessReading: Replacement = (call, path: unknown, flags: number, ...rest: unknown[]) =>
+    flags & (O_CREAT | O_RDWR | O_TRUNC | O_WRONLY)
+      ? refuse(call)
+      : call.real(path, flags, ...rest);
+  const changes = /^(write|copy|cp|rm|mk|rename|(un|sym)?link|[fl]?(chmod|chown|utimes|truncate))/;
+  for (const name of Object.keys(binding).filter((each) => changes.test(each)))
+    replace(binding, { [name]: refuse });
+  replace(binding, {
+    open: unlessReading,
+    openFileHandle: unlessReading,
+    readFileUtf8: unlessReading,
+  });
+}

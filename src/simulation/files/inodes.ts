@@ -1,0 +1,165 @@
+// The files, directories and links of one disk, and how a path leads to them. The tree begins as a view of
+// the real one: a real file gets an inode when it is first looked up, and all changes go to that inode.
+
+import { constants } from 'node:fs';
+import { join } from 'node:path';
+import { Contents } from './contents.ts';
+import { Errno } from './errors.ts';
+import { realLinkTarget, realNames, realStats } from './real-files.ts';
+
+export interface Attributes {
+  /** The type and the permissions. */
+  readonly mode: number;
+  readonly nlink: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly atimeMs: number;
+  readonly mtimeMs: number;
+  readonly ctimeMs: number;
+  readonly birthtimeMs: number;
+}
+
+interface Common {
+  readonly ino: number;
+  /** null: the program has created it. */
+  readonly realPath: string | null;
+  /** false: it is a real file as it was found. */
+  isSimulated: boolean;
+  attributes: Attributes;
+}
+
+type Body =
+  | { readonly kind: 'file'; contents: Contents }
+  /** An entry that is null hides the real file of that name. */
+  | { readonly kind: 'directory'; readonly entries: Map<string, Inode | null> }
+  | { readonly kind: 'symlink'; readonly target: string }
+  /** A device, a pipe or a socket. */
+  | { readonly kind: 'special' };
+
+export type Inode = Common & Body;
+export type File = Inode & { readonly kind: 'file' };
+export type Directory = Inode & { readonly kind: 'directory' };
+
+/** Where a path leads. Everything but its last name exists. */
+export interface Location {
+  /** From the root down to `parent`. */
+  readonly ancestors: readonly Directory[];
+  readonly parent: Directory;
+  /** `.` or `..` if the path does not end in the name of an entry. */
+  readonly name: string;
+  readonly inode: Inode | null;
+  readonly endsInSlash: boolean;
+  /** Without symbolic links. */
+  readonly path: string;
+}
+
+/** Whether a symbolic link at the end of a path is followed, as by `stat`, `lstat` and `unlink`. */
+export type Follow = 'always' | 'before-slash' | 'never';
+
+const typeBits = {
+  file: constants.S_IFREG,
+  directory: constants.S_IFDIR,
+  symlink: constants.S_IFLNK,
+  special: constants.S_IFCHR,
+};
+const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+/** The limits of Linux. */
+const [symlinksMax, nameBytesMax, pathBytesMax] = [40, 255, 4095];
+
+export class Inodes {
+  readonly root: Directory;
+  /** The time of all real files, whose own times would differ from one checkout to the next. */
+  readonly #originMs: number;
+  #count = 1;
+
+  constructor(originMs: number) {
+    this.#originMs = originMs;
+    this.root = this.#fromReal('/') as Directory;
+  }
+
+  create<Kind extends Body>(body: Kind, permissions: number, nowMs: number): Common & Kind {
+    const times = { atimeMs: nowMs, mtimeMs: nowMs, ctimeMs: nowMs, birthtimeMs: nowMs };
+    const attributes = { mode: typeBits[body.kind] | permissions, nlink: 1, ...owner, ...times };
+    return { ino: ++this.#count, realPath: null, isSimulated: true, attributes, ...body };
+  }
+
+  /** `path` is absolute. */
+  locate(path: string, follow: Follow): Location {
+    if (path === '') throw new Errno('ENOENT');
+    if (Buffer.byteLength(path) > pathBytesMax) throw new Errno('ENAMETOOLONG');
+    const trail: { readonly name: string; readonly directory: Directory }[] = [];
+    const remaining = namesIn(path);
+    let endsInSlash = path.endsWith('/');
+    for (let symlinks = 0; ; ) {
+      const name = remaining.shift() ?? '.';
+      if (name === '..') trail.pop();
+      const parent = trail.at(-1)?.directory ?? this.root;
+      const inode = isDots(name) ? parent : this.child(parent, name);
+      const isLast = remaining.length === 0;
+      const follows = !isLast || follow === 'always' || (follow === 'before-slash' && endsInSlash);
+      if (inode?.kind === 'symlink' && follows) {
+        if (++symlinks > symlinksMax) throw new Errno('ELOOP');
+        if (inode.target.startsWith('/')) trail.length = 0;
+        endsInSlash ||= isLast && inode.target.endsWith('/');
+        remaining.unshift(...namesIn(inode.target));
+      } else if (isLast) {
+        const ancestors = [this.root, ...trail.map(({ directory }) => directory)];
+        const found = join('/', ...trail.map((step) => step.name), isDots(name) ? '' : name);
+        return { ancestors, parent, name, inode, endsInSlash, path: found };
+      } else if (inode?.kind !== 'directory') throw new Errno(inode ? 'ENOTDIR' : 'ENOENT');
+      else if (!isDots(name)) trail.push({ name, directory: inode });
+    }
+  }
+
+  child({ entries, realPath }: Directory, name: string): Inode | null {
+    if (Buffer.byteLength(name) > nameBytesMax) throw new Errno('ENAMETOOLONG');
+    if (realPath !== null && !entries.has(name))
+      entries.set(name, this.#fromReal(join(realPath, name)));
+    return entries.get(name) ?? null;
+  }
+
+  /** Sorted by name. */
+  children(directory: Directory): readonly (readonly [string, Inode])[] {
+    const { entries, realPath } = directory;
+    const names = new Set([...entries.keys(), ...(realPath === null ? [] : realNames(realPath))]);
+    return [...names].sort().flatMap((name) => {
+      const inode = this.child(directory, name);
+      return inode === null ? [] : [[name, inode] as const];
+    });
+  }
+
+  /** All inodes that have a name, each with one of its paths. */
+  paths(): ReadonlyMap<Inode, string> {
+    const paths = new Map<Inode, string>([[this.root, '']]);
+    for (const [inode, path] of paths)
+      if (inode.kind === 'directory')
+        for (const [name, child] of inode.entries) if (child) paths.set(child, `${path}/${name}`);
+    return paths;
+  }
+
+  #fromReal(realPath: string): Inode | null {
+    const stats = realStats(realPath);
+    if (stats === undefined) return null;
+    let body: Body = { kind: 'special' };
+    if (stats.isFile()) body = { kind: 'file', contents: new Contents(realPath, stats.size) };
+    if (stats.isDirectory()) body = { kind: 'directory', entries: new Map() };
+    if (stats.isSymbolicLink()) body = { kind: 'symlink', target: realLinkTarget(realPath) };
+    const inode = this.create(body, 0, this.#originMs);
+    const attributes = { ...inode.attributes, mode: stats.mode };
+    return { ...inode, realPath, isSimulated: false, attributes };
+  }
+}
+
+export function existing({ inode, endsInSlash }: Location): Inode {
+  if (inode === null) throw new Errno('ENOENT');
+  if (endsInSlash && inode.kind !== 'directory') throw new Errno('ENOTDIR');
+  return inode;
+}
+
+export function isDots(name: string): boolean {
+  return name === '.' || name === '..';
+}
+
+function namesIn(path: string): string[] {
+  return path.split('/').filter((name) => name !== '');
+}

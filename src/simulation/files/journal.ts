@@ -1,0 +1,96 @@
+// What a power cut can take back. The model is a file system that journals its metadata but not its data,
+// such as XFS, or ext4 with data=writeback (Pillai et al., "All File Systems Are Not Created Equal", 2014):
+//
+// 1. Changes to directories, sizes and attributes are atomic, and are committed in the order in which they
+//    were made. A power cut keeps a prefix of them.
+// 2. Data is written back independently. Within that prefix, each file can still lose writes: from some
+//    write on, from the boundary of a sector on, or page by page. Where the size has grown without the data,
+//    the file has zeros. A sector of 512 bytes is never torn.
+// 3. `fsync` makes the data of its file durable, and commits the journal up to the last change of that file
+//    or directory. So a new file that was synced keeps its name, but a later rename needs another `fsync`.
+
+import { pick, type Random } from '../../core/model/random.ts';
+import type { Contents } from './contents.ts';
+import type { File, Inode } from './inodes.ts';
+import type { FileOperation, Loss } from './operation.ts';
+import { drop, loseWrites, type Write } from './torn-writes.ts';
+
+export interface Change {
+  /** null: a write, which is reported with the other data that its file loses. */
+  readonly operation: FileOperation | null;
+  readonly inodes: readonly Inode[];
+  readonly undo: () => void;
+}
+
+/** After this much, everything is written back, as a kernel does under pressure. This bounds the memory. */
+const [changesMax, writtenBytesMax] = [4096, 32 * 2 ** 20];
+
+export class Journal {
+  /** The oldest first. */
+  #uncommitted: Change[] = [];
+  /** A truncation gives a file new contents, so the writes before it last if it does. */
+  readonly #unsynced = new Map<Contents, Write[]>();
+  /** What the writes that a power cut is undoing had written. */
+  readonly #droppedBytes = new Map<Contents, number>();
+  #changes = 0;
+  #writtenBytes = 0;
+
+  record(change: Change): void {
+    this.#uncommitted.push(change);
+    if (++this.#changes > changesMax || this.#writtenBytes > writtenBytesMax) this.#forget();
+  }
+
+  /** Writes to the file, and returns what undoes it as the last change. */
+  write({ contents }: File, data: Uint8Array, from: number): () => void {
+    const to = from + data.length;
+    const writes = this.#unsynced.get(contents) ?? [];
+    writes.push({ from, to, overwritten: contents.slice(from, to), sizeBefore: contents.size });
+    this.#unsynced.set(contents, writes);
+    this.#writtenBytes += data.length;
+    contents.write(data, from);
+    return () => {
+      const { bytes } = drop(contents, writes.splice(-1));
+      this.#droppedBytes.set(contents, (this.#droppedBytes.get(contents) ?? 0) + bytes);
+    };
+  }
+
+  sync(inode: Inode): void {
+    const last = this.#uncommitted.findLastIndex(({ inodes }) => inodes.includes(inode));
+    this.#uncommitted.splice(0, last + 1);
+    if (inode.kind === 'file') this.#unsynced.delete(inode.contents);
+  }
+
+  /** `paths`: finds the inodes that still have a name. */
+  cutPower(random: Random, paths: () => ReadonlyMap<Inode, string>): readonly Loss[] {
+    const count = this.#uncommitted.length;
+    const kept = pick(random, [0, count - 1, count, count, random.below(count + 1)]);
+    const undone = this.#uncommitted.slice(kept);
+    for (const { undo } of undone.toReversed()) undo();
+    const losses = undone.flatMap(({ operation }): Loss[] =>
+      operation === null ? [] : [{ kind: 'operation', path: operation.path, operation }],
+    );
+    for (const [inode, path] of paths())
+      if (inode.kind === 'file') losses.push(...this.#loseData(inode.contents, path, random));
+    this.#forget();
+    return losses;
+  }
+
+  #loseData(contents: Contents, path: string, random: Random): readonly Loss[] {
+    const writes = this.#unsynced.get(contents) ?? [];
+    const dropped = this.#droppedBytes.get(contents) ?? 0;
+    const loss = writes.length === 0 ? null : loseWrites(contents, writes, random);
+    const losses: Loss[] = loss === null ? [] : [{ path, ...loss }];
+    if (dropped === 0) return losses;
+    if (loss?.kind === 'zeroed') return [...losses, { kind: 'dropped', path, bytes: dropped }];
+    return [{ kind: loss?.kind ?? 'dropped', path, bytes: dropped + (loss?.bytes ?? 0) }];
+  }
+
+  /** Everything that is left is durable. */
+  #forget(): void {
+    this.#uncommitted = [];
+    this.#unsynced.clear();
+    this.#droppedBytes.clear();
+    this.#changes = 0;
+    this.#writtenBytes = 0;
+  }
+}

@@ -1,0 +1,115 @@
+// Runs the system calls of one guest on its disk, at once or in simulated time, and shows them to the
+// observer. Nothing takes effect after the guest has died.
+
+import type { Guest } from '../runtime/guest.ts';
+import { Errno, systemError } from './errors.ts';
+import { type FileObserver, type InjectedErrorCode, injectableErrors } from './operation.ts';
+import type { Steps, SystemCall } from './steps.ts';
+import type { SystemCalls } from './system-calls.ts';
+
+type Outcome = { readonly value: unknown } | { readonly error: unknown };
+
+/** Other events happen while a program waits for its disk, and concurrent calls end in any order. */
+const [callMsMax, fsyncMsMax] = [1, 5];
+
+export class Mount {
+  readonly guest: Guest;
+  readonly calls: SystemCalls;
+  readonly #observer: FileObserver | undefined;
+  #nowMs: number | null = null;
+
+  constructor(guest: Guest, calls: SystemCalls, observer: FileObserver | undefined) {
+    this.guest = guest;
+    this.calls = calls;
+    this.#observer = observer;
+  }
+
+  runSync<Result>(steps: Steps<Result>): Result {
+    this.#expectAlive();
+    let step = steps.next();
+    while (!step.done) {
+      const call = step.value;
+      if (call instanceof Promise)
+        throw new TypeError('a synchronous call cannot wait for a promise');
+      const injected = this.#announce(call);
+      this.#expectAlive();
+      const outcome = this.#perform(call, injected);
+      this.#expectAlive();
+      step = resume(steps, outcome);
+    }
+    return step.value;
+  }
+
+  /** Throws at once if the arguments are invalid. The promise never settles if the guest dies. */
+  runAsync<Result>(steps: Steps<Result>): Promise<Result> {
+    return this.guest.isAlive ? this.#continue(steps, steps.next()) : new Promise(() => undefined);
+  }
+
+  async #continue<Result>(steps: Steps<Result>, first: ReturnType<Steps<Result>['next']>) {
+    let step = first;
+    if (step.done) await this.guest.sleep(0);
+    while (!step.done) {
+      const call = step.value;
+      const outcome = await (call instanceof Promise ? outcomeOf(call) : this.#performLater(call));
+      // The observer may have paused or killed the guest.
+      await this.guest.sleep(0);
+      step = resume(steps, outcome);
+    }
+    return step.value;
+  }
+
+  async #performLater(call: SystemCall): Promise<Outcome> {
+    const injected = this.#announce(call);
+    const isFsync = call.operation.method === 'fsync';
+    const { random } = this.calls;
+    await this.guest.sleep(isFsync ? random.between(1, fsyncMsMax) : random.between(0, callMsMax));
+    return this.#perform(call, injected);
+  }
+
+  #announce({ operation, isObserved }: SystemCall): InjectedErrorCode | null {
+    const code = isObserved && this.guest.isAlive ? this.#observer?.before(operation) : null;
+    return code && injectableErrors(operation.method).includes(code) ? code : null;
+  }
+
+  #perform(call: SystemCall, injected: InjectedErrorCode | null): Outcome {
+    const { operation, isObserved, failsAs } = call;
+    let outcome: Outcome;
+    let code: string | null = null;
+    try {
+      outcome = { value: call.run({ operation, nowMs: this.#now(), injected }) };
+      if (operation.method === 'write' && outcome.value !== operation.bytes) code = 'ENOSPC';
+    } catch (error) {
+      if (!(error instanceof Errno)) return { error };
+      outcome = { error: systemError(error, failsAs) };
+      code = error.code;
+    }
+    if (isObserved) this.#observer?.after(operation, code);
+    return outcome;
+  }
+
+  /** Reads the clock once for all synchronous calls in a row, which do not wait for it to move. */
+  #now(): number {
+    if (this.#nowMs !== null) return this.#nowMs;
+    void Promise.resolve().then(() => {
+      this.#nowMs = null;
+    });
+    this.#nowMs = this.guest.wallMs();
+    return this.#nowMs;
+  }
+
+  /** Synchronous code cannot be stopped, only unwound. */
+  #expectAlive(): void {
+    if (!this.guest.isAlive) throw new Error('the process has ended');
+  }
+}
+
+function resume<Result>(steps: Steps<Result>, outcome: Outcome) {
+  return 'error' in outcome ? steps.throw(outcome.error) : steps.next(outcome.value);
+}
+
+function outcomeOf(promise: Promise<unknown>): Promise<Outcome> {
+  return promise.then(
+    (value) => ({ value }),
+    (error: unknown) => ({ error }),
+  );
+}

@@ -1,0 +1,27 @@
+// Hands the result of an asynchronous call to a callback in the style of Node.js.
+
+import { nextTick } from 'node:process';
+import type { AnyFunction } from '../../runtime/replacement.ts';
+import { wrongType } from './arguments.ts';
+
+/** Returns the callback, and the arguments before it. */
+export function splitCallback(given: readonly unknown[]): readonly [AnyFunction, unknown[]] {
+  const at = given.findLastIndex((each) => typeof each === 'function');
+  if (at === -1) throw wrongType('cb', 'a function', given.at(-1));
+  return [given[at] as AnyFunction, given.slice(0, at)];
+}
+
+/**
+ * The callback runs in the async context of the caller. It runs as a tick, so that what it throws is an
+ * uncaught exception, and its own ticks come before its promises.
+ */
+export function callBack(
+  callback: AnyFunction,
+  result: Promise<unknown>,
+  valuesOf = (value: unknown): unknown[] => (value === undefined ? [] : [value]),
+): void {
+  result.then(
+    (value) => nextTick(callback, null, ...valuesOf(value)),
+    (error: unknown) => nextTick(callback, error),
+  );
+}

@@ -1,0 +1,98 @@
+// `fs.cp`, which copies files, links and whole directories.
+
+import { constants } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { nodeError } from '../errors.ts';
+import type { Inode } from '../inodes.ts';
+import { awaited, type Steps, unless } from '../steps.ts';
+import type { SystemCalls } from '../system-calls.ts';
+import { optionsOf, pathOf } from './arguments.ts';
+import { copyFile } from './data.ts';
+import { mkdir } from './directories.ts';
+
+interface CopyOptions {
+  readonly dereference?: boolean;
+  readonly errorOnExist?: boolean;
+  readonly filter?: (from: string, to: string) => boolean | Promise<boolean>;
+  readonly force?: boolean;
+  readonly mode?: unknown;
+  readonly preserveTimestamps?: boolean;
+  readonly recursive?: boolean;
+  readonly verbatimSymlinks?: boolean;
+}
+
+interface Copy {
+  readonly from: string;
+  readonly to: string;
+  readonly source: Inode;
+  /** What is in the way. */
+  readonly target: Inode | undefined;
+}
+
+export function cp(calls: SystemCalls, from: unknown, to: unknown, given?: unknown): Steps<void> {
+  return copyAny(calls, pathOf(from), pathOf(to), optionsOf(given));
+}
+
+function* copyAny(calls: SystemCalls, from: string, to: string, options: CopyOptions): Steps<void> {
+  if (options.filter !== undefined && !(yield* awaited(options.filter(from, to)))) return;
+  const find = (path: string): Steps<Inode> =>
+    options.dereference
+      ? calls.stat(path, 'stat', (inode) => inode)
+      : calls.stat({ link: path }, 'lstat', (inode) => inode);
+  const copy = { from, to, source: yield* find(from), target: yield* unless(['ENOENT'], find(to)) };
+  expectPossible(copy, options);
+  if (
+    !(yield* unless(
+      ['ENOENT'],
+      calls.stat(dirname(to), 'stat', () => true),
+    ))
+  )
+    yield* mkdir(calls, dirname(to), { recursive: true });
+  if (copy.source.kind === 'directory') yield* copyDirectory(calls, copy, options);
+  else if (copy.source.kind === 'symlink') yield* copyLink(calls, copy, options);
+  else yield* copyRegularFile(calls, copy, options);
+}
+
+function expectPossible({ from, to, source, target }: Copy, { recursive }: CopyOptions): void {
+  const isDirectory = source.kind === 'directory';
+  if (source === target) throw copyError('CP_EINVAL', 'src and dest cannot be the same', to);
+  if (target !== undefined && isDirectory !== (target.kind === 'directory'))
+    throw isDirectory
+      ? copyError('CP_DIR_TO_NON_DIR', `cannot overwrite a file with the directory ${from}`, to)
+      : copyError('CP_NON_DIR_TO_DIR', `cannot overwrite a directory with the file ${from}`, to);
+  if (isDirectory && resolve(to).startsWith(join(resolve(from), '/')))
+    throw copyError('CP_EINVAL', `cannot copy ${from} into itself`, to);
+  if (isDirectory && !recursive)
+    throw copyError('EISDIR', 'a directory is copied only with the option recursive', from);
+}
+
+function* copyDirectory(calls: SystemCalls, copy: Copy, options: CopyOptions): Steps<void> {
+  const { from, to, source, target } = copy;
+  if (target === undefined) yield* calls.mkdir(to, 0o777);
+  for (const [name] of yield* calls.readdir(from))
+    yield* copyAny(calls, join(from, name), join(to, name), options);
+  if (target === undefined)
+    yield* calls.setAttributes(to, 'chmod', { mode: source.attributes.mode });
+}
+
+function* copyLink(calls: SystemCalls, { from, to, target }: Copy, options: CopyOptions) {
+  const text = yield* calls.readlink(from);
+  if (target?.kind === 'symlink') yield* calls.remove('unlink', to);
+  yield* calls.symlink(options.verbatimSymlinks ? text : resolve(dirname(from), text), to);
+}
+
+function* copyRegularFile(calls: SystemCalls, copy: Copy, options: CopyOptions): Steps<void> {
+  const { from, to, source, target } = copy;
+  if (target !== undefined && options.force === false) {
+    if (options.errorOnExist) throw copyError('CP_EEXIST', 'the file already exists', to);
+    return;
+  }
+  if (target !== undefined) yield* calls.remove('unlink', to);
+  yield* copyFile(calls, from, to, options.mode ?? constants.COPYFILE_FICLONE);
+  const { atimeMs, mtimeMs } = source.attributes;
+  if (options.preserveTimestamps) yield* calls.setAttributes(to, 'utimes', { atimeMs, mtimeMs });
+}
+
+function copyError(code: string, reason: string, path: string): Error {
+  return nodeError(`ERR_FS_${code}`, `${reason}: ${path}`, { syscall: 'cp', path });
+}

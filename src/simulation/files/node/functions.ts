@@ -1,0 +1,143 @@
+// The functions of `node:fs` that are simulated, by the name of their callback form. Those that are little
+// more than one system call are defined here.
+
+import { constants } from 'node:fs';
+import { Errno, errnoOf } from '../errors.ts';
+import { type Steps, unless } from '../steps.ts';
+import type { SystemCalls, Target } from '../system-calls.ts';
+import {
+  descriptorOf,
+  encoded,
+  flagsOf,
+  integerOf,
+  modeOf,
+  optionsOf,
+  pathOf,
+  timeMsOf,
+} from './arguments.ts';
+import { cp } from './copy.ts';
+import * as data from './data.ts';
+import { mkdir, mkdtemp, readdir, rm, rmdir } from './directories.ts';
+import { fileSystemStatsOf, statsOf } from './stats.ts';
+
+/** The arguments are whatever the program has passed, without the callback. */
+export type FileFunction = (calls: SystemCalls, ...given: unknown[]) => Steps<unknown>;
+
+/** Tells `stat`, `fstat` and `lstat` apart, and likewise for the functions that set attributes. */
+type TargetOf = (given: unknown) => Target;
+
+const linkOf: TargetOf = (given) => ({ link: pathOf(given) });
+
+/** These result in a count and a buffer, which each form returns in its own way. */
+export const transfers = {
+  read: data.read,
+  readv: data.readv,
+  write: data.write,
+  writev: data.writev,
+} satisfies Record<string, FileFunction>;
+
+export const functions = {
+  ...transfers,
+  open: (calls, path, flags, mode) =>
+    calls.open(pathOf(path), flagsOf(flags, 'r'), modeOf(mode, 0o666)),
+  close: (calls, fd) => calls.close(descriptorOf(fd)),
+  fsync: (calls, fd) => calls.fsync(descriptorOf(fd)),
+  fdatasync: (calls, fd) => calls.fsync(descriptorOf(fd), 'fdatasync'),
+  readFile: data.readFile,
+  writeFile: data.writeFile,
+  appendFile: data.appending(data.writeFile),
+  copyFile: data.copyFile,
+  truncate: data.truncate,
+  ftruncate: data.ftruncate,
+  rename: (calls, from, to) => calls.rename(pathOf(from), pathOf(to)),
+  link: (calls, from, to) => calls.link(pathOf(from), pathOf(to)),
+  symlink: (calls, target, path) => calls.symlink(pathOf(target), pathOf(path)),
+  unlink: (calls, path) => calls.remove('unlink', pathOf(path)),
+  readlink: resolving('readlink'),
+  realpath: resolving('realpath'),
+  stat: stat(pathOf, 'stat'),
+  fstat: stat(descriptorOf, 'fstat'),
+  lstat: stat(linkOf, 'lstat'),
+  statfs: (calls, path, options) =>
+    calls.stat(pathOf(path), 'statfs', () =>
+      fileSystemStatsOf(calls.fileSystem, optionsOf(options)),
+    ),
+  access,
+  chmod: chmod(pathOf),
+  fchmod: chmod(descriptorOf),
+  chown: chown(pathOf),
+  fchown: chown(descriptorOf),
+  lchown: chown(linkOf),
+  utimes: utimes(pathOf),
+  futimes: utimes(descriptorOf),
+  lutimes: utimes(linkOf),
+  mkdir,
+  mkdtemp,
+  readdir,
+  rmdir,
+  rm,
+  cp,
+} satisfies Record<string, FileFunction>;
+
+/** Where the promise form takes more than the others. */
+export const promiseFunctions = {
+  ...functions,
+  writeFile: data.writeIterable,
+  appendFile: data.appending(data.writeIterable),
+} satisfies Record<string, FileFunction>;
+
+export function* exists(calls: SystemCalls, path?: unknown): Steps<boolean> {
+  try {
+    yield* access(calls, path);
+    return true;
+  } catch (error) {
+    if (errnoOf(error) === undefined && !(error instanceof TypeError)) throw error;
+    return false;
+  }
+}
+
+/** Permissions are stored but not enforced, as for root. */
+function access(calls: SystemCalls, path: unknown, mode?: unknown): Steps<void> {
+  const executes = (integerOf('mode', mode ?? 0, 0, 7) & constants.X_OK) !== 0;
+  return calls.stat(pathOf(path), 'access', ({ kind, attributes }) => {
+    if (executes && kind !== 'directory' && (attributes.mode & 0o111) === 0)
+      throw new Errno('EACCES');
+  });
+}
+
+function resolving(method: 'readlink' | 'realpath'): FileFunction {
+  return function* (calls, path, given) {
+    const options = optionsOf(given);
+    return encoded(yield* calls[method](pathOf(path)), options);
+  };
+}
+
+function stat(targetOf: TargetOf, syscall: string): FileFunction {
+  return (calls, target, given) => {
+    const options = optionsOf(given);
+    const steps = calls.stat(targetOf(target), syscall, (inode) => statsOf(inode, options));
+    return options.throwIfNoEntry === false ? unless(['ENOENT', 'ENOTDIR'], steps) : steps;
+  };
+}
+
+function chmod(targetOf: TargetOf): FileFunction {
+  return (calls, target, mode) =>
+    calls.setAttributes(targetOf(target), 'chmod', { mode: modeOf(mode) });
+}
+
+/** An id of -1 stays as it is. */
+function chown(targetOf: TargetOf): FileFunction {
+  return (calls, target, uid, gid) => {
+    const ids = Object.entries({ uid, gid }).filter(
+      ([name, id]) => integerOf(name, id, -1, 2 ** 32 - 1) !== -1,
+    );
+    return calls.setAttributes(targetOf(target), 'chown', Object.fromEntries(ids));
+  };
+}
+
+function utimes(targetOf: TargetOf): FileFunction {
+  return (calls, target, atime, mtime) => {
+    const times = { atimeMs: timeMsOf(atime), mtimeMs: timeMsOf(mtime) };
+    return calls.setAttributes(targetOf(target), 'utimes', times);
+  };
+}

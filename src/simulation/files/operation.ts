@@ -1,0 +1,94 @@
+// What the rest of the simulator sees of a disk: its operations, and what a power cut has lost. Both are
+// plain data, so that they can go into a trace.
+
+import { relative } from 'node:path';
+
+export type InjectedErrorCode = 'ENOSPC' | 'EIO';
+
+const reads = { changesDisk: false, errors: [] } as const;
+const updates = { changesDisk: true, errors: ['EIO'] } as const;
+const allocates = { changesDisk: true, errors: ['ENOSPC', 'EIO'] } as const;
+
+const methods = {
+  open: reads,
+  close: reads,
+  stat: reads,
+  readdir: reads,
+  readlink: reads,
+  read: { changesDisk: false, errors: ['EIO'] },
+  create: allocates,
+  write: allocates,
+  mkdir: allocates,
+  link: allocates,
+  symlink: allocates,
+  truncate: updates,
+  fsync: updates,
+  rename: updates,
+  unlink: updates,
+  rmdir: updates,
+  chmod: updates,
+  chown: updates,
+  utimes: updates,
+} as const;
+
+/** An `open` that makes a new file is a `create`, and one that empties a file is a `truncate`. */
+export type FileMethod = keyof typeof methods;
+
+/** One system call. Paths are absolute; that of a descriptor is the one with which it was opened. */
+export interface FileOperation {
+  readonly method: FileMethod;
+  readonly path: string;
+  /** The new name, for `rename` and `link`; the target, for `symlink`. */
+  readonly to?: string;
+  /** How much is written, for `write`; the new size, for `truncate`. */
+  readonly bytes?: number;
+}
+
+/** Both methods are called in the async context of the program's call, and may kill or pause the guest. */
+export interface FileObserver {
+  /** Returns the error to inject. It is ignored if the operation cannot fail in that way. */
+  before(operation: FileOperation): InjectedErrorCode | null;
+  /** A write that has run out of space is reported with ENOSPC, even if a part of it has succeeded. */
+  after(operation: FileOperation, errorCode: string | null): void;
+}
+
+export type Loss =
+  /** A change to a directory, or to the size or the attributes of a file, has not happened. */
+  | { readonly kind: 'operation'; readonly path: string; readonly operation: FileOperation }
+  | { readonly kind: DataLossKind; readonly path: string; readonly bytes: number };
+
+/** `dropped`: whole writes. `torn`: parts of writes. `zeroed`: the file has grown, but without the data. */
+export type DataLossKind = 'dropped' | 'torn' | 'zeroed';
+
+export function changesDisk(method: FileMethod): boolean {
+  return methods[method].changesDisk;
+}
+
+export function injectableErrors(method: FileMethod): readonly InjectedErrorCode[] {
+  return methods[method].errors;
+}
+
+/** For example `rename state.json.123 to state.json`. Paths inside `directory` are relative to it. */
+export function formatFileOperation(operation: FileOperation, directory: string): string {
+  const { method, to, bytes = 0 } = operation;
+  const path = shortPath(operation.path, directory);
+  if (method === 'write') return `write ${formatBytes(bytes)} to ${path}`;
+  if (method === 'truncate' && bytes > 0) return `truncate ${path} to ${formatBytes(bytes)}`;
+  return `${method} ${path}${to === undefined ? '' : ` to ${shortPath(to, directory)}`}`;
+}
+
+export function formatLoss(loss: Loss, directory: string): string {
+  if (loss.kind === 'operation')
+    return `\`${formatFileOperation(loss.operation, directory)}\` is lost`;
+  const [path, bytes] = [shortPath(loss.path, directory), formatBytes(loss.bytes)];
+  if (loss.kind === 'zeroed') return `${path} has zeros in place of ${bytes}`;
+  return `${path} loses ${bytes}${loss.kind === 'torn' ? ' in a torn write' : ''}`;
+}
+
+function shortPath(path: string, directory: string): string {
+  return `${path}/`.startsWith(`${directory}/`) ? relative(directory, path) || '.' : path;
+}
+
+function formatBytes(count: number): string {
+  return count === 1 ? '1 byte' : `${count} bytes`;
+}

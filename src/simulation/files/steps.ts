@@ -1,0 +1,39 @@
+// Each function of `node:fs` is written once, as a generator that yields its system calls. A mount runs it
+// either at once or in simulated time, which gives the synchronous, callback and promise forms.
+
+import { errnoOf, type FailedCall } from './errors.ts';
+import type { Request } from './file-system.ts';
+import type { FileOperation } from './operation.ts';
+
+export interface SystemCall<Result = unknown> {
+  readonly operation: FileOperation;
+  /** false: it only reads a real file, or writes to the program's output. */
+  readonly isObserved: boolean;
+  readonly failsAs: FailedCall;
+  /** Takes effect at one moment. Throws an Errno. */
+  readonly run: (request: Request) => Result;
+}
+
+/** A promise is something of the program's own, such as the next chunk of a stream. */
+export type Steps<Result> = Generator<SystemCall | Promise<unknown>, Result, unknown>;
+
+export function* perform<Result>(call: SystemCall<Result>): Steps<Result> {
+  return (yield call) as Result;
+}
+
+export function* awaited<Value>(value: Value | Promise<Value>): Steps<Value> {
+  return value instanceof Promise ? ((yield value) as Value) : value;
+}
+
+/** Returns undefined if the steps fail with one of these codes. */
+export function* unless<Result>(
+  codes: readonly string[],
+  steps: Steps<Result>,
+): Steps<Result | undefined> {
+  try {
+    return yield* steps;
+  } catch (error) {
+    if (codes.includes(errnoOf(error)?.code ?? '')) return undefined;
+    throw error;
+  }
+}

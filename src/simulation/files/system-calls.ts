@@ -1,0 +1,325 @@
+// The system calls of one process. Each describes itself first and takes effect later, so it looks up its
+// path or descriptor again then.
+
+import { constants } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Random } from '../../core/model/random.ts';
+import type { Guest } from '../runtime/guest.ts';
+import { Contents } from './contents.ts';
+import { Descriptors, type OpenFile } from './descriptors.ts';
+import { Errno, type FailedCall } from './errors.ts';
+import type { FileSystem, Request } from './file-system.ts';
+import {
+  type Attributes,
+  existing,
+  type File,
+  type Follow,
+  type Inode,
+  type Location,
+} from './inodes.ts';
+import { changesDisk, type FileMethod, type FileOperation } from './operation.ts';
+import { realContents } from './real-files.ts';
+import { perform, type Steps } from './steps.ts';
+
+const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW } = constants;
+const { O_RDONLY, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
+
+/** Receives what the program writes to its standard output (1) and its standard error (2). */
+export type Output = (fd: 1 | 2, data: Uint8Array) => void;
+
+/** A descriptor, a path, or the path of a symbolic link that is not to be followed. */
+export type Target = number | string | { readonly link: string };
+
+/** The operation without its path, and the name of the call in errors if that is not the method. */
+type Description = Omit<FileOperation, 'path'> & { readonly failsAs?: FailedCall };
+
+export class SystemCalls {
+  readonly descriptors: Descriptors;
+  readonly random: Random;
+  readonly fileSystem: FileSystem;
+  readonly guest: Guest;
+  readonly #devices: ReadonlyMap<string, OpenFile>;
+
+  constructor(guest: Guest, fileSystem: FileSystem, output: Output) {
+    const inode = fileSystem.inodes.create({ kind: 'special' }, 0o666, guest.timeOrigin);
+    const device = (path: string, write: (data: Uint8Array) => void): OpenFile => ({
+      ...openFile({ ...inode, isSimulated: false }, path, O_RDWR),
+      output: write,
+    });
+    const stdout = device('/dev/stdout', (data) => output(1, data));
+    const stderr = device('/dev/stderr', (data) => output(2, data));
+    const devices = [stdout, stderr, device('/dev/null', () => undefined)];
+    this.descriptors = new Descriptors(guest, stdout, stderr);
+    this.random = guest.random.stream('files');
+    this.fileSystem = fileSystem;
+    this.guest = guest;
+    this.#devices = new Map(devices.map((each) => [each.path, each]));
+  }
+
+  open(path: string, flags: number, mode = 0o666): Steps<number> {
+    const device = this.#devices.get(path);
+    const isExclusive = has(flags, O_CREAT) && has(flags, O_EXCL);
+    let follow: Follow = has(flags, O_NOFOLLOW) ? 'before-slash' : 'always';
+    if (isExclusive || (has(flags, O_CREAT) && path.endsWith('/'))) follow = 'never';
+    const found = device ?? this.#peek(path, follow);
+    let method: FileMethod = 'open';
+    if (found?.inode === null && has(flags, O_CREAT)) method = 'create';
+    if (found?.inode?.kind === 'file' && has(flags, O_TRUNC) && !isExclusive) method = 'truncate';
+    const description = { method, failsAs: { syscall: 'open', path } };
+    return this.#onPath(path, found, description, (request) =>
+      this.descriptors.add(() => {
+        if (device !== undefined) return device;
+        const inode = this.#open(this.#locate(path, follow), flags, mode, request);
+        return openFile(inode, request.operation.path, flags);
+      }),
+    );
+  }
+
+  close(fd: number): Steps<void> {
+    return this.#onDescriptor(fd, { method: 'close' }, () => this.descriptors.remove(fd));
+  }
+
+  /** `position`: null for the current one, which then advances. */
+  read(fd: number, target: Uint8Array, position: number | null): Steps<number> {
+    return this.#onDescriptor(fd, { method: 'read' }, (file, request) => {
+      if (has(file.flags, O_WRONLY)) throw new Errno('EBADF');
+      if (file.inode.kind === 'directory') throw new Errno('EISDIR');
+      if (file.inode.kind !== 'file') return 0;
+      throwIfInjected(request);
+      const count = file.inode.contents.read(target, position ?? file.position);
+      if (position === null) file.position += count;
+      return count;
+    });
+  }
+
+  write(fd: number, data: Uint8Array, position: number | null): Steps<number> {
+    return this.#onDescriptor(fd, { method: 'write', bytes: data.length }, (file, request) => {
+      const { inode, flags } = file;
+      if (!isWritable(flags)) throw new Errno('EBADF');
+      file.output?.(data);
+      if (inode.kind !== 'file' || data.length === 0) return data.length;
+      const from = has(flags, O_APPEND) ? inode.contents.size : (position ?? file.position);
+      const count = this.#write(file, data, from, request);
+      if (position === null) file.position = from + count;
+      if (has(flags, O_SYNC | O_DSYNC)) this.fileSystem.sync(inode);
+      return count;
+    });
+  }
+
+  fsync(fd: number, syscall = 'fsync'): Steps<void> {
+    return this.#onDescriptor(fd, { method: 'fsync', failsAs: { syscall } }, (file, request) => {
+      if (file.inode.kind === 'special') throw new Errno('EINVAL');
+      throwIfInjected(request);
+      this.fileSystem.sync(file.inode);
+    });
+  }
+
+  ftruncate(fd: number, bytes: number): Steps<void> {
+    const description = { method: 'truncate', bytes, failsAs: { syscall: 'ftruncate' } } as const;
+    return this.#onDescriptor(fd, description, ({ inode, flags }, request) => {
+      if (inode.kind !== 'file' || !isWritable(flags)) throw new Errno('EINVAL');
+      this.fileSystem.truncate(inode, bytes, request);
+    });
+  }
+
+  /** Returns what `look` finds in the inode. */
+  stat<Result>(target: Target, syscall: string, look: (inode: Inode) => Result): Steps<Result> {
+    return this.#onInode(target, 'stat', syscall, look);
+  }
+
+  setAttributes(
+    target: Target,
+    method: 'chmod' | 'chown' | 'utimes',
+    changed: Partial<Attributes>,
+  ): Steps<void> {
+    const prefix = typeof target === 'string' ? '' : typeof target === 'number' ? 'f' : 'l';
+    const syscall = `${prefix}${method === 'utimes' ? 'utime' : method}`;
+    return this.#onInode(target, method, syscall, (inode, request) =>
+      this.fileSystem.setAttributes(inode, changed, request),
+    );
+  }
+
+  readdir(path: string, syscall = 'scandir'): Steps<readonly (readonly [string, Inode])[]> {
+    return this.#onInode(path, 'readdir', syscall, (inode) => {
+      if (inode.kind !== 'directory') throw new Errno('ENOTDIR');
+      return this.fileSystem.inodes.children(inode);
+    });
+  }
+
+  readlink(link: string): Steps<string> {
+    return this.#onInode({ link }, 'readlink', 'readlink', (inode) => {
+      if (inode.kind !== 'symlink') throw new Errno('EINVAL');
+      return inode.target;
+    });
+  }
+
+  realpath(path: string): Steps<string> {
+    return this.#onInode(path, 'stat', 'realpath', () => this.#locate(path, 'always').path);
+  }
+
+  mkdir(path: string, mode: number): Steps<void> {
+    return this.#onPath(path, null, { method: 'mkdir' }, (request) =>
+      this.fileSystem.mkdir(this.#locate(path, 'never'), mode, request),
+    );
+  }
+
+  remove(method: 'unlink' | 'rmdir', path: string): Steps<void> {
+    return this.#onPath(path, null, { method }, (request) =>
+      this.fileSystem[method](this.#locate(path, 'never'), request),
+    );
+  }
+
+  rename(path: string, dest: string): Steps<void> {
+    return this.#onPath(path, null, twoPaths('rename', path, dest), (request) =>
+      this.fileSystem.rename(this.#locate(path, 'never'), this.#locate(dest, 'never'), request),
+    );
+  }
+
+  link(path: string, dest: string): Steps<void> {
+    return this.#onPath(path, null, twoPaths('link', path, dest), (request) => {
+      const inode = existing(this.#locate(path, 'before-slash'));
+      this.fileSystem.link(inode, this.#locate(dest, 'never'), request);
+    });
+  }
+
+  symlink(target: string, path: string): Steps<void> {
+    const description = { ...twoPaths('symlink', target, path), to: target };
+    return this.#onPath(path, null, description, (request) => {
+      if (target === '') throw new Errno('ENOENT');
+      this.fileSystem.symlink(this.#locate(path, 'never'), target, request);
+    });
+  }
+
+  #open(at: Location, flags: number, mode: number, request: Request): Inode {
+    const as = (method: FileMethod) => ({
+      ...request,
+      operation: { ...request.operation, method },
+    });
+    if (has(flags, O_CREAT)) {
+      if (at.endsInSlash) throw new Errno('EISDIR');
+      if (at.inode === null) return this.fileSystem.createFile(at, mode, as('create'));
+      if (has(flags, O_EXCL)) throw new Errno('EEXIST');
+    }
+    const inode = existing(at);
+    if (has(flags, O_DIRECTORY) && inode.kind !== 'directory') throw new Errno('ENOTDIR');
+    if (inode.kind === 'symlink') throw new Errno('ELOOP');
+    if (inode.kind === 'special')
+      throw this.guest.refuse(`the special file ${at.path}`, 'use a regular file');
+    if (inode.kind === 'directory') {
+      if (isWritable(flags) || has(flags, O_CREAT | O_TRUNC)) throw new Errno('EISDIR');
+    } else if (has(flags, O_TRUNC)) this.fileSystem.truncate(inode, 0, as('truncate'));
+    else loadIfSizeIsUnknown(inode);
+    return inode;
+  }
+
+  /** When space runs out in the middle of a write, it succeeds in part, and the next one fails. */
+  #write(file: OpenFile, data: Uint8Array, from: number, request: Request): number {
+    const inode = file.inode as File;
+    if (file.isOutOfSpace) {
+      file.isOutOfSpace = false;
+      throw new Errno('ENOSPC', true);
+    }
+    if (request.injected !== 'ENOSPC') return this.fileSystem.write(inode, data, from, request);
+    const inPlace = Math.max(0, Math.min(data.length, inode.contents.size - from));
+    const grows = inPlace < data.length;
+    const added = grows && this.random.chance(0.5) ? this.random.below(data.length - inPlace) : 0;
+    if (inPlace + added === 0) throw new Errno('ENOSPC', true);
+    file.isOutOfSpace = grows;
+    const part = data.subarray(0, inPlace + added);
+    return this.fileSystem.write(inode, part, from, { ...request, injected: null });
+  }
+
+  #onInode<Result>(
+    target: Target,
+    method: FileMethod,
+    syscall: string,
+    run: (inode: Inode, request: Request) => Result,
+  ): Steps<Result> {
+    if (typeof target === 'number')
+      return this.#onDescriptor(target, { method, failsAs: { syscall } }, (file, request) =>
+        run(file.inode, request),
+      );
+    const path = typeof target === 'string' ? target : target.link;
+    const follow = typeof target === 'string' ? 'always' : 'before-slash';
+    const description = { method, failsAs: { syscall, path } };
+    return this.#onPath(path, this.#peek(path, follow), description, (request) =>
+      run(existing(this.#locate(path, follow)), request),
+    );
+  }
+
+  /** `found`: where the path leads now, if that is known. */
+  #onPath<Result>(
+    path: string,
+    found: Location | OpenFile | null,
+    { failsAs, ...described }: Description,
+    run: (request: Request) => Result,
+  ): Steps<Result> {
+    const nearest = found?.inode ?? (found !== null && 'parent' in found ? found.parent : null);
+    return perform({
+      operation: { ...described, path: resolve(path) },
+      isObserved: changesDisk(described.method) || nearest?.isSimulated === true,
+      failsAs: failsAs ?? { syscall: described.method, path },
+      run,
+    });
+  }
+
+  #onDescriptor<Result>(
+    fd: number,
+    { failsAs, ...described }: Description,
+    run: (file: OpenFile, request: Request) => Result,
+  ): Steps<Result> {
+    const known = this.descriptors.find(fd);
+    const isOnDisk = known !== undefined && known.inode.kind !== 'special';
+    return perform({
+      operation: { ...described, path: known?.path ?? '' },
+      isObserved: isOnDisk && (known.inode.isSimulated || changesDisk(described.method)),
+      failsAs: failsAs ?? { syscall: described.method },
+      run: (request) => {
+        const file = this.descriptors.find(fd);
+        if (file === undefined) throw new Errno('EBADF');
+        return run(file, request);
+      },
+    });
+  }
+
+  #locate(path: string, follow: Follow): Location {
+    const isRelative = path !== '' && !path.startsWith('/');
+    return this.fileSystem.inodes.locate(isRelative ? `${resolve()}/${path}` : path, follow);
+  }
+
+  #peek(path: string, follow: Follow): Location | null {
+    try {
+      return this.#locate(path, follow);
+    } catch (error) {
+      if (error instanceof Errno) return null;
+      throw error;
+    }
+  }
+}
+
+function openFile(inode: Inode, path: string, flags: number): OpenFile {
+  return { inode, path, flags, position: 0, isOutOfSpace: false };
+}
+
+function twoPaths(method: FileMethod, path: string, dest: string): Description {
+  return { method, to: resolve(dest), failsAs: { syscall: method, path, dest } };
+}
+
+/** The files in /proc say that they are empty. */
+function loadIfSizeIsUnknown(file: File): void {
+  if (file.isSimulated || file.realPath === null || file.contents.size > 0) return;
+  file.contents = new Contents();
+  file.contents.write(realContents(file.realPath), 0);
+}
+
+function throwIfInjected({ injected }: Request): void {
+  if (injected !== null) throw new Errno(injected, true);
+}
+
+function has(flags: number, any: number): boolean {
+  return (flags & any) !== 0;
+}
+
+function isWritable(flags: number): boolean {
+  return (flags & (O_WRONLY | O_RDWR)) !== O_RDONLY;
+}
