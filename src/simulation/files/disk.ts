@@ -27,6 +27,7 @@ export class Disk {
   readonly directory: string;
   readonly #capacityBytes: number;
   #fileSystem: FileSystem | null = null;
+  /** The latest is last, and stays after its guest has died. */
   #inUse: Mount[] = [];
 
   constructor({ directory, capacityBytes = 256 * 2 ** 20 }: DiskOptions) {
@@ -45,7 +46,8 @@ export class Disk {
 
   /** Drops or tears what was not synced. The guests of this disk must have been killed. */
   cutPower(random: Random): readonly Loss[] {
-    return this.#fileSystem?.cutPower(random) ?? [];
+    const last = this.#inUse.at(-1);
+    return last?.calls.fileSystem.cutPower(random, last.guest.wallMs()) ?? [];
   }
 
   #use(guest: Guest, observer: FileObserver | undefined, output: Output): Mount {

@@ -146,7 +146,8 @@ export class FileSystem {
     this.#journal.sync(inode);
   }
 
-  cutPower(random: Random): readonly Loss[] {
+  cutPower(random: Random, nowMs: number): readonly Loss[] {
+    this.#journal.writeBackIfDue(nowMs);
     const losses = this.#journal.cutPower(random, () => this.inodes.paths());
     this.countFreePages();
     return losses;
@@ -211,6 +212,7 @@ export class FileSystem {
   #change(inodes: readonly Inode[], request: Request, apply: () => () => void): void {
     const { operation, nowMs, injected } = request;
     if (injected !== null) throw new Errno(injected, true);
+    this.#journal.writeBackIfDue(nowMs);
     const before = inodes.map((inode) => [inode, inode.attributes] as const);
     for (const inode of inodes) {
       inode.isSimulated = true;

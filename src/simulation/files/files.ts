@@ -38,8 +38,8 @@ export function replaceFiles(): void {
   }
   for (const [name, start] of Object.entries<FileFunction>({ ...promiseFunctions, opendir }))
     replace(fs.promises, { [name]: promiseForm(name, start) });
-  replace(fs.realpath, { native: callbackForm('realpath', functions.realpath) });
-  replace(fs.realpathSync, { native: syncForm('realpath', functions.realpath) });
+  replace(fs.realpath, { native: callbackForm('realpath', promiseFunctions.realpath) });
+  replace(fs.realpathSync, { native: syncForm('realpath', promiseFunctions.realpath) });
   replace(fs, {
     exists: existsWithCallback,
     existsSync: syncForm('exists', exists),
@@ -147,7 +147,7 @@ function isCalledByNode(): boolean {
 function guardRealFiles(): void {
   const binding = (Reflect.get(process, 'binding') as AnyFunction | undefined)?.('fs') ?? {};
   const refuse = ({ guest }: Call): never => {
-    throw guest.refuse('a change to a real file', hints.early);
+    throw guest.refuse('access to a real file', hints.early);
   };
   const { O_CREAT, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
   const unlessReading: Replacement = (call, path: unknown, flags: number, ...rest: unknown[]) =>
@@ -157,6 +157,9 @@ function guardRealFiles(): void {
   const changes = /^(write|copy|cp|rm|mk|rename|(un|sym)?link|[fl]?(chmod|chown|utimes|truncate))/;
   for (const name of Object.keys(binding).filter((each) => changes.test(each)))
     replace(binding, { [name]: refuse });
+  // In Node.js 26, a job opens, reads or writes, and closes a file in one step.
+  for (const name of Object.keys(binding).filter((each) => each.endsWith('Job')))
+    replace(Reflect.get(binding, name).prototype, { run: refuse });
   replace(binding, {
     open: unlessReading,
     openFileHandle: unlessReading,

@@ -8,6 +8,7 @@
 //    the file has zeros. A sector of 512 bytes is never torn.
 // 3. `fsync` makes the data of its file durable, and commits the journal up to the last change of that file
 //    or directory. So a new file that was synced keeps its name, but a later rename needs another `fsync`.
+// 4. The kernel writes everything back by itself within 35 seconds, and earlier if there is much of it.
 
 import { pick, type Random } from '../../core/model/random.ts';
 import type { Contents } from './contents.ts';
@@ -22,7 +23,9 @@ export interface Change {
   readonly undo: () => void;
 }
 
-/** After this much, everything is written back, as a kernel does under pressure. This bounds the memory. */
+/** The defaults of Linux: data expires after 30 seconds, and is looked at every five. */
+const ageMsMax = 35_000;
+/** These bound the memory that undoing takes. */
 const [changesMax, writtenBytesMax] = [4096, 32 * 2 ** 20];
 
 export class Journal {
@@ -32,12 +35,22 @@ export class Journal {
   readonly #unsynced = new Map<Contents, Write[]>();
   /** What the writes that a power cut is undoing had written. */
   readonly #droppedBytes = new Map<Contents, number>();
+  /** These three count from the last time that everything was durable. */
   #changes = 0;
   #writtenBytes = 0;
+  #firstChangeMs = 0;
+
+  /** Before each change, and before a power cut. */
+  writeBackIfDue(nowMs: number): void {
+    const isOld = nowMs - this.#firstChangeMs > ageMsMax;
+    if (isOld || this.#changes >= changesMax || this.#writtenBytes > writtenBytesMax)
+      this.#forget();
+    if (this.#changes === 0) this.#firstChangeMs = nowMs;
+  }
 
   record(change: Change): void {
     this.#uncommitted.push(change);
-    if (++this.#changes > changesMax || this.#writtenBytes > writtenBytesMax) this.#forget();
+    this.#changes += 1;
   }
 
   /** Writes to the file, and returns what undoes it as the last change. */

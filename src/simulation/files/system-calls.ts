@@ -2,7 +2,7 @@
 // path or descriptor again then.
 
 import { constants } from 'node:fs';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
 import type { Guest } from '../runtime/guest.ts';
 import { Contents } from './contents.ts';
@@ -155,6 +155,18 @@ export class SystemCalls {
 
   realpath(path: string): Steps<string> {
     return this.#onInode(path, 'stat', 'realpath', () => this.#locate(path, 'always').path);
+  }
+
+  /** Node.js resolves one name after the other by itself, so its error is about the first that fails. */
+  realpathByNames(given: string): Steps<string> {
+    let path = '/';
+    for (const name of resolve(given).split('/')) {
+      path = join(path, name);
+      if (this.#peek(path, 'always')?.inode) continue;
+      const entry = this.#peek(path, 'never');
+      return this.stat(entry?.path ?? path, entry?.inode ? 'stat' : 'lstat', () => path);
+    }
+    return this.realpath(path);
   }
 
   mkdir(path: string, mode: number): Steps<void> {

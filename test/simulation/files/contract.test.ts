@@ -56,7 +56,15 @@ const onPaths: Cases = {
   lstat: each('/link', '/door', '/door/', '/dangling', '/missing', '/loop/x'),
   access: [...each('/file', '/dangling'), ['/file', X_OK], ['/full/inner/leaf', X_OK]],
   readlink: [...each('/link', '/file', '/missing'), ['/dangling', 'buffer']],
-  realpath: each('/link', '/door/.', '/full/inner/..'),
+  realpath: each(
+    '/link',
+    '/door/.',
+    '/full/inner/..',
+    '/door/missing/x',
+    '/dangling',
+    '/loop',
+    '/file/x',
+  ),
   readdir: [
     ...each('/', '/door', '/file', '/missing'),
     ['/full', 'buffer'],
@@ -92,7 +100,7 @@ const onPaths: Cases = {
     ['/full', '/some', { recursive: true, filter: (path: string) => !path.endsWith('leaf') }],
     ['/full/inner/leaf', '/file', { force: false }],
     ['/full/inner/leaf', '/file', { force: false, errorOnExist: true }],
-    ['/dangling', '/verbatim', { verbatimSymlinks: true }],
+    ['/link', '/verbatim', { verbatimSymlinks: true }],
   ],
   chmod: [
     ['/link', 0o600],

@@ -134,6 +134,22 @@ test('a truncation that is lost brings back the data that later writes had repla
   expect(namesOf(states)).toEqual(['a=Xl', 'a=ol', 'a=old']);
 });
 
+test.each([
+  [30_000, true],
+  [40_000, false],
+])('after %i ms, it is %s that a write can still be lost', async (ms, canBeLost) => {
+  let losses = 0;
+  for (let seed = 0; seed < 10; seed++) {
+    const machine = new Machine({ seed });
+    await machine.run(async (guest) => {
+      fs.writeFileSync('/data/a', 'new');
+      await guest.sleep(ms);
+    });
+    losses += machine.cutPower().length;
+  }
+  expect(losses > 0).toBe(canBeLost);
+});
+
 test('what has survived one power cut survives the next', async () => {
   for (let seed = 0; seed < 20; seed++) {
     const machine = new Machine({ seed });

@@ -54,7 +54,7 @@ export const functions = {
   symlink: (calls, target, path) => calls.symlink(pathOf(target), pathOf(path)),
   unlink: (calls, path) => calls.remove('unlink', pathOf(path)),
   readlink: resolving('readlink'),
-  realpath: resolving('realpath'),
+  realpath: resolving('realpathByNames'),
   stat: stat(pathOf, 'stat'),
   fstat: stat(descriptorOf, 'fstat'),
   lstat: stat(linkOf, 'lstat'),
@@ -79,9 +79,10 @@ export const functions = {
   cp,
 } satisfies Record<string, FileFunction>;
 
-/** Where the promise form takes more than the others. */
+/** The promise form takes more kinds of data, and its `realpath` is the native one. */
 export const promiseFunctions = {
   ...functions,
+  realpath: resolving('realpath'),
   writeFile: data.writeIterable,
   appendFile: data.appending(data.writeIterable),
 } satisfies Record<string, FileFunction>;
@@ -105,7 +106,7 @@ function access(calls: SystemCalls, path: unknown, mode?: unknown): Steps<void> 
   });
 }
 
-function resolving(method: 'readlink' | 'realpath'): FileFunction {
+function resolving(method: 'readlink' | 'realpath' | 'realpathByNames'): FileFunction {
   return function* (calls, path, given) {
     const options = optionsOf(given);
     return encoded(yield* calls[method](pathOf(path)), options);

@@ -1,11 +1,13 @@
-// Random sequences of calls on a few names give the same results on a simulated disk as on the real one.
+// Random sequences of calls on a few names give the same results on a simulated disk as on the real one,
+// and a power cut after them leaves a state that the journal allows.
 
 import fs from 'node:fs';
-import { test } from 'vitest';
+import { expect, test } from 'vitest';
 import { pick, type Random, seededRandom } from '../../../src/core/model/random.ts';
-import { expectSameAsReal, outcomeOf } from './comparison.ts';
+import { expectSameAsReal, outcomeOf, treeOf } from './comparison.ts';
+import { Machine } from './machine.ts';
 
-const seeds = process.env.DSYS_TEST_ALL === undefined ? 10 : 300;
+const seeds = Array.from({ length: 200 }, (_, seed) => seed);
 
 /** No path and no link leads out of the directory. */
 function randomCall(
@@ -37,7 +39,7 @@ function randomCall(
   ]);
 }
 
-test.each(Array.from({ length: seeds }, (_, seed) => seed))('seed %i', (seed) =>
+test.each(seeds)('seed %i gives the results of the real file system', (seed) =>
   expectSameAsReal(async (directory) => {
     const random = seededRandom(seed);
     const [open, outcomes]: [number[], unknown[]] = [[], []];
@@ -50,4 +52,27 @@ test.each(Array.from({ length: seeds }, (_, seed) => seed))('seed %i', (seed) =>
     for (const fd of open) fs.closeSync(fd);
     return outcomes;
   }),
+);
+
+test.each(seeds)(
+  'after seed %i, a power cut leaves the names of an earlier moment',
+  async (seed) => {
+    const [machine, random] = [new Machine({ seed }), seededRandom(seed)];
+    const namesOf = (tree: unknown) =>
+      JSON.stringify(tree, (key, value) => (key === 'text' ? '' : value));
+    const trees = await machine.run(async () => {
+      const [open, seen]: [number[], unknown[]] = [[], [treeOf('/data')]];
+      for (let step = 0; step < 40; step++) {
+        const [name, ...given] = randomCall(random, '/data', open);
+        const { returned } = Object(await outcomeOf('sync', name, given));
+        if (name === 'open' && returned !== undefined) open.push(returned);
+        seen.push(treeOf('/data'));
+      }
+      return seen;
+    });
+    const losses = machine.cutPower();
+    const tree = await machine.run(() => treeOf('/data'));
+    expect(trees.map(namesOf)).toContain(namesOf(tree));
+    if (losses.length === 0) expect(tree).toEqual(trees.at(-1));
+  },
 );
