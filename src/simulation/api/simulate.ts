@@ -1,10 +1,11 @@
-// `import { simulate } from 'dsys/sim'`: runs a user's code against hundreds of simulated clusters, and
+// `import { simulate } from 'dsys/sim'`: runs a user's programs hundreds of times with different faults, and
 // prints the shortest counterexample.
 //
-//   simulate ─► search ─► SimulationRun ─► SimulatedProgram ─► the user's function
-//                              ▲ frames                               ▼ calls
-//                          GuestLink ◄───── the client library ◄── tracedDb
+//   simulate ─► search ─► SimulationRun ─► SimulatedProgram ─► the user's function or file
+//                              ▲                                  │ calls, sockets, files
+//                         FaultSource ◄─── injection points ─── sites/
 
+import * as library from '../../database/client/connect.ts';
 import { connectOverride } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -15,19 +16,28 @@ import {
   noEvidence,
 } from '../../verification/checkers/evidence.ts';
 import { awaitDebugger } from '../runtime/debugger.ts';
+import { withOrigins } from '../runtime/origins.ts';
 import { inRuntime, installRuntime } from '../runtime/runtime.ts';
 import { saveProgramReplay, type TestCall } from '../search/replay-file.ts';
-import { hashOf, type SearchResult, search } from '../search/search.ts';
-import { decodePlan, type FaultPlan } from '../search/stored-plan.ts';
-import { generatePlan, withFollowUp } from './generate-faults.ts';
+import { hashOf } from '../search/search.ts';
+import { decodePlan } from '../search/stored-plan.ts';
+import { type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
-import { currentWorld } from './simulated-program.ts';
-import { type ProgramRunResult, SimulationRun } from './simulation-run.ts';
+import { play } from './simulation-run.ts';
 import { noteCall, replayRequest } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
+import { currentWorld, sometimes } from './world.ts';
 
 export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
-export type { FaultName, Program, SimulateOptions, SimulateResult, World } from './types.ts';
+export type {
+  FaultName,
+  Program,
+  ProgramFile,
+  SimulateOptions,
+  SimulateResult,
+  World,
+} from './types.ts';
+export { sometimes };
 
 // Now, because the modules of the program may keep references to timers when they are loaded.
 installRuntime();
@@ -55,7 +65,10 @@ export async function simulate(
       message: 'a simulated program cannot call simulate',
     });
   try {
-    const settings = settingsOf(options, test);
+    const settings = settingsOf(options, test, {
+      dsys: library,
+      'dsys/sim': { simulate, sometimes },
+    });
     const caller = noteCall();
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
@@ -67,7 +80,8 @@ export async function simulate(
         saveProgramReplay(found, { ...caller, args: caller.args() }, options.out),
       );
     expectEvidence(evidence, seeds);
-    return { seeds, undecided, traceHash, evidence };
+    if (seeds > 1) expectSituations(found);
+    return { seeds, undecided, traceHash, evidence, sometimes: found.sometimes };
   } catch (error) {
     // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
@@ -78,23 +92,6 @@ export async function simulate(
   }
 }
 
-function searchSeeds(settings: Settings): Promise<SearchResult<FaultPlan, ProgramRunResult>> {
-  return search<FaultPlan, ProgramRunResult>(
-    {
-      concurrency: 1,
-      generate: (seed, baseline) => generatePlan(seed, baseline?.points ?? null, settings),
-      run: (plan) => new SimulationRun(plan, settings).play(),
-      followUp({ plan, run: { points: reached, hasRecovered } }, known, round) {
-        // After a pause, programs also poll more often, but that is the same code as before.
-        const hasNewCalls = Object.keys(reached).some((name) => !(name in known));
-        if (!hasNewCalls && !(hasRecovered && round === 0)) return null;
-        return withFollowUp(plan, { reached, known }, settings);
-      },
-    },
-    settings.seeds,
-  );
-}
-
 /** null: no replay is wanted. If it is that of another call, this one is skipped. */
 async function replay(
   { test, call }: Omit<TestCall, 'args'>,
@@ -103,15 +100,15 @@ async function replay(
   const request = replayRequest();
   if (request === null) return null;
   if (request.caller.test !== test || request.caller.call !== call)
-    return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence };
+    return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence, sometimes: {} };
   if (request.port !== null) awaitDebugger(request.port);
   try {
-    const { cause, ...run } = await inRuntime(() =>
-      new SimulationRun(decodePlan(request.plan), settings, true).play(),
+    const { cause, uses, ...run } = await inRuntime(() =>
+      withOrigins(() => play(decodePlan(request.plan), settings, { detail: 'recorded' })),
     );
     request.respond({ run });
     const undecided = Number(run.verdict === 'unknown');
-    return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
+    return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence, sometimes: {} };
   } catch (error) {
     if (error instanceof DsysError)
       request.respond({ error: { ...error, message: error.message } });
@@ -129,22 +126,30 @@ function expectEvidence(evidence: Evidence, seeds: number): void {
     });
   if (evidence.checked === 0)
     throw unknown(
-      'nothing was tested: the code has made no call to the cluster, and no timer has fired',
+      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
       'await the work in the function that you pass to simulate',
     );
   const requested = evidence.faults?.requested.join(', ');
   if (missedAllFaults(evidence.faults))
     throw unknown(
       `none of the requested faults took effect in a run with a verdict (${requested})`,
-      'crash hits only programs, not the test; lose, delay, kill, split and slow need calls to the ' +
-        'cluster; to test without faults, pass faults: []',
+      'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
+        'connections between programs, or files; to test without faults, pass faults: []',
     );
 }
 
-function failureOf(
-  { plan, run, seeds, undecided, evidence }: SearchResult<FaultPlan, ProgramRunResult>,
-  replay: string,
-): DsysError {
+function expectSituations({ seeds, evidence, sometimes }: Finding): void {
+  const unreached = Object.keys(sometimes).filter((label) => sometimes[label] === 0);
+  if (unreached.length === 0) return;
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: `none of ${seeds} seeds has reached: ${unreached.map((label) => `"${label}"`).join(', ')}`,
+    hint: 'run more seeds, allow more faults, or change the test so that this can happen',
+    details: { seeds, verdict: 'unknown', evidence, unreached },
+  });
+}
+
+function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: string): DsysError {
   const { verdict, why, story, cause } = run;
   const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
   const opening =

@@ -3,6 +3,7 @@
 
 import { limits } from '../../core/model/limits.ts';
 import { seededRandom } from '../../core/model/random.ts';
+import { Nemesis, type NemesisEvent } from '../../verification/faults/nemesis.ts';
 import { leaderOf, repeatUntil } from '../../verification/system-under-test.ts';
 import { unsettledGroups } from '../../verification/time-jump.ts';
 import { Environment } from '../cluster/environment.ts';
@@ -24,11 +25,13 @@ interface SimulatedClusterOptions {
   readonly isRecorded: boolean;
   /** True while a program waits for the cluster, which may then wake it at any time. */
   readonly isAwaited: () => boolean;
+  readonly onFault: (event: NemesisEvent) => void;
 }
 
 export class SimulatedCluster {
   readonly environment: Environment;
   readonly system: SimulatedSystem;
+  readonly nemesis: Nemesis;
   readonly timeline: TimelineObserver | null;
   readonly #scheduler: Scheduler;
   /** All jumps of the cluster, whether they are wanted or save ticks. */
@@ -40,7 +43,7 @@ export class SimulatedCluster {
   /** Questions to the cluster that are open. Their timers are not on the scheduler. */
   #questions = 0;
 
-  constructor({ scheduler, seed, nodes, isRecorded, isAwaited }: SimulatedClusterOptions) {
+  constructor({ scheduler, seed, nodes, isRecorded, isAwaited, onFault }: SimulatedClusterOptions) {
     const usual = planOf({ nodes, consensus: 'raft' }, seed);
     // The programs are under test, not the nodes.
     const quick = { delayMin: 0, delayMax: 0 };
@@ -55,11 +58,7 @@ export class SimulatedCluster {
       observers: [observer],
     });
     this.system = new SimulatedSystem(this.environment, 'raft', observer);
-  }
-
-  /** Without what was skipped. */
-  get tickedMs(): number {
-    return this.environment.now * limits.tickMs;
+    this.nemesis = new Nemesis(this.system, scheduler, onFault);
   }
 
   /** True if no program has anything left to wait for. */

@@ -1,139 +1,209 @@
-// One program of a simulation through all its starts, with the faults that hit its calls and timers.
+// One program of a simulation through all its starts: its host and its disk, which survive a crash, and the
+// faults that hit its process.
 
 import { seededRandom } from '../../core/model/random.ts';
 import type { Db } from '../../database/client/api.ts';
-import { type ClientPlatform, withJumps } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
-import { checkedDb } from '../../database/client/validation/checked-client.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import type { Nemesis } from '../../verification/faults/nemesis.ts';
-import {
-  type CallFault,
-  type CallTrigger,
-  isClusterEffect,
-} from '../../verification/faults/planned-fault.ts';
-import type { SimulatedClients } from '../cluster/clients/clients.ts';
-import { currentGuest, Guest, outside } from '../runtime/guest.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import { Disk } from '../files/disk.ts';
+import type { Host } from '../network/host.ts';
+import type { Network } from '../network/network.ts';
+import { ProcessSockets } from '../network/process-sockets.ts';
+import { type Guest, outside } from '../runtime/guest.ts';
+import type { UseLog } from '../runtime/leftover-state.ts';
+import { trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
-import { locationIn, stackHere } from '../runtime/source-locations.ts';
-import type { Call, FaultSite, ProgramEvent, Step } from '../trace/steps.ts';
-import { lockMsMax, outlastsLock } from './generate-faults.ts';
-import { GuestLink } from './guest-link.ts';
-import type { InjectionPoint } from './injection-points.ts';
-import { type TracedCall, tracedDb } from './traced-db.ts';
+import type { FaultSite, ProgramEvent, Step } from '../trace/steps.ts';
+import { classOf, type InjectionPoint } from './faults/injection-points.ts';
+import { launch } from './launch.ts';
+import { redisGateway, redisUrl } from './redis-gateway.ts';
+import type { FileProgram, Settings } from './settings.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import { ClientSite, retiredClient } from './sites/client-site.ts';
+import { FileSite } from './sites/file-site.ts';
+import { NetworkSite } from './sites/network-site.ts';
+import type { SiteContext } from './sites/site.ts';
 import type { FaultName, Program, World } from './types.ts';
+import { setWorld } from './world.ts';
 
 /** What the programs of a run share. */
-export interface RunContext {
+export interface RunContext extends Pick<SiteContext, 'onFault' | 'onOperation' | 'noteDuration'> {
   readonly seed: string;
+  readonly settings: Settings;
   readonly scheduler: Scheduler;
-  readonly clients: SimulatedClients;
-  readonly nemesis: Nemesis;
+  readonly network: Network;
   readonly aheadMs: number;
+  /** True if its steps need their lines in the source. */
+  readonly isExplained: boolean;
+  readonly isHealed: boolean;
+  readonly uses: UseLog | null;
+  /** null: the run has none, and ends now so that it can begin again with one. */
+  needCluster(): SimulatedCluster | null;
   wallMs(): number;
   advance(time: string | number): Promise<void>;
   record(step: Omit<Step, 't'>): void;
-  /** Counts a fault that has taken effect. */
-  onFault(kind: FaultName): void;
-  /** Counts a call that has ended, or a timer that has fired. */
-  onOperation(error: unknown): void;
-  /** Counts a call or a timer, and returns the faults that it triggers. */
+  /** Counts a visit, and returns the faults that it triggers. */
   reach(point: InjectionPoint): readonly CallFault[];
+  sometimes(label: string, isReached: boolean): void;
   onError(program: SimulatedProgram, error: unknown): void;
+  /** A file has ended with a code other than 0. */
+  onBadExit(program: SimulatedProgram, code: number): void;
   onRefusal(error: DsysError): void;
   crash(target: string): Promise<void>;
   heal(): Promise<void>;
   finished(names: readonly string[], caller: SimulatedProgram): Promise<void>;
 }
 
-interface Incarnation {
+interface Process {
   readonly guest: Guest;
-  readonly link: GuestLink;
-  /** The calls that have not ended. */
-  readonly open: Set<() => Call>;
+  readonly site: SiteContext;
+  readonly sockets: ProcessSockets;
+  /** Made by the first `connect`. */
+  clients: ClientSite | null;
+  isLoaded: boolean;
+  hasListened: boolean;
 }
 
-const worlds = new WeakMap<Guest, World>();
-
-/** That of the simulated program that calls this. */
-export function currentWorld(): World | undefined {
-  const guest = currentGuest();
-  return guest && worlds.get(guest);
-}
+const awaitedMax = 3;
 
 export class SimulatedProgram {
   readonly name: string;
-  /** Resolves when its function has returned for the first time. */
+  /** Resolves when its function has first returned, or its file has first listened or exited. */
   readonly returned: Promise<void>;
-  readonly #program: Program;
+  readonly #program: Program | FileProgram;
   readonly #context: RunContext;
+  readonly #host: Host;
+  readonly #disk: Disk;
   #onReturn = (): void => undefined;
-  #incarnation: Incarnation | null = null;
+  #process: Process | null = null;
   #starts = 0;
   #clients = 0;
   #clockOffMs = 0;
+  #hasChangedDisk = false;
   /** Ends its pause, or starts it after a crash; null: it runs. */
   #recover: (() => void) | null = null;
 
-  constructor(name: string, program: Program, context: RunContext) {
+  constructor(name: string, program: Program | FileProgram, context: RunContext) {
     this.name = name;
     this.#program = program;
     this.#context = context;
+    this.#host = context.network.addHost(name);
+    this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
     this.returned = new Promise((resolve) => {
       this.#onReturn = resolve;
     });
   }
 
-  get openCalls(): readonly Call[] {
-    return [...(this.#incarnation?.open ?? [])].map((call) => call());
+  get waitsForCluster(): boolean {
+    return (this.#process?.clients?.openCalls.length ?? 0) > 0;
+  }
+
+  /** True if it has started again, and does not yet listen as it did before. */
+  get isRecovering(): boolean {
+    return this.#host.hasListened && this.#process?.hasListened === false;
   }
 
   start(): void {
     const context = this.#context;
     this.#starts += 1;
     if (this.#starts > 1) this.#record({ kind: 'restart' });
-    const guest = new Guest({
+    const guest = launch(this.#program, {
       scheduler: context.scheduler,
       random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
+      env: {
+        DSYS_DIR: this.#disk.directory,
+        ...(context.settings.redis && { REDIS_URL: redisUrl }),
+      },
+      ...(context.uses &&
+        typeof this.#program === 'function' &&
+        !this.#isGateway && { uses: context.uses }),
       wallMs: () => context.wallMs() + this.#clockOffMs,
       log: (line) => this.#record({ kind: 'log', line }),
       onError: (error) => context.onError(this, error),
       onRefusal: (error) => context.onRefusal(error),
-      onTimer: (ms) => this.#onTimer(ms, incarnation),
+      onTimerSet: (ms) => site.noteDuration(ms),
+      onTimer: (ms) => this.#onTimer(ms, site),
+      onLoaded: () => this.#onProgress(process, 'isLoaded'),
+      onExit: (code) => this.#onExit(code),
     });
-    const incarnation: Incarnation = {
+    const site = this.#siteOf(guest);
+    const onListen = (): void => this.#onProgress(process, 'hasListened');
+    const observer = new NetworkSite(site, context.network, this.name, onListen);
+    const sockets = new ProcessSockets(guest, context.network, this.#host, observer);
+    const process: Process = {
       guest,
-      link: new GuestLink(guest, context.scheduler),
-      open: new Set(),
+      site,
+      sockets,
+      clients: null,
+      isLoaded: false,
+      hasListened: false,
     };
-    this.#incarnation = incarnation;
-    const world = this.#worldOf(incarnation);
-    worlds.set(guest, world);
-    const run = async (): Promise<void> => {
-      await this.#program.call(undefined, world);
-      if (guest.isAlive) this.#onReturn();
-    };
-    guest.after(0, () => void run().catch((error) => guest.fail(error)));
+    this.#process = process;
+    this.#disk.mount(
+      guest,
+      new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
+    );
+    setWorld(guest, this.#worldOf(process));
+    if (context.isExplained && !this.#isGateway) trackOrigins(guest);
   }
 
   /** `event`: why. */
   crash(forMs: number, event: ProgramEvent, location: string | null = null): void {
-    if (this.#incarnation === null) return;
+    if (this.#process === null) return;
     this.#record(event, location);
     this.stop();
     this.#recoverAfter(forMs, () => this.start());
   }
 
   stop(): void {
-    this.#incarnation?.guest.kill();
-    this.#incarnation?.link.close();
-    this.#incarnation = null;
+    const process = this.#process;
+    this.#process = null;
+    process?.guest.kill();
+    process?.clients?.close();
+    process?.sockets.closeAll();
   }
 
   heal(): void {
     this.#clockOffMs = 0;
-    this.#incarnation?.link.faults.clear();
+    this.#process?.clients?.heal();
     this.#recover?.();
+  }
+
+  /** For the report of a hang. */
+  recordWhatItAwaits(): void {
+    if (this.#process === null || this.#isGateway) return;
+    const { guest, clients, sockets } = this.#process;
+    const requests = this.#context.network
+      .connectionsOf(this.name)
+      .flatMap(({ hosts, unanswered }) => (hosts[0] === this.name ? unanswered : []));
+    for (const call of clients?.openCalls.slice(0, awaitedMax) ?? [])
+      this.#record({ kind: 'pending-call', call });
+    for (const message of requests.slice(0, awaitedMax))
+      this.#record({ kind: 'pending', site: { message } }, message.origin);
+    for (const peer of new Set(sockets.dialing.values()))
+      this.#record({ kind: 'pending', site: { peer } });
+    if (this.name === 'test') this.#record({ kind: 'waiting' }, waitingAt(guest));
+  }
+
+  /** The gateway is a part of dsys, so its timers and calls are not under test. */
+  get #isGateway(): boolean {
+    return this.#program === redisGateway;
+  }
+
+  #onProgress(process: Process, what: 'isLoaded' | 'hasListened'): void {
+    process[what] = true;
+    if (process.isLoaded && (process.hasListened || typeof this.#program === 'function'))
+      this.#onReturn();
+  }
+
+  #onExit(code: number): void {
+    if (code !== 0) this.#context.onBadExit(this, code);
+    else {
+      this.#record({ kind: 'exit', code });
+      this.stop();
+      this.#onReturn();
+    }
   }
 
   #recoverAfter(ms: number, work: () => void): void {
@@ -146,15 +216,35 @@ export class SimulatedProgram {
     this.#context.scheduler.after(ms, recover);
   }
 
-  #worldOf(incarnation: Incarnation): World {
-    const [context, { guest }] = [this.#context, incarnation];
+  #siteOf(guest: Guest): SiteContext {
+    const context = this.#context;
+    return {
+      guest,
+      reach: (point) => this.#reach(point),
+      hitProcess: (fault, site, location) => {
+        if (guest.isAlive && !context.isHealed) outside(() => this.#hit(fault, site, location));
+      },
+      onFault: (kind, durationMs) => context.onFault(kind, durationMs),
+      onOperation: (error) => this.#isGateway || context.onOperation(error),
+      noteDuration: (ms) => this.#isGateway || context.noteDuration(ms),
+      record: (event, location = null, who = this.name) => {
+        const isHidden = who === this.name && this.#isGateway && event.kind === 'network-failure';
+        if (!isHidden) context.record({ who, event, location });
+      },
+    };
+  }
+
+  #worldOf(process: Process): World {
+    const [context, { guest }] = [this.#context, process];
     // The program goes on in an event of its own, so not while it is paused or after it has crashed.
     const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
     return {
       seed: Number(context.seed),
       name: this.name,
       starts: this.#starts,
-      connect: async () => this.#connect(incarnation),
+      dir: this.#disk.directory,
+      redisUrl,
+      connect: () => this.#connect(process),
       async sleep(ms) {
         if (typeof ms !== 'number' || Number.isNaN(ms))
           throw wrongArgument('the time to sleep', 'a number', ms);
@@ -165,114 +255,83 @@ export class SimulatedProgram {
       advance: (time) => ask(() => context.advance(time)),
       heal: () => ask(() => context.heal()),
       finished: (...names) => ask(() => context.finished(names, this)),
+      sometimes(label, condition) {
+        if (typeof label !== 'string') throw wrongArgument('the label', 'a string', label);
+        if (guest.isAlive) context.sometimes(label, Boolean(condition));
+      },
     };
   }
 
-  #connect(incarnation: Incarnation): Db {
+  async #connect(process: Process): Promise<Db> {
+    const context = this.#context;
+    const cluster = context.needCluster();
+    if (cluster === null) return retiredClient;
+    process.clients ??= new ClientSite(process.site, cluster, context.scheduler);
     this.#clients += 1;
     // The name of a client is short and plain.
-    const id = incarnation.guest.random.stream('client').below(2 ** 32);
+    const id = process.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
-    const adapt = (platform: ClientPlatform) =>
-      withJumps(incarnation.link.adapt(platform), () => this.#context.aheadMs);
-    const db = this.#context.clients.open({ name, adapt });
-    const traced = tracedDb(db, (call, lockMs) => this.#intercept(call, incarnation, lockMs));
-    return checkedDb(traced, outside);
+    const aheadMs = () => context.aheadMs;
+    return process.clients[this.#isGateway ? 'connectUntraced' : 'connect'](name, aheadMs);
   }
 
-  #onTimer(ms: number, incarnation: Incarnation): void {
-    this.#context.onOperation(null);
-    const point = { program: this.name, method: 'timer', holdsLock: false } as const;
-    for (const fault of this.#context.reach(point))
-      if (incarnation.guest.isAlive) this.#inject(fault, incarnation, { timerMs: ms }, null);
+  #reach({ name, group = name, kinds, site }: InjectionPoint): readonly CallFault[] {
+    if (this.name === 'setup') return [];
+    return this.#context.reach({
+      name: `${this.name}: ${name}`,
+      group: `${this.name}: ${group}`,
+      kinds: [...kinds, ...this.#processFaults()],
+      site,
+    });
   }
 
-  async #intercept<Result>(
-    { call, execute, resultOf }: TracedCall<Result>,
-    incarnation: Incarnation,
-    lockMs: number,
-  ): Promise<Result> {
-    const { guest, link, open } = incarnation;
-    if (!guest.isAlive) {
-      currentGuest()?.refuse('a client from an earlier run or start', 'connect again each time');
-      await guest.sleep(0);
-    }
-    const faults = this.#faultsOf(call(), lockMs);
-    const location = faults.length === 0 ? null : outside(() => locationIn(stackHere()));
-    const ofLink = faults.filter(({ effect }) => effect.kind === 'lose' || effect.kind === 'delay');
-    const inject = (some: readonly CallFault[]): void => {
-      for (const fault of some)
-        if (guest.isAlive)
-          outside(() => this.#inject(fault, incarnation, { call: call() }, location));
-    };
-    const injectAt = (when: CallTrigger['when']): Promise<void> => {
-      inject(faults.filter((fault) => fault.trigger.when === when && !ofLink.includes(fault)));
-      return new Promise((resolve) => guest.soon(resolve));
-    };
-    // Only one fault can happen to a frame, and only at the first attempt of a transaction.
-    const unsent = ofLink.slice(0, 1);
-    if (faults.length > 0) await injectAt('before');
-    open.add(call);
-    try {
-      const result = await execute(() => inject(unsent.splice(0)));
-      this.#record({ kind: 'call', call: call(), result: resultOf(result) });
-      this.#context.onOperation(null);
-      return result;
-    } catch (error) {
-      this.#context.onOperation(error);
-      const code = error instanceof DsysError ? error.code : null;
-      this.#record({ kind: 'call', call: call(), result: { kind: 'error', code } });
-      throw error;
-    } finally {
-      open.delete(call);
-      for (const fault of ofLink) link.faults.delete(fault);
-      // Also without a fault: a loop of calls that fail at once must let time pass.
-      await injectAt('after');
-    }
+  #processFaults(): readonly FaultName[] {
+    if (this.#isGateway) return ['crash'];
+    if (this.name === 'test') return ['pause', 'skew'];
+    return ['pause', 'skew', 'crash', ...(this.#hasChangedDisk ? (['power-cut'] as const) : [])];
   }
 
-  #faultsOf({ method }: Call, lockMs: number): readonly CallFault[] {
-    const extraMs = Math.min(lockMs, lockMsMax);
-    return this.#context
-      .reach({ program: this.name, method, holdsLock: lockMs > 0 })
-      .map((fault) =>
-        outlastsLock(fault) ? { ...fault, durationMs: fault.durationMs + extraMs } : fault,
-      );
+  #onTimer(timerMs: number, site: SiteContext): void {
+    if (this.#isGateway) return;
+    site.onOperation(null);
+    const point = { name: 'timer', group: `timer ${classOf(timerMs)}`, kinds: [] };
+    for (const fault of site.reach({ ...point, site: { kind: 'timer' } }))
+      site.hitProcess(fault, { timerMs }, null);
   }
 
-  #inject(
-    fault: CallFault,
-    { guest, link }: Incarnation,
-    site: FaultSite,
-    location: string | null,
-  ): void {
+  #hit(fault: CallFault, site: FaultSite, location: string | null): void {
     const { effect, durationMs } = fault;
-    const context = this.#context;
+    const { guest, sockets } = this.#process as Process;
     const event = { kind: 'program-fault', fault, site } as const;
-    const onHit = (name: FaultName): void => {
-      context.onFault(name);
-      this.#record(event, location);
-    };
-    if (context.nemesis.isDisarmed) return;
-    if (isClusterEffect(effect)) context.nemesis.start(effect, durationMs);
-    else if (effect.kind === 'lose' || effect.kind === 'delay') {
-      let hits = 0;
-      link.faults.set(fault, () => ++hits === 1 && onHit(effect.kind));
-      context.scheduler.after(durationMs, () => link.faults.delete(fault));
-    } else if (effect.kind === 'crash') {
-      context.onFault('crash');
-      this.crash(durationMs, event, location);
-    } else if (effect.kind === 'skew-program') {
-      onHit('skew');
-      this.#clockOffMs += effect.offsetMs;
-    } else if (effect.kind === 'pause-program') {
-      onHit('pause');
+    const kind = processFaultNames[effect.kind];
+    if (kind === undefined) return;
+    this.#context.onFault(kind, durationMs);
+    if (kind === 'power-cut') sockets.cutPower(durationMs);
+    if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, event, location);
+    else this.#record(event, location);
+    if (kind === 'power-cut') this.#loseUnsyncedData();
+    if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
+    if (kind === 'pause') {
       guest.pause();
       this.#recoverAfter(durationMs, () => guest.resume());
     }
+  }
+
+  #loseUnsyncedData(): void {
+    const { directory } = this.#disk;
+    const random = seededRandom(`${this.#context.seed}/disk/${this.name}/${this.#starts}`);
+    for (const loss of this.#disk.cutPower(random))
+      this.#record({ kind: 'data-loss', loss, directory });
   }
 
   #record(event: ProgramEvent, location: string | null = null): void {
     this.#context.record({ who: this.name, event, location });
   }
 }
+
+const processFaultNames: Partial<Record<CallFault['effect']['kind'], FaultName>> = {
+  crash: 'crash',
+  'crash-host': 'power-cut',
+  'pause-program': 'pause',
+  'skew-program': 'skew',
+};

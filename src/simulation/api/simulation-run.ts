@@ -1,23 +1,19 @@
-// One run of `simulate`: a simulated cluster starts, and the test and its programs run on it until the test
-// returns or something fails.
+// One run of `simulate`: the test and its programs run on a simulated network, with a simulated cluster if
+// they use one, until the test returns or something fails.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { nodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import { seededRandom } from '../../core/model/random.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
-import { timeOf } from '../../database/faults/description.ts';
-import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
-import {
-  countsOf,
-  type Evidence,
-  noEvidence,
-  withContext,
-} from '../../verification/checkers/evidence.ts';
-import { Nemesis } from '../../verification/faults/nemesis.ts';
-import type { CallFault, PlannedFault } from '../../verification/faults/planned-fault.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
-import type { SimulatedClients } from '../cluster/clients/clients.ts';
+import { memberNames } from '../cluster/machines/initial-cluster.ts';
 import { globalTimeMs } from '../cluster/machines/machine.ts';
+import { Network } from '../network/network.ts';
+import { UseLog } from '../runtime/leftover-state.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
 import { locationIn } from '../runtime/source-locations.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
@@ -25,102 +21,132 @@ import { baselineSeed, type RunResult, withoutNumbers } from '../search/search.t
 import type { FaultPlan } from '../search/stored-plan.ts';
 import { counterexampleOf, passagesOf, traceOf } from '../trace/counterexample.ts';
 import { roleOf, type Step } from '../trace/steps.ts';
-import { delayOf } from './generate-faults.ts';
-import {
-  type InjectionPoint,
-  nameOfPoint,
-  type ReachedPoint,
-  type ReachedPoints,
-} from './injection-points.ts';
+import { comesFromFaults } from './faults/fault-errors.ts';
+import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
+import type { InjectionPoint, Observations } from './faults/injection-points.ts';
+import { redisGateway, redisHost } from './redis-gateway.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { type RunContext, SimulatedProgram } from './simulated-program.ts';
+import { Tally } from './tally.ts';
 import type { FaultName } from './types.ts';
+import { Watchdog } from './watchdog.ts';
 
-export interface ProgramRunResult extends RecordedResult {
-  readonly points: ReachedPoints;
+export interface ProgramRunResult extends RecordedResult, Observations {
+  readonly points: Observations['points'];
+  /** With the faults that were chosen. It repeats this run. */
+  readonly plan: FaultPlan;
+  /** For each label of `sometimes`, whether its condition was true. */
+  readonly situations: Readonly<Record<string, boolean>>;
+  /** Empty unless the run is compared with another. */
+  readonly uses: UseLog;
   /** What the program has thrown. */
   readonly cause?: unknown;
-  /** True if a call has failed or a program has crashed, so that other code has run than usually. */
-  readonly hasRecovered: boolean;
+}
+
+export interface RunOptions {
+  /** `explained`: steps get their lines in the source. `recorded`: also with the events for the page. */
+  readonly detail?: 'explained' | 'recorded';
+  readonly isCompared?: boolean;
+  readonly onStep?: (steps: readonly Step[]) => void;
 }
 
 type Ending = Pick<RunResult, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
 
 const restartMs = 300;
-const stepsMax = 200_000;
+/** After the faults have ended, programs get this time to learn of broken connections. */
+const settleMs = 20;
+const recoveryMsMax = 30_000;
 
-export class SimulationRun implements RunContext {
+/** A run begins without a cluster, because starting one takes longer than many whole runs. */
+export async function play(
+  plan: ProgramPlan,
+  settings: Settings,
+  options: RunOptions = {},
+): Promise<ProgramRunResult> {
+  const result = await new SimulationRun(plan, settings, options).play();
+  return result ?? play({ ...plan, withoutCluster: false }, settings, options);
+}
+
+class SimulationRun implements RunContext {
   readonly seed: string;
+  readonly settings: Settings;
   readonly scheduler = new Scheduler();
-  readonly clients: SimulatedClients;
-  readonly nemesis: Nemesis;
+  readonly network: Network;
+  readonly isExplained: boolean;
+  readonly uses: UseLog | null;
   aheadMs = 0;
-  readonly #plannedFaults: readonly PlannedFault[];
-  readonly #settings: Settings;
-  readonly #cluster: SimulatedCluster;
+  isHealed = false;
+  readonly #options: RunOptions;
+  readonly #faults: FaultSource;
+  readonly #cluster: SimulatedCluster | null;
+  readonly #watchdog: Watchdog;
+  readonly #tally = new Tally();
   readonly #setup: SimulatedProgram;
   readonly #test: SimulatedProgram;
+  readonly #gateway: SimulatedProgram | null;
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #steps: Step[] = [];
-  readonly #points: Record<string, ReachedPoint> = {};
-  readonly #programFaults: FaultName[] = [];
-  readonly #operations = { all: 0, answered: 0, failed: 0 };
   #startMs = 0;
   #isSetUp = false;
   #hasFaults = false;
-  /** null: the run is over. */
-  #resolve: ((ending: Ending | Promise<never>) => void) | null = null;
+  /** null: the run is over. An ending of null asks for a cluster. */
+  #resolve: ((ending: Ending | null | Promise<never>) => void) | null = null;
 
-  /** `isRecorded`: with the events for the page. */
-  constructor({ seed, faults }: FaultPlan, settings: Settings, isRecorded = false) {
-    this.seed = seed;
-    this.#plannedFaults = faults;
-    this.#settings = settings;
-    const isAwaited = () => this.#all.some(({ openCalls }) => openCalls.length > 0);
-    this.#cluster = new SimulatedCluster({
-      scheduler: this.scheduler,
-      seed,
-      nodes: settings.nodes,
-      isRecorded,
-      isAwaited,
+  constructor(plan: ProgramPlan, settings: Settings, options: RunOptions) {
+    const { scheduler } = this;
+    this.seed = plan.seed;
+    this.settings = settings;
+    this.isExplained = options.detail !== undefined;
+    this.uses = options.isCompared ? new UseLog() : null;
+    this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
+    this.#options = options;
+    this.#faults = new FaultSource(plan, settings);
+    this.#cluster = plan.withoutCluster ? null : this.#createCluster();
+    this.#watchdog = new Watchdog({
+      scheduler,
+      timeMs: settings.timeMs,
+      onLongFaults: () => scheduler.after(0, () => void this.#endFaults()),
+      onHang: (what) => this.#onHang(what),
     });
-    this.clients = this.#cluster.environment.clients;
-    this.nemesis = new Nemesis(this.#cluster.system, this.scheduler, (event) =>
-      this.record({ who: '', event }),
-    );
-    this.nemesis.arm(faults);
     this.#setup = new SimulatedProgram('setup', settings.setup, this);
     this.#test = new SimulatedProgram('test', settings.test, this);
+    this.#gateway = settings.redis ? new SimulatedProgram(redisHost, redisGateway, this) : null;
     const programs = Object.entries(settings.programs);
     this.#programs = new Map(
       programs.map(([name, program]) => [name, new SimulatedProgram(name, program, this)]),
     );
   }
 
-  async play(): Promise<ProgramRunResult> {
-    const over = new Promise<Ending>((resolve, reject) => {
+  /** null: it needs a cluster, and has none. */
+  async play(): Promise<ProgramRunResult | null> {
+    const over = new Promise<Ending | null>((resolve, reject) => {
       this.#resolve = resolve;
       this.#runPrograms().catch(reject);
     });
     const ending = await this.scheduler.run(over);
+    if (ending === null) return null;
     const steps = this.#steps;
-    const events =
-      this.#cluster.timeline?.events.concat(
-        passagesOf(steps, `Seed ${this.seed}`, this.#startMs),
-      ) ?? [];
+    const isRecorded = this.#options.detail === 'recorded';
+    const passages = isRecorded ? passagesOf(steps, `Seed ${this.seed}`, this.#startMs) : [];
+    const requested = this.seed === baselineSeed ? [] : this.#faults.requested;
     return {
       ...ending,
-      story:
-        ending.verdict === 'valid' && this.#cluster.timeline === null
-          ? []
-          : counterexampleOf(steps),
+      ...this.#faults.observations,
+      elapsedMs: this.scheduler.nowMs - this.#startMs,
+      plan: this.#faults.plan,
+      uses: this.uses ?? new UseLog(),
+      situations: this.#tally.situations,
+      story: this.isExplained ? counterexampleOf(steps) : [],
       trace: traceOf(steps),
-      points: this.#points,
-      evidence: this.#evidence(),
-      hasRecovered: this.#operations.failed > 0 || this.#programFaults.includes('crash'),
-      events: events.sort((a, b) => a.t - b.t),
+      evidence: this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {}),
+      events: [...(this.#cluster?.timeline?.events ?? []), ...passages].sort((a, b) => a.t - b.t),
     };
+  }
+
+  needCluster(): SimulatedCluster | null {
+    if (this.#cluster === null) this.#end(null);
+    return this.#cluster;
   }
 
   wallMs(): number {
@@ -131,50 +157,57 @@ export class SimulationRun implements RunContext {
     const byMs = jumpOf(time, this.aheadMs);
     this.aheadMs += byMs;
     this.record({ who: '', event: { kind: 'advance', byMs } });
-    await Promise.all([this.#cluster.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
+    await Promise.all([this.#cluster?.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
   }
 
   record(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
     this.#hasFaults ||= roleOf(step.event) === 'fault';
-    const steps = this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
-    if (steps === stepsMax) this.#neverEnds(`has not ended after ${stepsMax} steps`);
+    this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
+    this.#watchdog.onStep(this.#steps);
+    this.#options.onStep?.(this.#steps);
   }
 
-  onFault(kind: FaultName): void {
-    if (this.#resolve !== null) this.#programFaults.push(kind);
+  onFault(kind: FaultName, durationMs: number): void {
+    if (this.#resolve === null) return;
+    this.#tally.addFault(kind);
+    this.#watchdog.onFault(durationMs);
   }
 
   onOperation(error: unknown): void {
-    const isRefused = error instanceof DsysError && error.code === 'invalid-argument';
-    if (this.#resolve === null || !this.#isSetUp || isRefused) return;
-    this.#operations.all += 1;
-    this.#operations.failed += Number(error !== null);
-    this.#operations.answered += Number(
-      !(error instanceof DsysError && error.outcome === 'unknown'),
-    );
+    if (this.#resolve !== null && this.#isSetUp) this.#tally.addOperation(error);
+  }
+
+  sometimes(label: string, isReached: boolean): void {
+    this.#tally.addSituation(label, isReached);
+  }
+
+  noteDuration(ms: number): void {
+    this.#faults.noteDuration(ms);
   }
 
   reach(point: InjectionPoint): readonly CallFault[] {
-    if (this.nemesis.isDisarmed || point.program === 'setup') return [];
-    const name = nameOfPoint(point);
-    const count = (this.#points[name]?.count ?? 0) + 1;
-    this.#points[name] = { ...point, count };
-    return this.nemesis.faultsAt(name, count);
+    return this.isHealed || !this.#isSetUp ? [] : this.#faults.at(point);
   }
 
   onError(program: SimulatedProgram, cause: unknown): void {
     const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
     const why = stripVTControlCharacters(String(message));
-    const isExcused = this.#hasFaults && !this.#settings.strict && comesFromFaults(cause);
+    const isExcused = this.#hasFaults && !this.settings.strict && comesFromFaults(cause);
     if (isExcused && this.#programs.has(program.name)) {
       program.crash(restartMs, { kind: 'crash', isUnhandledError: true });
       return;
     }
-    const location = locationIn(stack);
+    const location = locationIn(String(stack));
     this.record({ who: program.name, event: { kind: 'failure', message: why }, location });
     const symptom = cause instanceof DsysError ? cause.code : (location ?? withoutNumbers(why));
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
+  }
+
+  /** Many programs exit when they lose a connection, and leave the rest to their supervisor. */
+  onBadExit(program: SimulatedProgram, code: number): void {
+    if (this.#hasFaults && !this.settings.strict) program.crash(restartMs, { kind: 'exit', code });
+    else this.#fail(program.name, `${program.name} has exited with code ${code}`, 'exits');
   }
 
   onRefusal(error: DsysError): void {
@@ -182,24 +215,26 @@ export class SimulationRun implements RunContext {
   }
 
   async crash(target: string): Promise<void> {
-    const { system } = this.#cluster;
-    expectAmong('program or node', target, [...this.#programs.keys(), 'leader', ...system.nodes]);
-    if (this.#programs.has(target)) {
-      this.onFault('crash');
-      return this.#programs
-        .get(target)
-        ?.crash(restartMs, { kind: 'crash', isUnhandledError: false });
+    const programs = this.#all.filter((each) => each !== this.#setup && each !== this.#test);
+    const nodes = ['leader', ...memberNames(this.settings.nodes)];
+    expectAmong('program or node', target, [...programs.map(({ name }) => name), ...nodes]);
+    const program = programs.find(({ name }) => name === target);
+    if (program !== undefined) {
+      this.onFault('crash', restartMs);
+      return program.crash(restartMs, { kind: 'crash', isUnhandledError: false });
     }
-    const node = target === 'leader' ? await this.#cluster.leader() : target;
-    if (node !== null) this.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
+    const cluster = this.needCluster();
+    const node = target === 'leader' ? await cluster?.leader() : target;
+    if (node) cluster?.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
   async heal(): Promise<void> {
-    this.nemesis.disarm();
-    this.record({ who: '', event: { kind: 'heal' } });
-    for (const program of this.#all) program.heal();
-    await this.nemesis.heal();
-    await this.#cluster.untilReady();
+    await this.#endFaults();
+    await this.#cluster?.untilReady();
+    if (!this.network.isUsed) return;
+    const untilMs = this.scheduler.nowMs + recoveryMsMax;
+    do await this.scheduler.sleep(settleMs);
+    while (this.scheduler.nowMs < untilMs && this.#all.some(({ isRecovering }) => isRecovering));
   }
 
   async finished(names: readonly string[], caller: SimulatedProgram): Promise<void> {
@@ -211,31 +246,30 @@ export class SimulationRun implements RunContext {
   }
 
   get #all(): readonly SimulatedProgram[] {
-    return [this.#setup, ...this.#programs.values(), this.#test];
+    const gateway = this.#gateway === null ? [] : [this.#gateway];
+    return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
   }
 
-  /** The assertions of the test are the check, so every operation counts as checked. */
-  #evidence(): Evidence {
-    const { all: operations, answered } = this.#operations;
-    const { partition: split, ...ofCluster } = this.nemesis.counts.effective;
-    const effective = { ...countsOf(this.#programFaults), ...ofCluster, ...(split && { split }) };
-    const requested = this.seed === baselineSeed ? [] : this.#settings.faults;
-    const counts = { ...noEvidence, operations, answered, checked: operations };
-    return withContext(counts, { faults: { requested, effective } });
+  #createCluster(): SimulatedCluster {
+    return new SimulatedCluster({
+      scheduler: this.scheduler,
+      seed: this.seed,
+      nodes: this.settings.nodes,
+      isRecorded: this.#options.detail === 'recorded',
+      isAwaited: () => this.#all.some(({ waitsForCluster }) => waitsForCluster),
+      onFault: (event) => this.record({ who: '', event }),
+    });
   }
 
   async #runPrograms(): Promise<void> {
-    const { timeMs } = this.#settings;
-    const limitMs = timeMs + delayOf(this.#plannedFaults);
-    await this.#cluster.start(() => {
-      if (this.#cluster.isDeserted)
-        this.#neverEnds('waits for a promise that nothing in the simulation will settle');
-      else if (this.#cluster.tickedMs - this.#startMs > limitMs)
-        this.#neverEnds(`has not ended after ${timeOf(timeMs)} of simulated time (timeMs)`);
-    });
+    const cluster = this.#cluster;
+    if (cluster === null) this.#watchdog.checkRegularly();
+    else await cluster.start(() => this.#watchdog.onTimePassed(limits.tickMs, cluster.isDeserted));
     this.#startMs = this.scheduler.nowMs;
-    this.#setup.start();
-    await this.#setup.returned;
+    for (const program of [this.#gateway ?? [], this.#setup].flat()) {
+      program.start();
+      await program.returned;
+    }
     this.#isSetUp = true;
     for (const program of [...this.#programs.values(), this.#test]) program.start();
     await this.#test.returned;
@@ -245,32 +279,29 @@ export class SimulationRun implements RunContext {
     this.#end({ verdict: 'valid', why: '', symptom: '' });
   }
 
-  #neverEnds(what: string): void {
-    const why = `the test ${what}`;
-    for (const { name, openCalls } of this.#all)
-      for (const call of openCalls.slice(0, 3))
-        this.record({ who: name, event: { kind: 'pending-call', call } });
-    this.record({ who: '', event: { kind: 'failure', message: why } });
-    this.#end({ verdict: 'invalid', why, symptom: 'never ends' });
+  async #endFaults(): Promise<void> {
+    this.isHealed = true;
+    this.#watchdog.onHeal();
+    this.#cluster?.nemesis.disarm();
+    this.record({ who: '', event: { kind: 'heal' } });
+    this.network.heal();
+    for (const program of this.#all) program.heal();
+    await this.#cluster?.nemesis.heal();
   }
 
-  #end(ending: Ending | Promise<never>): void {
+  #onHang(what: string): void {
+    for (const program of this.#all) program.recordWhatItAwaits();
+    this.#fail('', `the test ${what}`, 'never ends');
+  }
+
+  #fail(who: string, why: string, symptom: string): void {
+    this.record({ who, event: { kind: 'failure', message: why } });
+    this.#end({ verdict: 'invalid', why, symptom });
+  }
+
+  #end(ending: Ending | null | Promise<never>): void {
     this.#resolve?.(ending);
     this.#resolve = null;
     for (const program of this.#all) program.stop();
   }
-}
-
-/** Besides those that can be retried, or whose outcome is unknown. */
-const faultCodes: readonly ErrorCode[] = ['lock-lost', 'fenced', 'not-at-all'];
-
-/** Programs wrap errors in their own, and `Promise.any` collects them. */
-function comesFromFaults(error: unknown, seen = new Set<unknown>()): boolean {
-  if (typeof error !== 'object' || error === null || seen.has(error)) return false;
-  if (error instanceof DsysError)
-    return error.retryable || error.outcome === 'unknown' || faultCodes.includes(error.code);
-  const path = new Set([...seen, error]);
-  const { cause, errors } = error as Partial<AggregateError>;
-  const inner = Array.isArray(errors) && errors.length > 0 ? errors : [cause];
-  return inner.every((each) => comesFromFaults(each, path));
 }

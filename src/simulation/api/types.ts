@@ -12,11 +12,19 @@ export const faultNames = [
   'kill',
   'split',
   'slow',
+  'reset',
+  'refuse',
+  'half-open',
+  'slice',
+  'power-cut',
+  'disk-full',
+  'disk-error',
 ] as const;
 
 /**
- * Of a program: `lose` a request or its response, `delay` a request beyond its timeout, `pause`, `crash`,
- * `skew` its clock. Of the cluster: `kill` a node, `split` the network, `slow` links.
+ * Of a program: `pause`, `crash`, `skew` its clock. Of a message: `lose`, `delay`, `slice` it into pieces.
+ * Of a connection: `reset`, `half-open`, `refuse`. Between programs or nodes: `split`, `slow`.
+ * Of a node: `kill`. Of a disk: `power-cut`, `disk-full`, `disk-error`.
  */
 export type FaultName = (typeof faultNames)[number];
 
@@ -27,6 +35,10 @@ export interface World {
   readonly name: string;
   /** 1 at first, and one more after each crash. */
   readonly starts: number;
+  /** A directory on the disk of this program. It is empty at first, and survives crashes. */
+  readonly dir: string;
+  /** Of the Redis gateway, which runs with the option `redis`. */
+  readonly redisUrl: string;
   /** A client of the simulated cluster. `connect` of `dsys` does the same while a simulation runs. */
   connect(): Promise<Db>;
   sleep(ms: number): Promise<void>;
@@ -37,13 +49,27 @@ export interface World {
   crash(target?: string): Promise<void>;
   /** Lets the time of day jump for the cluster and all programs, by `'1h'` or by milliseconds. */
   advance(time: string | number): Promise<void>;
-  /** Ends all faults, and no more come. Resolves when the cluster works again. */
+  /** Ends all faults, and no more come. Resolves when the cluster works and servers listen again. */
   heal(): Promise<void>;
-  /** Resolves when these programs have returned. Default: all other programs. */
+  /**
+   * Resolves when these programs have returned; a file, when it listens or has exited. Default: all other
+   * programs.
+   */
   finished(...programs: readonly string[]): Promise<void>;
+  /** States that the condition must be true in some run. Otherwise `simulate` rejects. */
+  sometimes(label: string, condition: unknown): void;
 }
 
 export type Program = (world: World) => unknown;
+
+/** A script, as `node FILE` would run it. Each start gets fresh modules. */
+export interface ProgramFile {
+  /** A relative path is looked up in the current directory, and then beside the calling file. */
+  readonly file: string | URL;
+  readonly args?: readonly string[];
+  /** Added to the environment of the test, and to DSYS_DIR and REDIS_URL. */
+  readonly env?: Readonly<Record<string, string>>;
+}
 
 export interface SimulateOptions {
   /** How many runs. Default 100; with `seed`, 1. */
@@ -52,13 +78,15 @@ export interface SimulateOptions {
   readonly seed?: number | string;
   /** Of the cluster. Default 3. */
   readonly nodes?: number;
-  /** They run beside the test. After a crash, their function is called again. */
-  readonly programs?: Readonly<Record<string, Program>>;
+  /** They run beside the test, each on a host with its name. After a crash, they start again. */
+  readonly programs?: Readonly<Record<string, Program | ProgramFile>>;
+  /** True: the Redis gateway runs on the host `redis`. */
+  readonly redis?: boolean;
   /** Runs first in each run, without faults. */
   readonly setup?: Program;
   /** Default: all. */
   readonly faults?: readonly FaultName[];
-  /** True: an error of dsys that a fault has caused and that nothing catches is a failure, too. */
+  /** True: an error that a fault has caused and that nothing catches is a failure, too. */
   readonly strict?: boolean;
   /** A run fails if it takes more simulated time, besides faults and long sleeps. Default 300,000. */
   readonly timeMs?: number;
@@ -68,10 +96,12 @@ export interface SimulateOptions {
 
 export interface SimulateResult {
   readonly seeds: number;
-  /** Runs that prove nothing, because the test has ended with an error of dsys that a fault has caused. */
+  /** Runs that prove nothing, because the test has ended with an error that a fault has caused. */
   readonly undecided: number;
   /** The same whenever the programs have done the same. */
   readonly traceHash: string;
-  /** Of all runs together. Operations are the calls of clients and the timers that have fired. */
+  /** Of all runs together. Operations are calls of clients, requests, accesses to files, and timers. */
   readonly evidence: Evidence;
+  /** For each label of `sometimes`, the number of seeds in which its condition was true. */
+  readonly sometimes: Readonly<Record<string, number>>;
 }

@@ -137,6 +137,11 @@ export class Guest {
     };
   }
 
+  /** For a timeout that is no timer of the program, because it fires even when nothing waits any more. */
+  noteTimeout(ms: number): void {
+    this.#options.onTimerSet?.(ms);
+  }
+
   /** Like `after`, for a timer that the program itself has set. */
   setTimer(ms: number, callback: () => void): () => void {
     this.#options.onTimerSet?.(ms);

@@ -1,7 +1,7 @@
 // Names the modules that have probably kept state from one run to the next, once two runs of a seed have
 // differed. Only programs that are functions have this problem, because files get fresh modules.
 
-import { locationIn, packageIn } from './source-locations.ts';
+import { packageIn, usersLocationIn } from './source-locations.ts';
 
 /** `pool`: so many random bytes at once that they are probably kept for later. */
 export type UseKind = 'clock' | 'randomness' | 'pool' | 'timer' | 'call';
@@ -28,7 +28,7 @@ export class UseLog {
     if (this.#uses.length >= usesMax && kind !== 'pool') return;
     const use = { kind, atMs, stack: '' };
     const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = 14;
+    Error.stackTraceLimit = 24;
     Error.captureStackTrace(use, this.add);
     Error.stackTraceLimit = stackTraceLimit;
     if (kind === 'pool') for (const owner of packageOf(use)) poolOwners.add(owner);
@@ -39,7 +39,7 @@ export class UseLog {
   suspects(other: UseLog): readonly string[] {
     const differing = this.#firstDifference(other);
     const packages = [...differing.flatMap(packageOf), ...this.#idGenerators(), ...poolOwners];
-    const places = differing.flatMap(({ stack }) => locationIn(stack) ?? []);
+    const places = differing.flatMap(({ stack }) => usersLocationIn(stack, 'any') ?? []);
     return [...[...new Set(packages)].slice(0, suspectsMax), ...places.slice(0, 1)];
   }
 

@@ -1,7 +1,8 @@
 // Runs the JavaScript of users deterministically, in the process of dsys or of their test.
 //
 //   Scheduler ─► one event ─► Guest ─► the program ─► setTimeout, Date, Math.random … ─► Scheduler
-//                                               └► files, sockets, processes ─► an error
+//                                               ├► files, sockets ─► its Disk, the Network
+//                                               └► processes, threads ─► an error
 //
 // The replaced functions stay, because modules keep references to them. Only guests notice a difference.
 
@@ -9,6 +10,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { replaceFiles } from '../files/files.ts';
+import { replaceNetworkModules } from '../network/modules/modules.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
 import { restoreGlobals } from './globals.ts';
@@ -28,6 +30,7 @@ export function installRuntime(): void {
   replaceThreadPool();
   replaceAddons();
   replaceFiles();
+  replaceNetworkModules();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });

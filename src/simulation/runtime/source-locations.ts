@@ -8,19 +8,36 @@ import { packageRoot } from '../../foundation/package.ts';
 const ownFolders = ['src', 'dist'].map((folder) => join(packageRoot(), folder, sep));
 const framesMax = 40;
 
-export function stackHere(): string {
+/** V8 formats its stack when that is first read. */
+export function traceHere(): Error {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = framesMax;
-  const { stack = '' } = new Error();
+  const trace = new Error();
   Error.stackTraceLimit = stackTraceLimit;
-  return stack;
+  return trace;
+}
+
+export function stackHere(): string {
+  return traceHere().stack ?? '';
 }
 
 /** For example `shop.js:12:5`. A package is named only if the program itself is not on the stack. */
 export function locationIn(stack: string): string | null {
   const places = placesIn(stack);
-  const place = places.find((each) => !each.includes(`${sep}node_modules${sep}`)) ?? places[0];
+  const place = places.find(isUsers) ?? places[0];
   return place === undefined ? null : nearby(place);
+}
+
+/** Never in a package. With `innermost`, null if the program has called a package. */
+export function usersLocationIn(stack: string, which: 'any' | 'innermost'): string | null {
+  const place = placesIn(stack)
+    .slice(0, which === 'any' ? undefined : 1)
+    .find(isUsers);
+  return place === undefined ? null : nearby(place);
+}
+
+function isUsers(place: string): boolean {
+  return !place.includes(`${sep}node_modules${sep}`);
 }
 
 /** The innermost package on the stack, other than dsys. */
@@ -31,8 +48,10 @@ export function packageIn(stack: string): string | null {
   return names.find((name) => name !== undefined) ?? null;
 }
 
+/** Below the scheduler is the code that waits for the simulation, which is no part of a program. */
 function placesIn(stack: string): readonly string[] {
-  return [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
+  const [frames = ''] = stack.split(/^ +at (?:async )?_?Scheduler\.run /m);
+  return [...frames.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
     .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
     .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
 }

@@ -170,6 +170,7 @@ async function* beats({ guest }: Call, ms: unknown, value: unknown, options?: Ab
 function timeout({ guest }: Call, ms: unknown): AbortSignal {
   const controller = new AbortController();
   const reason = new DOMException('The operation was aborted due to timeout', 'TimeoutError');
+  guest.noteTimeout(delayOf(ms));
   guest.after(delayOf(ms), () => controller.abort(reason));
   return controller.signal;
 }

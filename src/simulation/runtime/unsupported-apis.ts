@@ -5,30 +5,24 @@ import { createHook } from 'node:async_hooks';
 import childProcess from 'node:child_process';
 import dgram from 'node:dgram';
 import dns from 'node:dns';
-import http from 'node:http';
-import https from 'node:https';
-import net from 'node:net';
+import http2 from 'node:http2';
 import threads from 'node:worker_threads';
 import { currentGuest } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
 
 const hints = {
-  sockets: 'pass the program a function that stands for the other side',
+  dns: 'use dns.lookup with the name of a program',
   processes: 'run the other program as a simulated one, or leave it out',
   exit: 'return from the program, or call crash()',
   early: 'import dsys/sim before the program, and all modules before the simulation begins',
 };
 
 export function refuseUnsupportedApis(): void {
-  refuse('', globalThis, ['fetch'], hints.sockets);
-  refuse('net.', net, ['connect', 'createConnection', 'createServer'], hints.sockets);
-  refuse('socket.', net.Socket.prototype, ['connect'], hints.sockets);
-  refuse('server.', net.Server.prototype, ['listen'], hints.sockets);
-  refuse('http.', http, ['request', 'get', 'createServer'], hints.sockets);
-  refuse('https.', https, ['request', 'get', 'createServer'], hints.sockets);
-  refuse('dgram.', dgram, ['createSocket'], hints.sockets);
-  refuse('dns.', dns, functionsOf(dns), hints.sockets);
-  refuse('dns.promises.', dns.promises, functionsOf(dns.promises), hints.sockets);
+  refuse('new ', globalThis, ['WebSocket', 'EventSource'], 'use a package such as ws');
+  refuse('http2.', http2, ['connect', 'createServer', 'createSecureServer'], 'use HTTP/1.1');
+  refuse('dgram.', dgram, ['createSocket', 'Socket'], 'use TCP');
+  refuse('dns.', dns, [...queriesOf(dns), 'Resolver'], hints.dns);
+  refuse('dns.promises.', dns.promises, [...queriesOf(dns.promises), 'Resolver'], hints.dns);
   refuse('child_process.', childProcess, functionsOf(childProcess), hints.processes);
   refuse('process.', process, ['kill'], hints.processes);
   refuse('process.', process, ['exit', 'abort'], hints.exit);
@@ -39,6 +33,11 @@ export function refuseUnsupportedApis(): void {
 
 function functionsOf(owner: object): readonly string[] {
   return Object.keys(owner).filter((name) => /^[a-z]/.test(name));
+}
+
+/** Those that are simulated have been replaced before, and stay as they are. */
+function queriesOf(owner: object): readonly string[] {
+  return functionsOf(owner).filter((name) => /^(lookup|resolve|reverse|setServers)/.test(name));
 }
 
 function refuse(prefix: string, owner: object, names: readonly string[], hint: string): void {

@@ -1,9 +1,7 @@
 // Searches for a seed with which a user's program fails, and shrinks the faults of that run.
 //
-//   baseline run ─► injection points ─┐
-//                             seed ───┴─► plan ─► run ─► invalid? ─► shrink ─► counterexample
-//                                          ▲       │
-//                                          └───────┘ one more fault, at a point that only this run reached
+//   baseline run ─► injection points, timers ─┐
+//                                     seed ───┴─► plan ─► run ─► invalid? ─► shrink ─► counterexample
 //
 // Injection points are the moments of a program at which a fault is likely to matter. What happens with a
 // seed never depends on other seeds, so it can be repeated alone.
@@ -48,11 +46,12 @@ export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   readonly concurrency: number;
   /** `baseline`: the run without faults; null for the plan of that run itself. */
   generate(seed: string, baseline: Run | null): Plan;
-  run(plan: Plan): Promise<Run>;
-  /**
-   * A plan that also hits what the run has newly reached. `known`: the points of earlier runs of its seed.
-   */
-  followUp?(attempt: Attempt<Plan, Run>, known: Run['points'], round: number): Plan | null;
+  /** `isCompared`: it will be compared with another run of the same plan. */
+  run(plan: Plan, isCompared: boolean): Promise<Run>;
+  /** The modules that have probably made two such runs differ. Absent if runs share none. */
+  suspects?(one: Run, other: Run): readonly string[];
+  /** For a run that chooses its faults while it happens: the plan that repeats it. */
+  planOf?(run: Run): Plan;
   /** Plans that may fail in the same way, the simplest first. */
   simpler?(failure: Attempt<Plan, Run>): readonly Plan[];
 }
@@ -75,7 +74,6 @@ export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
 
 /** The seed of the run without faults. */
 export const baselineSeed = '0';
-const followUpsMax = 3;
 /** So often, a run that passes is repeated to see whether it is deterministic. */
 const repeatEvery = 25;
 const shrinkRunsMax = 100;
@@ -94,15 +92,18 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   let [completed, undecided, evidence] = [0, 0, noEvidence];
   let unresponsive: Attempt<Plan, Run> | undefined;
   const start = (seed: string, at: number) =>
-    runSeed(target, seed, { baseline: baseline.run, repeats: at % repeatEvery === 0 });
-  for await (const attempts of runSeeds(seeds, start, 2 * target.concurrency - 1)) {
-    for (const each of attempts) {
-      latest[each.run.verdict] = each;
-      evidence = sumEvidence(evidence, evidenceOf(each.run));
-      if (each.run.isUnresponsive) unresponsive ??= each;
-      hash.update(each.run.trace);
-    }
-    const { run } = attempts.find((each) => each.run.verdict === 'invalid') ?? attempts[0];
+    attempt(
+      target,
+      target.generate(seed, seed === baselineSeed ? null : baseline.run),
+      at % repeatEvery === 0,
+      baseline,
+    );
+  for await (const each of runSeeds(seeds, start, 2 * target.concurrency - 1)) {
+    const { run } = each;
+    latest[run.verdict] = each;
+    evidence = sumEvidence(evidence, evidenceOf(run));
+    if (run.isUnresponsive) unresponsive ??= each;
+    hash.update(run.trace);
     completed += 1;
     undecided += Number(run.verdict === 'unknown');
     onSeed(run);
@@ -120,29 +121,6 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   return { ...totals, ...(unresponsive ?? latest[isDecided ? 'valid' : 'unknown']) };
 }
 
-/** The run of the seed, and its follow-ups up to the first failure. */
-async function runSeed<Plan extends SearchPlan, Run extends RunResult>(
-  target: SearchTarget<Plan, Run>,
-  seed: string,
-  { baseline, repeats }: { readonly baseline: Run; readonly repeats: boolean },
-): Promise<readonly [Attempt<Plan, Run>, ...Attempt<Plan, Run>[]]> {
-  const first = await attempt(
-    target,
-    target.generate(seed, seed === baselineSeed ? null : baseline),
-    repeats,
-  );
-  const followUps: Attempt<Plan, Run>[] = [];
-  let [last, known] = [first, baseline.points];
-  while (last.run.verdict !== 'invalid' && followUps.length < followUpsMax) {
-    const plan = target.followUp?.(last, known, followUps.length) ?? null;
-    if (plan === null) break;
-    known = { ...known, ...last.run.points };
-    last = await attempt(target, plan, false);
-    followUps.push(last);
-  }
-  return [first, ...followUps];
-}
-
 /** A run without a verdict proves nothing, neither about its operations nor about its faults. */
 function evidenceOf({ verdict, evidence }: RunResult): Evidence {
   if (verdict !== 'unknown') return evidence;
@@ -156,33 +134,57 @@ export function hashOf({ trace }: RunResult): string {
 
 async function attempt<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
-  plan: Plan,
+  given: Plan,
   repeats: boolean,
+  baseline?: Attempt<Plan, Run>,
 ): Promise<Attempt<Plan, Run>> {
-  const run = await target.run(plan);
-  if (repeats || run.verdict === 'invalid') expectSame(plan.seed, run, await target.run(plan));
-  return { plan, run };
+  const run = await target.run(given, repeats);
+  const result = { plan: target.planOf?.(run) ?? given, run };
+  const hasFailed = run.verdict === 'invalid';
+  // A crash can leave a module in a state that fails every later run in the same way.
+  if (hasFailed && baseline && target.suspects) await expectRepeatable(target, baseline);
+  if (hasFailed || repeats) await expectRepeatable(target, result);
+  return result;
+}
+
+async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(
+  target: SearchTarget<Plan, Run>,
+  { plan, run }: Attempt<Plan, Run>,
+): Promise<void> {
+  const again = await target.run(plan, true);
+  if (again.trace !== run.trace)
+    throw notDeterministic(plan.seed, run, again, target.suspects?.(run, again) ?? []);
 }
 
 const shownLengthMax = 120;
 
-function expectSame(seed: string, one: RunResult, other: RunResult): void {
-  if (one.trace === other.trace) return;
+function notDeterministic(
+  seed: string,
+  one: RunResult,
+  other: RunResult,
+  suspects: readonly string[],
+): DsysError {
   const [a, b] = [one.trace.split('\n'), other.trace.split('\n')];
   const step = firstDifference(a, b);
   const [first = 'nothing more', second = 'nothing more'] = [a[step], b[step]];
   const from = Math.max(0, firstDifference(first, second) - shownLengthMax + 30);
   const shown = (line: string) =>
     `${from > 0 ? '…' : ''}${line.slice(from, from + shownLengthMax)}`;
-  throw new DsysError({
+  return new DsysError({
     code: 'not-deterministic',
     message: [
       `the program is not deterministic: two runs of seed ${seed} differ at step ${step + 1}`,
       `  first run   ${shown(first)}`,
       `  second run  ${shown(second)}`,
+      ...(suspects.length > 0
+        ? [`  state probably outlives a run in: ${suspects.join(', ')}`]
+        : []),
     ].join('\n'),
-    hint: 'look for state that outlives a run, or for a value that comes from the real machine',
-    details: { seed, step: step + 1, first, second },
+    hint:
+      suspects.length > 0
+        ? 'create that state inside the program, or make it a file ({ file }), which gets fresh modules'
+        : 'look for state that outlives a run, or for a value that comes from the real machine',
+    details: { seed, step: step + 1, first, second, suspects },
   });
 }
 
@@ -198,7 +200,7 @@ async function shrinkFailure<Plan extends SearchPlan, Run extends RunResult>(
 ): Promise<Attempt<Plan, Run>> {
   let best = failure;
   const fails = async (plan: Plan): Promise<boolean> => {
-    const run = await target.run(plan);
+    const run = await target.run(plan, false);
     const isAlike = run.verdict === 'invalid' && run.symptom === failure.run.symptom;
     if (isAlike) best = { plan, run };
     return isAlike;

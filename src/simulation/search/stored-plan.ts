@@ -14,11 +14,14 @@ export interface FaultPlan {
   /** The settings of `dsys test`; absent for `simulate`, which takes them from the user's test. */
   readonly test?: unknown;
   readonly faults: readonly PlannedFault[];
+  /** For `simulate`: its programs have not used the cluster, so none is started. */
+  readonly withoutCluster?: boolean;
 }
 
 export interface StoredPlan {
   readonly seed: string;
   readonly trial?: unknown;
+  readonly withoutCluster?: boolean;
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
 }
 
@@ -31,7 +34,7 @@ interface StoredCallFault {
   /** The duration; for `skew`, the offset. */
   readonly ms: number;
   readonly outlastsLock?: boolean;
-  readonly effect?: ClusterEffect;
+  readonly effect?: PlannedFault['effect'];
 }
 
 interface StoredClusterFault {
@@ -44,15 +47,20 @@ interface StoredClusterFault {
   readonly effect: ClusterEffect | null;
 }
 
-export function encodePlan({ seed, test, faults }: FaultPlan): StoredPlan {
-  return { seed, ...(test !== undefined && { trial: test }), faults: faults.map(encodeFault) };
+export function encodePlan({ seed, test, faults, withoutCluster }: FaultPlan): StoredPlan {
+  return {
+    seed,
+    ...(test !== undefined && { trial: test }),
+    ...(withoutCluster && { withoutCluster }),
+    faults: faults.map(encodeFault),
+  };
 }
 
-export function decodePlan({ seed, trial, faults }: StoredPlan): FaultPlan {
+export function decodePlan({ trial, faults, ...rest }: StoredPlan): FaultPlan {
   const decoded = faults.map((fault) =>
     'call' in fault ? decodeCallFault(fault) : decodeClusterFault(fault),
   );
-  return { seed, ...(trial !== undefined && { test: trial }), faults: decoded };
+  return { ...rest, ...(trial !== undefined && { test: trial }), faults: decoded };
 }
 
 function encodeFault(fault: PlannedFault): StoredCallFault | StoredClusterFault {
@@ -75,7 +83,8 @@ function encodeCallFault({ trigger, effect, durationMs: ms }: CallFault): Stored
   if (effect.kind === 'pause-program')
     return { ...at, kind: 'pause', when, ms, ...(effect.outlastsLock && { outlastsLock: true }) };
   const kind = effect.kind === 'partition' ? 'split' : effect.kind;
-  return { ...at, kind, when, ms, ...(isClusterEffect(effect) && { effect }) };
+  const isOnlyKind = kind === 'lose' || kind === 'delay' || kind === 'crash';
+  return { ...at, kind, when, ms, ...(!isOnlyKind && { effect }) };
 }
 
 function decodeCallFault(stored: StoredCallFault): CallFault {

@@ -2,8 +2,9 @@
 // whether two runs were the same; and the events for the page.
 
 import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { handshake, type Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
-import { roleOf, type Step } from './steps.ts';
+import { type ProgramEvent, roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
@@ -12,7 +13,7 @@ const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 
 /** The steps near faults and near the end. */
 export function counterexampleOf(steps: readonly Step[]): readonly string[] {
-  const shown = mostRelevant(steps);
+  const shown = mostRelevant(steps.filter((_, at) => !isImplied(steps, at)));
   const width = Math.max(...shown.map(({ step }) => step.who.length));
   return shown.flatMap(({ step, at }, position) => {
     const skipped = at - (shown[position - 1]?.at ?? -1) - 1;
@@ -48,6 +49,27 @@ export function passagesOf(
       return { t, kind: 'passage', passage: { kind: 'step', verb, text, why: '' } };
     }),
   ];
+}
+
+/** A request needs no line of its own if its fault or its response names it. Neither does a handshake. */
+function isImplied(steps: readonly Step[], at: number): boolean {
+  const { who, event, location } = steps[at] as Step;
+  if (event.kind === 'waiting') return !location;
+  if (event.kind !== 'message') return false;
+  const { message } = event;
+  if (message.name === handshake || messageHitIn(steps[at - 1]?.event) === message) return true;
+  if (message.role !== 'request') return false;
+  for (const next of steps.slice(at + 1, at + stepsMax)) {
+    if (next.who !== who || next.event.kind !== 'message') return false;
+    const { role, text } = next.event.message;
+    if (role === 'response' && text === message.text) return true;
+  }
+  return false;
+}
+
+function messageHitIn(event: ProgramEvent | undefined): Message | undefined {
+  if (event?.kind !== 'program-fault' || event.fault.effect.kind !== 'connection') return undefined;
+  return 'message' in event.site ? event.site.message : undefined;
 }
 
 const textLengthMax = 200;

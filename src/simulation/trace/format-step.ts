@@ -16,10 +16,23 @@ import type { MessageCause } from '../../verification/faults/nemesis.ts';
 import type { CallFault, ClusterEffect } from '../../verification/faults/planned-fault.ts';
 import type { EndReason } from '../cluster/observers/observers.ts';
 import { textOf } from '../cluster/plans/generate-operations.ts';
-import type { Call, CallResult, ClusterEvent, FaultSite, ProgramEvent, Value } from './steps.ts';
-
-/** `trace`: replay files contain a hash of these lines, so their wording must never change. */
-type Purpose = 'reader' | 'trace';
+import { formatFileOperation, formatLoss } from '../files/operation.ts';
+import {
+  formatConnectionFault,
+  formatMessage,
+  formatNetworkFailure,
+  formatNetworkSite,
+} from './format-network.ts';
+import type {
+  Call,
+  CallResult,
+  ClusterEvent,
+  FaultSite,
+  FileAccess,
+  ProgramEvent,
+  Purpose,
+  Value,
+} from './steps.ts';
 
 export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'reader'): string {
   switch (event.kind) {
@@ -28,7 +41,7 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
     case 'fault-end':
       return formatFaultEnd(event.effect);
     case 'program-fault':
-      return formatProgramFault(event.fault, formatSite(event.site), purpose);
+      return formatProgramFault(event.fault, event.site, purpose);
     case 'crash':
       return event.isUnhandledError ? 'crashes, because nothing catches that error' : 'crashes';
     case 'restart':
@@ -45,6 +58,22 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return formatCall(event.call, event.result);
     case 'pending-call':
       return `still waits for \`${formatCall(event.call)}\``;
+    case 'message':
+      return formatMessage(event.message, purpose);
+    case 'network-failure':
+      return formatNetworkFailure(event.failure, event.request, purpose);
+    case 'file':
+      return `${formatFileAccess(event, purpose)}${event.errorCode ? ` → ${event.errorCode}` : ''}`;
+    case 'data-loss':
+      return purpose === 'trace'
+        ? `loses data: ${event.loss.kind}`
+        : formatLoss(event.loss, event.directory);
+    case 'exit':
+      return `exits with code ${event.code}`;
+    case 'pending':
+      return `still waits for ${formatNetworkSite(event.site, purpose)}`;
+    case 'waiting':
+      return 'is waiting';
     case 'failure':
       // Messages of assertions differ between versions of Node.js.
       return purpose === 'trace' ? 'fails' : event.message;
@@ -67,14 +96,23 @@ function formatFaultEnd(effect: ClusterEffect): string {
   return effect.kind === 'pause' ? `resume ${effect.node}` : `end of ${describeEffect(effect)}`;
 }
 
-function formatSite(site: FaultSite): string {
-  return 'call' in site
-    ? `\`${formatCall(site.call)}\``
-    : `its timer of ${timeOf(site.timerMs)} fires`;
+function formatSite(site: FaultSite, purpose: Purpose): string {
+  if ('call' in site) return `\`${formatCall(site.call)}\``;
+  if ('timerMs' in site) return `its timer of ${timeOf(site.timerMs)} fires`;
+  if ('operation' in site) return `\`${formatFileAccess(site, purpose)}\``;
+  return formatNetworkSite(site, purpose);
 }
 
-function formatProgramFault(fault: CallFault, site: string, purpose: Purpose): string {
+/** The names of temporary files contain the id of the real process, so a trace has none. */
+function formatFileAccess({ operation, directory }: FileAccess, purpose: Purpose): string {
+  return purpose === 'trace' ? operation.method : formatFileOperation(operation, directory);
+}
+
+function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): string {
   const { trigger, effect, durationMs } = fault;
+  if (effect.kind === 'connection' && ('message' in at || 'peer' in at))
+    return formatConnectionFault(effect, durationMs, at, purpose);
+  const site = formatSite(at, purpose);
   const response = purpose === 'trace' ? 'the answer of' : 'the response to';
   const frame = `${trigger.when === 'after' ? response : 'the request'} ${site}`;
   const moment = `${trigger.when} ${site}`;
@@ -87,6 +125,10 @@ function formatProgramFault(fault: CallFault, site: string, purpose: Purpose): s
       return `its clock jumps by ${offsetOf(effect.offsetMs)} ${moment}`;
     case 'pause-program':
       return `is paused for ${timeOf(durationMs)} ${moment}`;
+    case 'file-error':
+      return `${site} fails with ${effect.code}`;
+    case 'crash-host':
+      return `loses power ${moment}`;
     default:
       return `crashes ${moment}`;
   }

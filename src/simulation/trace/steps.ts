@@ -1,4 +1,4 @@
-// What happens in a simulated run, as data. Only format-step.ts turns it into sentences.
+// What happens in a simulated run, as data. Only format-step.ts and format-network.ts turn it into sentences.
 
 import type { Request, Result } from '../../core/model/operation.ts';
 import type { RaftView } from '../../core/raft/contract.ts';
@@ -9,6 +9,9 @@ import type { Operation } from '../../verification/checkers/history/history.ts';
 import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import type { EndReason, MachineView } from '../cluster/observers/observers.ts';
+import { changesDisk, type FileOperation, type Loss } from '../files/operation.ts';
+import type { NetworkFailure } from '../network/observer.ts';
+import type { Message } from '../network/protocols/message.ts';
 
 /** A step of a run of a user's program. */
 export interface Step {
@@ -30,11 +33,37 @@ export type ProgramEvent =
   | { readonly kind: 'log'; readonly line: string }
   | { readonly kind: 'call'; readonly call: Call; readonly result: CallResult }
   | { readonly kind: 'pending-call'; readonly call: Call }
+  /** A request or data when it is sent, a response when it is read. */
+  | { readonly kind: 'message'; readonly message: Message }
+  | {
+      readonly kind: 'network-failure';
+      readonly failure: NetworkFailure;
+      readonly request: Message | null;
+    }
+  | ({ readonly kind: 'file'; readonly errorCode: string | null } & FileAccess)
+  | { readonly kind: 'data-loss'; readonly loss: Loss; readonly directory: string }
+  | { readonly kind: 'exit'; readonly code: number }
+  /** In a hang: a request or an attempt to connect, and the line at which the test stands. */
+  | { readonly kind: 'pending'; readonly site: NetworkSite }
+  | { readonly kind: 'waiting' }
   | { readonly kind: 'failure'; readonly message: string }
   /** One of the operations that prove a violation. */
   | { readonly kind: 'witness'; readonly operation: Operation };
 
-export type FaultSite = { readonly call: Call } | { readonly timerMs: number };
+export type FaultSite =
+  | { readonly call: Call }
+  | { readonly timerMs: number }
+  | NetworkSite
+  | FileAccess;
+
+/** `peer`: it connects to that one. */
+export type NetworkSite = { readonly message: Message } | { readonly peer: string };
+
+export interface FileAccess {
+  readonly operation: FileOperation;
+  /** That of the program. */
+  readonly directory: string;
+}
 
 export type Value = string | Uint8Array | null;
 
@@ -89,6 +118,9 @@ export type ReplicaEvent =
   | { readonly kind: 'reconfigured'; readonly view: RaftView }
   | { readonly kind: 'log-truncated'; readonly from: number; readonly to: number };
 
+/** `trace`: replay files contain a hash of these lines, so their wording must never change. */
+export type Purpose = 'reader' | 'trace';
+
 /** Decides how a step is marked, and how likely it is to be shown. */
 export type Role = 'fault' | 'failure' | 'write' | 'read' | 'log';
 
@@ -100,6 +132,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'fault-end':
     case 'program-fault':
     case 'crash':
+    case 'data-loss':
       return 'fault';
     case 'failure':
     case 'witness':
@@ -108,6 +141,12 @@ export function roleOf(event: ProgramEvent): Role {
       return 'log';
     case 'call':
       return reads.includes(event.call.method) ? 'read' : 'write';
+    case 'message':
+      return event.message.isRead ? 'read' : 'write';
+    case 'network-failure':
+      return event.request === null || event.request.isRead ? 'read' : 'write';
+    case 'file':
+      return changesDisk(event.operation.method) ? 'write' : 'read';
     default:
       return 'write';
   }

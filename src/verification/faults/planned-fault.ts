@@ -30,7 +30,7 @@ export interface MessageTrigger {
   readonly afterMs: number;
 }
 
-/** Fires at a call that a program makes, or at one of its timers. */
+/** Fires at a call that a program makes, at one of its timers, or when it uses a socket or a file. */
 export interface CallTrigger {
   readonly kind: 'call';
   /** The name of the injection point. */
@@ -52,7 +52,19 @@ export type ProgramEffect =
   | { readonly kind: 'lose' | 'delay' | 'crash' }
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
   | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
-  | { readonly kind: 'skew-program'; readonly offsetMs: number };
+  | { readonly kind: 'skew-program'; readonly offsetMs: number }
+  /** A power cut. */
+  | { readonly kind: 'crash-host' }
+  | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' }
+  | ConnectionEffect;
+
+/** Hits one message; with `refuse`, `split` and `slow`, all connections between its two programs. */
+export type ConnectionEffect = { readonly kind: 'connection' } & (
+  | { readonly how: 'lose' | 'delay' | 'half-open' | 'refuse' | 'split' }
+  | { readonly how: 'reset'; readonly afterBytes: number }
+  | { readonly how: 'slice'; readonly sliceBytes: number }
+  | { readonly how: 'slow'; readonly delayMs: number }
+);
 
 /** The clients send nothing, so that all nodes catch up. */
 export interface IdleClients {
@@ -67,6 +79,9 @@ const programKinds: readonly AnyEffect['kind'][] = [
   'crash',
   'pause-program',
   'skew-program',
+  'crash-host',
+  'file-error',
+  'connection',
 ];
 
 function isProgramEffect(effect: AnyEffect): effect is ProgramEffect {

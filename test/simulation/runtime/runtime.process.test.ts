@@ -199,7 +199,7 @@ const spin = () => {
 test.each([
   ['fs.readFileSync', () => readFileSync('package.json')],
   ['fs.promises.readFile', () => readFile('package.json')],
-  ['net.createServer', () => createServer()],
+  ['server.listen', () => createServer().listen(0)],
   ['fetch', () => fetch('data:,')],
   ['child_process.execSync', () => execSync('true')],
   ['new Worker', () => new Worker('', { eval: true })],

@@ -96,6 +96,12 @@ const longJump = Symbol('longjmp');
 
 let compiled: object | undefined;
 
+/** Reads the file only once. */
+export function loadInterpreter(): object {
+  compiled ??= new WebAssembly.Module(readFileSync(createRequire(import.meta.url).resolve('#lua')));
+  return compiled;
+}
+
 export class Machine {
   readonly #c: CApi;
   readonly #state: number;
@@ -110,12 +116,11 @@ export class Machine {
 
   /** `program` gets `given`, and returns the function that `call` calls. */
   constructor(program: string, given: LuaValue) {
-    compiled ??= new WebAssembly.Module(
-      readFileSync(createRequire(import.meta.url).resolve('#lua')),
-    );
     const env = this.#imports();
-    const c = new WebAssembly.Instance<CApi>(compiled, { env, wasi_snapshot_preview1: env })
-      .exports;
+    const c = new WebAssembly.Instance<CApi>(loadInterpreter(), {
+      env,
+      wasi_snapshot_preview1: env,
+    }).exports;
     this.#c = c;
     this.#memory = Buffer.from(c.memory.buffer);
     c.emscripten_stack_init();

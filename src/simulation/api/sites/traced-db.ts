@@ -1,8 +1,8 @@
 // The client that a simulated program gets. Each call becomes a step of the trace, and an injection point.
 
-import type { Db, Holder, Lock, LockOptions, Transaction } from '../../database/client/api.ts';
-import { ttlMsDefault } from '../../database/client/operations/leased-locks.ts';
-import type { Call, CallResult, InnerCall } from '../trace/steps.ts';
+import type { Db, Holder, Lock, LockOptions, Transaction } from '../../../database/client/api.ts';
+import { ttlMsDefault } from '../../../database/client/operations/leased-locks.ts';
+import type { Call, CallResult, InnerCall } from '../../trace/steps.ts';
 
 export interface TracedCall<Result> {
   /** The call as far as it is known: a transaction grows while it runs. */

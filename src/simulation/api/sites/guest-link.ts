@@ -5,18 +5,18 @@
 // These frames always arrive. Otherwise a call would fail before it could take effect, and the lost response
 // would never happen.
 
-import { isOf, type Result } from '../../core/model/operation.ts';
+import { isOf, type Result } from '../../../core/model/operation.ts';
 import type {
   ClientPlatform,
   ClientSocket,
   SocketOptions,
-} from '../../database/client/platform/platform.ts';
-import { decodeReplies, decodeRequests } from '../../foundation/wire/frame.ts';
-import type { CallFault, CallTrigger } from '../../verification/faults/planned-fault.ts';
-import { simulatedCluster } from '../cluster/machines/initial-cluster.ts';
-import { globalTimeMs } from '../cluster/machines/machine.ts';
-import { type Guest, outside } from '../runtime/guest.ts';
-import type { Scheduler } from '../runtime/scheduler.ts';
+} from '../../../database/client/platform/platform.ts';
+import { decodeReplies, decodeRequests } from '../../../foundation/wire/frame.ts';
+import type { CallFault, CallTrigger } from '../../../verification/faults/planned-fault.ts';
+import { simulatedCluster } from '../../cluster/machines/initial-cluster.ts';
+import { globalTimeMs } from '../../cluster/machines/machine.ts';
+import { type Guest, outside } from '../../runtime/guest.ts';
+import type { Scheduler } from '../../runtime/scheduler.ts';
 
 export class GuestLink {
   /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */

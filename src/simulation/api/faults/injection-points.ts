@@ -1,0 +1,68 @@
+// The moments of a program at which `simulate` can inject a fault: its calls of the client library, its
+// timers, and its use of sockets and files.
+
+import type { FaultName } from '../types.ts';
+
+export interface InjectionPoint {
+  /** Replay files contain these names, such as `shop: put with a lock` and `shop: POST /charge`. */
+  readonly name: string;
+  /** For the search, where the name is too coarse: timers of different lengths. Default: the name. */
+  readonly group?: string;
+  /** The faults that can happen here. */
+  readonly kinds: readonly FaultName[];
+  readonly site: Site;
+}
+
+/** What the generator must know about this one visit of a point. */
+export type Site =
+  | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
+  | { readonly kind: 'send'; readonly bytes: number }
+  | { readonly kind: 'timer' | 'connect' | 'file' };
+
+export interface ReachedPoint {
+  readonly count: number;
+  /** The faults that were possible at some visit. */
+  readonly kinds: readonly FaultName[];
+}
+
+/** By the group of the point. */
+export type ReachedPoints = Readonly<Record<string, ReachedPoint>>;
+
+/** What a run has shown of its programs. */
+export interface Observations {
+  readonly points: ReachedPoints;
+  /** Of timers, timeouts and TTLs, one for each order of magnitude. */
+  readonly durationsMs: readonly number[];
+  readonly elapsedMs: number;
+}
+
+/** Longer ones belong to no situation that a run could play. */
+const durationMsMax = 86_400_000;
+
+/** Durations of the same class differ by less than a factor of two. */
+export function classOf(ms: number): number {
+  return Math.round(Math.log2(ms));
+}
+
+export class Observer {
+  readonly points: Record<string, ReachedPoint> = {};
+  /** The longest of each class. */
+  readonly #durationsMs = new Map<number, number>();
+
+  get durationsMs(): readonly number[] {
+    return [...this.#durationsMs.values()];
+  }
+
+  /** Returns how often its group has been reached. */
+  reach({ name, group = name, kinds }: InjectionPoint): number {
+    const known = this.points[group] ?? { count: 0, kinds };
+    const added = kinds.filter((kind) => !known.kinds.includes(kind));
+    this.points[group] = { count: known.count + 1, kinds: [...known.kinds, ...added] };
+    return known.count + 1;
+  }
+
+  noteDuration(ms: number): void {
+    if (ms > 1 && ms <= durationMsMax && ms > (this.#durationsMs.get(classOf(ms)) ?? 0))
+      this.#durationsMs.set(classOf(ms), ms);
+  }
+}

@@ -1,0 +1,37 @@
+// Simpler plans for a failure of `simulate`, beyond leaving faults out.
+
+import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
+
+export function simplerPlans(plan: FaultPlan): readonly FaultPlan[] {
+  return [...withoutOneRetry(plan), ...withOneReset(plan)];
+}
+
+const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
+
+/** Of the ways to lose a message, a reset is the easiest to understand. */
+function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
+  return plan.faults.flatMap((fault, at) => {
+    const { effect } = fault;
+    const loses =
+      effect.kind === 'connection' &&
+      (effect.how === 'reset' ? effect.afterBytes > 0 : ['lose', 'half-open'].includes(effect.how));
+    return loses ? [{ ...plan, faults: plan.faults.with(at, { ...fault, effect: reset }) }] : [];
+  });
+}
+
+/** A fault often causes a retry. Without it, the later faults at the same point come one visit earlier. */
+function withoutOneRetry(plan: FaultPlan): readonly FaultPlan[] {
+  return plan.faults.flatMap((removed) => {
+    const others = plan.faults.filter((fault) => fault !== removed);
+    const faults = others.map((fault) => earlier(fault, removed));
+    return faults.some((fault, at) => fault !== others[at]) ? [{ ...plan, faults }] : [];
+  });
+}
+
+function earlier(fault: PlannedFault, { trigger: removed }: PlannedFault): PlannedFault {
+  const { trigger } = fault;
+  if (trigger.kind !== 'call' || removed.kind !== 'call') return fault;
+  if (trigger.point !== removed.point || trigger.occurrence <= removed.occurrence) return fault;
+  return { ...fault, trigger: { ...trigger, occurrence: trigger.occurrence - 1 } };
+}

@@ -1,0 +1,39 @@
+// Starts one process of a program, which is either a function or a file.
+
+import { Guest, type GuestOptions, outside } from '../runtime/guest.ts';
+import { ScriptProcess } from '../runtime/script-process.ts';
+import type { FileProgram } from './settings.ts';
+import type { Program, World } from './types.ts';
+import { currentWorld } from './world.ts';
+
+export interface LaunchOptions extends GuestOptions {
+  /** For a file, besides its own. */
+  readonly env: Readonly<Record<string, string>>;
+  /** The function has returned, or the main module of the file has been evaluated. */
+  readonly onLoaded: () => void;
+  /** The process of a file has ended by itself. */
+  readonly onExit: (code: number) => void;
+}
+
+/** The program begins in a later event. By then, the guest must have its world. */
+export function launch(program: Program | FileProgram, options: LaunchOptions): Guest {
+  if (typeof program !== 'function') return launchFile(program, options);
+  const guest = new Guest(options);
+  const run = async (): Promise<void> => {
+    await program.call(undefined, currentWorld() as World);
+    if (guest.isAlive) outside(options.onLoaded);
+  };
+  guest.after(0, () => void run().catch((error) => guest.fail(error)));
+  return guest;
+}
+
+function launchFile({ path, args, env, shared }: FileProgram, options: LaunchOptions): Guest {
+  return new ScriptProcess({
+    ...options,
+    argv: [path, ...args],
+    env: { ...process.env, ...options.env, ...env },
+    shared,
+    onStdout: options.log,
+    onStderr: options.log,
+  }).guest;
+}

@@ -1,0 +1,21 @@
+// The Redis gateway as a program of a simulation. It is the real gateway, on the simulated cluster, so a
+// crash loses its scripts and its connections but no data.
+
+import { Losses } from '../../database/faults/losses.ts';
+import { GatewayFaults } from '../../database/redis/faults.ts';
+import { loadInterpreter } from '../../database/redis/lua/machine.ts';
+import { RedisServer } from '../../database/redis/server.ts';
+import { Gateway } from '../../database/redis/session.ts';
+import { outside } from '../runtime/guest.ts';
+import type { Program } from './types.ts';
+
+export const redisHost = 'redis';
+const port = 6379;
+export const redisUrl = `redis://${redisHost}:${port}`;
+
+export const redisGateway: Program = async ({ connect }) => {
+  outside(loadInterpreter);
+  // The simulated network has the faults, so the gateway's own stay unused.
+  const faults = new GatewayFaults(redisHost, new Losses(() => () => false));
+  new RedisServer(new Gateway(await connect()), faults).listener.listen(port);
+};

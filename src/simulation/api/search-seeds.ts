@@ -1,0 +1,59 @@
+// The search of `simulate`: what its plans and runs are, and what it collects over all seeds.
+
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { outside } from '../runtime/guest.ts';
+import { withOrigins } from '../runtime/origins.ts';
+import { type SearchResult, search } from '../search/search.ts';
+import type { Step } from '../trace/steps.ts';
+import type { ProgramPlan } from './faults/fault-source.ts';
+import { simplerPlans } from './faults/shrink-faults.ts';
+import type { Settings } from './settings.ts';
+import { type ProgramRunResult, play } from './simulation-run.ts';
+import type { SimulateResult } from './types.ts';
+import { mostFrequent } from './watchdog.ts';
+
+export type Finding = SearchResult<ProgramPlan, ProgramRunResult> &
+  Pick<SimulateResult, 'sometimes'>;
+
+const progressMs = 5000;
+const progressSteps = 1000;
+
+export async function searchSeeds(settings: Settings): Promise<Finding> {
+  const reached = new Map<string, number>();
+  const found = await search<ProgramPlan, ProgramRunResult>(
+    {
+      concurrency: 1,
+      generate: (seed, baseline) =>
+        baseline === null
+          ? { seed, faults: [], withoutCluster: !settings.redis }
+          : { ...baseline.plan, seed, baseline },
+      run: (plan, isCompared) =>
+        play(plan, settings, { isCompared, onStep: progressOf(plan.seed) }),
+      suspects: (one, other) => one.uses.suspects(other.uses),
+      planOf: (run) => run.plan,
+      simpler: ({ plan }) => simplerPlans(plan),
+    },
+    settings.seeds,
+    ({ situations }) => {
+      for (const [label, isReached] of Object.entries(situations))
+        reached.set(label, (reached.get(label) ?? 0) + Number(isReached));
+    },
+  );
+  const sometimes = Object.fromEntries(reached);
+  if (found.run.verdict === 'valid') return { ...found, sometimes };
+  const { story } = await withOrigins(() => play(found.plan, settings, { detail: 'explained' }));
+  return { ...found, run: { ...found.run, story }, sometimes };
+}
+
+/** A run that takes long says what it is doing. */
+function progressOf(seed: string): (steps: readonly Step[]) => void {
+  let dueMs = monotonicMs() + progressMs;
+  const report = (steps: readonly Step[]): void => {
+    if (monotonicMs() < dueMs) return;
+    dueMs = monotonicMs() + progressMs;
+    process.stderr.write(`seed ${seed} is at step ${steps.length}; ${mostFrequent(steps)}\n`);
+  };
+  return (steps) => {
+    if (steps.length % progressSteps === 0) outside(() => report(steps));
+  };
+}

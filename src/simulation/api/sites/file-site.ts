@@ -1,0 +1,60 @@
+// Turns the system calls of one process on its disk into steps and injection points, and makes them fail.
+
+import type { CallFault } from '../../../verification/faults/planned-fault.ts';
+import {
+  changesDisk,
+  type FileObserver,
+  type FileOperation,
+  type InjectedErrorCode,
+  injectableErrors,
+} from '../../files/operation.ts';
+import { originHere } from '../../runtime/origins.ts';
+import type { SiteContext } from './site.ts';
+
+const kindOf = { ENOSPC: 'disk-full', EIO: 'disk-error' } as const;
+
+export class FileSite implements FileObserver {
+  readonly #context: SiteContext;
+  readonly #directory: string;
+  readonly #onChange: () => void;
+  readonly #faults = new WeakMap<FileOperation, readonly CallFault[]>();
+
+  constructor(context: SiteContext, directory: string, onChange: () => void) {
+    this.#context = context;
+    this.#directory = directory;
+    this.#onChange = onChange;
+  }
+
+  before(operation: FileOperation): InjectedErrorCode | null {
+    const context = this.#context;
+    const { method } = operation;
+    const kinds = injectableErrors(method).map((code) => kindOf[code]);
+    context.guest.noteUse('call');
+    if (changesDisk(method)) this.#onChange();
+    if (kinds.length === 0) return null;
+    const faults = context.reach({ name: method, kinds, site: { kind: 'file' } });
+    const site = { operation, directory: this.#directory };
+    this.#faults.set(operation, faults);
+    for (const fault of faults.filter(({ trigger }) => trigger.when === 'before')) {
+      if (fault.effect.kind === 'file-error') {
+        context.onFault(kindOf[fault.effect.code], 0);
+        context.record({ kind: 'program-fault', fault, site }, originHere());
+        return fault.effect.code;
+      }
+      context.hitProcess(fault, site, originHere());
+    }
+    return null;
+  }
+
+  after(operation: FileOperation, errorCode: string | null): void {
+    if (operation.method === 'close') return;
+    const context = this.#context;
+    const faults = this.#faults.get(operation) ?? [];
+    const site = { operation, directory: this.#directory };
+    context.onOperation(null);
+    if (!faults.some(({ effect }) => effect.kind === 'file-error'))
+      context.record({ kind: 'file', ...site, errorCode }, originHere());
+    for (const fault of faults)
+      if (fault.trigger.when === 'after') context.hitProcess(fault, site, originHere());
+  }
+}

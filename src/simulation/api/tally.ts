@@ -1,0 +1,48 @@
+// Counts what one run of `simulate` has tested.
+
+import { DsysError } from '../../foundation/errors.ts';
+import {
+  countsOf,
+  type Evidence,
+  faultName,
+  noEvidence,
+  withContext,
+} from '../../verification/checkers/evidence.ts';
+import type { FaultName } from './types.ts';
+
+export class Tally {
+  /** For each label of `sometimes`, whether its condition has been true. */
+  readonly situations: Record<string, boolean> = Object.create(null);
+  readonly #faults: string[] = [];
+  #operations = 0;
+  #answered = 0;
+
+  addFault(kind: FaultName): void {
+    this.#faults.push(kind);
+  }
+
+  /** `error` is null if it has succeeded. After an error of a connection, the outcome is unknown. */
+  addOperation(error: unknown): void {
+    if (error instanceof DsysError && error.code === 'invalid-argument') return;
+    this.#operations += 1;
+    this.#answered += Number(
+      error instanceof DsysError
+        ? error.outcome !== 'unknown'
+        : error === null || error instanceof Error,
+    );
+  }
+
+  addSituation(label: string, isReached: boolean): void {
+    this.situations[label] ||= isReached;
+  }
+
+  /** The assertions of the test are the check, so every operation counts as checked. */
+  evidence(requested: readonly string[], ofCluster: Readonly<Record<string, number>>): Evidence {
+    const more = Object.entries(ofCluster).flatMap(([kind, count]) =>
+      Array<string>(count).fill(faultName(kind)),
+    );
+    const faults = { requested, effective: countsOf([...this.#faults, ...more]) };
+    const [operations, answered] = [this.#operations, this.#answered];
+    return withContext({ ...noEvidence, operations, answered, checked: operations }, { faults });
+  }
+}

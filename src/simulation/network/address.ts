@@ -1,0 +1,17 @@
+// Where a socket listens or connects.
+
+/** With `ip` null, it is a Unix domain socket, and `port` is its path. */
+export interface Address {
+  readonly ip: string | null;
+  readonly port: number | string;
+}
+
+export function isLoopback(ip: string): boolean {
+  return ip === '::1' || ip.startsWith('127.');
+}
+
+/** True if a listener at `bound` gets the connections to `address`. */
+export function covers(bound: Address, { ip, port }: Address): boolean {
+  if (bound.port !== port) return false;
+  return bound.ip === ip || bound.ip === '::' || (bound.ip === '0.0.0.0' && !ip?.includes(':'));
+}

@@ -1,0 +1,126 @@
+// One side of a connection, as the kernel keeps it. It goes on receiving while its program is paused, until
+// its buffer is full.
+
+import type { Endpoint, Piece } from '../../database/faults/streams/stream.ts';
+import type { Address } from './address.ts';
+
+/** What an end needs of its connection. */
+export interface EndLink {
+  readonly local: Address;
+  readonly remote: Address;
+  /** The program is about to write these bytes. A fault may kill it. */
+  beforeWrite(bytes: Buffer): void;
+  send(piece: Piece): void;
+  /** Like `send`, for calls from within the connection. */
+  sendLater(piece: Piece): void;
+  /** The program has read or discarded bytes, so there is room for more. */
+  onRead(totalBytes: number): void;
+  /** The program has learned of an error, or of the end of the stream. */
+  onEndSeen(code: EndCode): void;
+  onClosed(): void;
+}
+
+export type EndCode = 'EOF' | 'ECONNRESET' | 'EPIPE';
+
+const bufferBytes = 256 << 10;
+/** libuv reads this much at a time. */
+export const chunkBytes = 64 << 10;
+
+export class ConnectionEnd implements Endpoint {
+  readonly link: EndLink;
+  /** Called when reading or writing may be possible again. It must not use the end before it returns. */
+  onChange = (): void => undefined;
+  /** The idle time before the first keep-alive probe; null: there are none. */
+  keepAliveMs: number | null = null;
+  #received: Buffer[] = [];
+  #receivedBytes = 0;
+  #readBytes = 0;
+  #hasEof = false;
+  #error: Exclude<EndCode, 'EOF'> | null = null;
+  #maySend = false;
+  #hasSentEof = false;
+  #isClosed = false;
+
+  constructor(link: EndLink) {
+    this.link = link;
+  }
+
+  get isFull(): boolean {
+    return this.#receivedBytes >= bufferBytes;
+  }
+
+  /** True if nothing more will arrive. */
+  get hasEnded(): boolean {
+    return this.#hasEof || this.#error !== null;
+  }
+
+  /** True if nothing more can pass through it. */
+  get isOver(): boolean {
+    return this.#isClosed || this.#error !== null;
+  }
+
+  write(bytes: Buffer): void {
+    if (this.#error !== null) return;
+    if (this.#isClosed) this.link.sendLater('reset');
+    else {
+      this.#received.push(bytes);
+      this.#receivedBytes += bytes.length;
+      this.onChange();
+    }
+  }
+
+  end(): void {
+    this.#hasEof = this.#error === null;
+    this.onChange();
+  }
+
+  reset(): void {
+    this.#error ??= this.#hasEof ? 'EPIPE' : 'ECONNRESET';
+    this.onChange();
+    this.link.onClosed();
+  }
+
+  setReading(maySend: boolean): void {
+    const hasWaited = maySend && !this.#maySend;
+    this.#maySend = maySend;
+    if (hasWaited) this.onChange();
+  }
+
+  /** null: nothing has arrived. As on Linux, bytes that have arrived before a reset can still be read. */
+  read(): Buffer | EndCode | null {
+    if (this.#receivedBytes === 0) return this.#hasEof ? 'EOF' : this.#error;
+    const all = Buffer.concat(this.#received);
+    const chunk = all.subarray(0, chunkBytes);
+    this.#received = all.length > chunk.length ? [all.subarray(chunk.length)] : [];
+    this.#receivedBytes -= chunk.length;
+    this.#readBytes += chunk.length;
+    this.link.onRead(this.#readBytes);
+    return chunk;
+  }
+
+  /** Sends as much as the network takes now, and returns the rest. */
+  send(bytes: Buffer): Buffer | EndCode {
+    let sent = 0;
+    for (; sent < bytes.length && this.#maySend && !this.isOver; sent += chunkBytes)
+      this.link.send(bytes.subarray(sent, sent + chunkBytes));
+    return this.#error ?? bytes.subarray(sent);
+  }
+
+  shutDown(): void {
+    if (!this.#hasSentEof && !this.isOver) this.link.send('end');
+    this.#hasSentEof = true;
+  }
+
+  /** Unread bytes turn a close into a reset. With `vanish`, the other side is told nothing. */
+  close(how: 'close' | 'reset' | 'vanish'): void {
+    if (this.#isClosed) return;
+    const isReset = how === 'reset' || (how === 'close' && this.#receivedBytes > 0);
+    if (isReset && !this.isOver) this.link.send('reset');
+    else if (how === 'close') this.shutDown();
+    this.#isClosed = true;
+    this.#received = [];
+    this.#receivedBytes = 0;
+    this.link.onRead(this.#readBytes);
+    this.link.onClosed();
+  }
+}

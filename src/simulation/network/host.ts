@@ -1,0 +1,65 @@
+// The machine of one program: its name, its address and its listening ports. It outlives the program's
+// processes.
+
+import { type Address, covers, isLoopback } from './address.ts';
+import type { ConnectionEnd } from './connection-end.ts';
+import type { NetworkObserver } from './observer.ts';
+import type { SystemErrorCode } from './system-errors.ts';
+
+export interface Listener {
+  /** Of the process that listens. */
+  readonly observer: NetworkObserver;
+  readonly onConnection: (end: ConnectionEnd) => void;
+}
+
+/** The range of Linux. */
+const ephemeralPorts = { first: 32_768, count: 28_232 };
+
+export class Host {
+  readonly name: string;
+  readonly ip: string;
+  /** Without power, it does not even refuse connections. */
+  hasPower = true;
+  hasListened = false;
+  readonly #listeners = new Map<Address, Listener>();
+  #portsUsed = 0;
+
+  constructor(name: string, ip: string) {
+    this.name = name;
+    this.ip = ip;
+  }
+
+  get boundAddresses(): readonly Address[] {
+    return [...this.#listeners.keys()];
+  }
+
+  /** Returns the address for `unbind`. Port 0 is replaced by a free one. */
+  bind({ ip, port }: Address, listener: Listener): Address | SystemErrorCode {
+    if (ip !== null && !isLoopback(ip) && !['::', '0.0.0.0', this.ip].includes(ip))
+      return 'EADDRNOTAVAIL';
+    const address = { ip, port: port === 0 ? this.#nextPort() : port };
+    if (this.boundAddresses.some((bound) => covers(bound, address) || covers(address, bound)))
+      return 'EADDRINUSE';
+    this.#listeners.set(address, listener);
+    this.hasListened = true;
+    return address;
+  }
+
+  unbind(address: Address): void {
+    this.#listeners.delete(address);
+  }
+
+  listenerAt({ ip, port }: Address): Listener | undefined {
+    const to = { ip: ip === '0.0.0.0' ? '127.0.0.1' : ip, port };
+    return [...this.#listeners].find(([bound]) => covers(bound, to))?.[1];
+  }
+
+  /** The local address of a new connection to this one. */
+  ephemeralAddress({ ip }: Address): Address {
+    return { ip: ip === null || isLoopback(ip) ? ip : this.ip, port: this.#nextPort() };
+  }
+
+  #nextPort(): number {
+    return ephemeralPorts.first + (this.#portsUsed++ % ephemeralPorts.count);
+  }
+}

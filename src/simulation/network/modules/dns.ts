@@ -1,0 +1,75 @@
+// `node:dns` for guests. Each program is a host with its name, and there are no other names.
+
+import dns from 'node:dns';
+import { isIP } from 'node:net';
+import os from 'node:os';
+import { getSystemErrorMap } from 'node:util';
+import type { Guest } from '../../runtime/guest.ts';
+import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
+import { hasSockets, socketsOf } from '../process-sockets.ts';
+
+type LookupOptions = number | dns.LookupOptions | undefined;
+
+/** Returns the results for a callback, or throws. */
+type Query = (guest: Guest, name: string, options?: never) => readonly unknown[];
+
+const queryMs = 1;
+
+export function replaceDns(): void {
+  replace(dns, { lookup: withCallback(lookup), resolve4: withCallback(resolve4) });
+  replace(dns.promises, {
+    lookup: withPromise(lookup, (address, family) => (family ? { address, family } : address)),
+    resolve4: withPromise(resolve4, (addresses) => addresses),
+  });
+  replace(os, {
+    hostname: ({ guest, real }) =>
+      hasSockets(guest) ? socketsOf(guest, 'os.hostname').host.name : real(),
+  });
+}
+
+function lookup(guest: Guest, name: string, options: LookupOptions): readonly unknown[] {
+  const { family = 0, all = false } =
+    typeof options === 'number' ? { family: options } : { ...options };
+  const address = addressOf(guest, name, family === 6 || family === 'IPv6');
+  if (address === undefined) {
+    const [errno] = [...getSystemErrorMap()].find(([, [code]]) => code === 'EAI_NONAME') ?? [];
+    throw notFound('getaddrinfo', name, errno);
+  }
+  return all ? [[{ address, family: isIP(address) }]] : [address, isIP(address)];
+}
+
+function resolve4(guest: Guest, name: string): readonly unknown[] {
+  const address = addressOf(guest, name, false);
+  if (address === undefined) throw notFound('queryA', name, undefined);
+  return [[address]];
+}
+
+function addressOf(guest: Guest, name: string, isV6: boolean): string | undefined {
+  if (isIP(name) !== 0) return name;
+  if (/^localhost$/i.test(name)) return isV6 ? '::1' : '127.0.0.1';
+  return isV6 ? undefined : socketsOf(guest, 'dns.lookup').network.hostNamed(name)?.ip;
+}
+
+function notFound(syscall: string, hostname: string, errno: number | undefined): Error {
+  const error = new Error(`${syscall} ENOTFOUND ${hostname}`);
+  return Object.assign(error, { errno, code: 'ENOTFOUND', syscall, hostname });
+}
+
+function ask(query: Query, guest: Guest, name: string, options: unknown) {
+  socketsOf(guest, 'dns.lookup');
+  return guest.sleep(queryMs).then(() => query(guest, String(name), options as never));
+}
+
+function withCallback(query: Query) {
+  return ({ guest }: Call, name: string, ...rest: unknown[]): void => {
+    const callback = rest.at(-1) as AnyFunction;
+    // Outside of the promise, an exception of the callback is an uncaught one, as in Node.js.
+    const finish = (...results: unknown[]) => process.nextTick(callback, ...results);
+    ask(query, guest, name, rest.at(-2)).then((results) => finish(null, ...results), finish);
+  };
+}
+
+function withPromise(query: Query, shape: AnyFunction) {
+  return ({ guest }: Call, name: string, options: unknown) =>
+    ask(query, guest, name, options).then((results) => shape(...results));
+}

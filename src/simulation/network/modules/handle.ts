@@ -1,0 +1,52 @@
+// Takes the place of a libuv handle inside Node's sockets and servers. The names and the results of the
+// methods of all handles are those of that binding, where 0 means success.
+
+import { AsyncResource } from 'node:async_hooks';
+import type { Address } from '../address.ts';
+import type { ProcessSockets } from '../process-sockets.ts';
+
+/** Fills in the result of `getsockname` or `getpeername`. */
+export function describeAddress(out: object, { ip, port }: Address): number {
+  if (ip !== null)
+    Object.assign(out, { address: ip, family: ip.includes(':') ? 'IPv6' : 'IPv4', port });
+  return 0;
+}
+
+export class Handle {
+  readonly sockets: ProcessSockets;
+  /** Events keep the context of the program's own AsyncLocalStorage. */
+  readonly #context = new AsyncResource('SimulatedHandle');
+  #isActive = false;
+  #hasRef = true;
+  #release: (() => void) | null = null;
+
+  constructor(sockets: ProcessSockets) {
+    this.sockets = sockets;
+  }
+
+  ref(): void {
+    this.#hasRef = true;
+    this.setActive(this.#isActive);
+  }
+
+  unref(): void {
+    this.#hasRef = false;
+    this.setActive(this.#isActive);
+  }
+
+  getAsyncId(): number {
+    return this.#context.asyncId();
+  }
+
+  /** An active handle keeps its process alive, unless it is unreferenced. */
+  setActive(isActive: boolean): void {
+    this.#isActive = isActive;
+    this.#release?.();
+    this.#release = isActive && this.#hasRef ? this.sockets.guest.hold() : null;
+  }
+
+  /** In an event of its own. */
+  later(event: () => void): void {
+    this.sockets.guest.after(0, () => this.#context.runInAsyncScope(event));
+  }
+}

@@ -1,0 +1,140 @@
+// Node's `http` runs unchanged on simulated sockets, except where it shares state between programs or reads
+// the real clock: connection pools, the Date header, and the timeouts of servers.
+
+import http, { type Agent } from 'node:http';
+import type { Server, Socket } from 'node:net';
+import { type Guest, outside } from '../../runtime/guest.ts';
+import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
+import { type ProcessSockets, socketsOf } from '../process-sockets.ts';
+import { memberOf } from './internals.ts';
+import { SocketHandle } from './socket-handle.ts';
+
+export function replaceHttp(): void {
+  replace(http.Agent.prototype, { getName: poolName });
+  replace(http.OutgoingMessage.prototype, { _storeHeader: storeHeader });
+}
+
+const poolSuffixes = new WeakMap<ProcessSockets, string>();
+let processes = 0;
+
+/** An agent may be shared, as the global one is. Each process gets its own pools in it. */
+function poolName({ guest, self, real }: Call, options: unknown): string {
+  const sockets = socketsOf(guest, 'http.request');
+  const suffix = poolSuffixes.get(sockets) ?? `:process ${++processes}:`;
+  poolSuffixes.set(sockets, suffix);
+  sockets.cleanUps.set(self, () => removePools(self as Agent, suffix));
+  return `${real(options)}${suffix}`;
+}
+
+function removePools(agent: Agent, suffix: string): void {
+  const counted = agent as Agent & { totalSocketCount: number };
+  for (const pools of [agent.sockets, agent.freeSockets, agent.requests])
+    for (const name of Object.keys(pools).filter((each) => each.includes(suffix))) {
+      if (pools !== agent.requests) counted.totalSocketCount -= pools[name]?.length ?? 0;
+      Reflect.deleteProperty(pools, name);
+    }
+}
+
+function storeHeader({ self, real }: Call, ...given: unknown[]): void {
+  const message = self as { sendDate: boolean; _header: string };
+  const { sendDate } = message;
+  message.sendDate = false;
+  try {
+    real(...given);
+  } finally {
+    message.sendDate = sendDate;
+  }
+  if (!sendDate || /\r\ndate:/i.test(message._header)) return;
+  const date = `\r\nDate: ${new Date().toUTCString()}`;
+  message._header = message._header.replace(/\r\n(Connection: |\r\n$)/, `${date}$&`);
+}
+
+/** The parser of one connection. Its duration is 0 between two requests. */
+interface Parser {
+  readonly socket: Socket;
+  duration(): number;
+  headersCompleted(): boolean;
+}
+
+interface ParserList {
+  active(): readonly Parser[];
+  expired(headersMs: number, requestMs: number): readonly Parser[];
+}
+
+/** `headersTimeout` and `requestTimeout`: Node's own check runs, on simulated time. */
+export function simulateRequestTimeouts(server: Server, guest: Guest): void {
+  const track = server
+    .listeners('listening')
+    .find(({ name }) => name === 'setupConnectionsTracking') as AnyFunction | undefined;
+  if (track === undefined) return;
+  const timeouts = new RequestTimeouts(server, guest);
+  server.off('listening', track);
+  server.prependListener('listening', () => timeouts.takeOver(track));
+  server.prependListener('connection', (socket) => timeouts.watch(socket));
+}
+
+class RequestTimeouts {
+  readonly #server: Server;
+  readonly #guest: Guest;
+  /** When the latest request of each connection began. */
+  readonly #startsMs = new WeakMap<Socket, number>();
+  #check = (): void => undefined;
+  #sinceMs = 0;
+  #isScheduled = false;
+
+  constructor(server: Server, guest: Guest) {
+    this.#server = server;
+    this.#guest = guest;
+  }
+
+  /** Lets Node.js start its real interval, stops that, and keeps what it would have called. */
+  takeOver(track: AnyFunction): void {
+    outside(() => track.call(this.#server));
+    const interval = memberOf<NodeJS.Timeout>(
+      this.#server,
+      'http.server.connectionsCheckingInterval',
+    );
+    this.#check = Reflect.get(interval, '_onTimeout');
+    this.#sinceMs = this.#guest.uptimeMs();
+    interval.close();
+    this.#parsers.expired = (headersMs, requestMs) =>
+      this.#parsers.active().filter((parser) => {
+        const ageMs = this.#guest.uptimeMs() - (this.#startsMs.get(parser.socket) ?? Infinity);
+        const limitsMs = [requestMs, parser.headersCompleted() ? 0 : headersMs];
+        const isExpired = limitsMs.some((limitMs) => limitMs > 0 && ageMs > limitMs);
+        return isExpired && this.#startsMs.delete(parser.socket);
+      });
+  }
+
+  watch(socket: Socket): void {
+    const handle: unknown = Reflect.get(socket, '_handle');
+    if (!(handle instanceof SocketHandle)) return;
+    this.#begin(socket);
+    handle.beforeRead = () => {
+      const parser: Parser | null = Reflect.get(socket, 'parser');
+      if (parser?.duration() === 0) this.#begin(socket);
+    };
+  }
+
+  get #parsers(): ParserList {
+    return memberOf(this.#server, 'http.server.connections');
+  }
+
+  #begin(socket: Socket): void {
+    this.#startsMs.set(socket, this.#guest.uptimeMs());
+    this.#schedule();
+  }
+
+  /** Only while a request is incomplete, so that a run in which nothing else can happen ends at once. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    const intervalMs: number = Reflect.get(this.#server, 'connectionsCheckingInterval') || 1;
+    this.#isScheduled = true;
+    this.#guest.after(intervalMs - ((this.#guest.uptimeMs() - this.#sinceMs) % intervalMs), () => {
+      this.#isScheduled = false;
+      if (!this.#server.listening) return;
+      this.#check();
+      if (this.#parsers.active().length > 0) this.#schedule();
+    });
+  }
+}

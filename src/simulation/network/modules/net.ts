@@ -1,0 +1,130 @@
+// `node:net` for guests: gives their sockets and servers simulated handles, and simulated idle timeouts.
+
+import net, { type Server, type Socket } from 'node:net';
+import type { Guest } from '../../runtime/guest.ts';
+import { type Call, replace } from '../../runtime/replacement.ts';
+import { socketsOf } from '../process-sockets.ts';
+import { simulateRequestTimeouts } from './http.ts';
+import { symbolOf } from './internals.ts';
+import { ListenerHandle } from './listener-handle.ts';
+import { SocketHandle } from './socket-handle.ts';
+import { acceptPlainStreams } from './tls.ts';
+
+interface NodeSocket extends Socket {
+  _handle: unknown;
+  _peername: unknown;
+  _onTimeout(): void;
+  _reset(): Socket;
+  timeout?: number;
+}
+
+interface Chunk {
+  readonly chunk: string | Uint8Array;
+  readonly encoding: BufferEncoding;
+}
+
+export function replaceNet(): void {
+  replace(net.Socket.prototype, {
+    connect,
+    _writeGeneric: write,
+    setTimeout: setIdleTimeout,
+    _unrefTimer: ({ self }) => idleTimers.get(self as Socket)?.refresh(),
+    resetAndDestroy,
+  });
+  replace(net.Server.prototype, { _listen2: listen });
+}
+
+function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]): unknown {
+  const socket = self as NodeSocket;
+  const sockets = socketsOf(guest, 'net.connect');
+  if (socket.destroyed || !(socket._handle instanceof SocketHandle)) {
+    const reinitialize = Reflect.get(socket, symbolOf(net.Socket.prototype, 'kReinitializeHandle'));
+    reinitialize.call(socket, new SocketHandle(sockets));
+    socket._peername = null;
+  }
+  // Node.js would open a real socket for each further address.
+  const withOneAddress = (options: unknown) =>
+    typeof options === 'object' ? { ...options, autoSelectFamily: false } : options;
+  if (!Array.isArray(first)) return real(withOneAddress(first), ...rest);
+  return real(Object.assign(first, [withOneAddress(first[0])]));
+}
+
+type ListenArguments = [
+  host: string | null,
+  port: number,
+  type: number,
+  backlog: unknown,
+  fd: unknown,
+];
+
+/** For a Unix domain socket, `host` is the path and `port` is -1. */
+function listen(
+  { guest, self, real }: Call,
+  ...[host, port, type, backlog, fd]: ListenArguments
+): unknown {
+  const server = self as Server;
+  const sockets = socketsOf(guest, 'server.listen');
+  if (typeof fd === 'number' || (host === null && port === -1))
+    throw guest.refuse('server.listen with a handle or a descriptor', 'listen on a port');
+  const address = port === -1 ? { ip: null, port: host ?? '' } : { ip: host ?? '::', port };
+  Object.assign(server, { _handle: new ListenerHandle(sockets, address) });
+  acceptPlainStreams(server);
+  simulateRequestTimeouts(server, guest);
+  return real(host ?? '::', port, host === null ? 6 : type, backlog);
+}
+
+type WriteArguments = [
+  isSeveral: boolean,
+  data: Chunk['chunk'] | readonly Chunk[],
+  encoding: BufferEncoding,
+  done: (error?: Error) => void,
+];
+
+function write(
+  { guest, self, real }: Call,
+  ...[isSeveral, data, encoding, done]: WriteArguments
+): unknown {
+  const socket = self as NodeSocket;
+  const handle = ownHandleOf(socket, guest);
+  // Node.js waits for the connection, or reports that it is closed.
+  if (handle === null || socket.connecting) return real(isSeveral, data, encoding, done);
+  Object.assign(socket, { _pendingData: null, _pendingEncoding: '' });
+  const chunks = (isSeveral ? data : [{ chunk: data, encoding }]) as readonly Chunk[];
+  const parts = chunks.map(({ chunk, encoding }) =>
+    typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk,
+  );
+  return handle.write(Buffer.concat(parts), done);
+}
+
+/** Refuses a real socket, and one that another process has opened. */
+function ownHandleOf({ _handle: handle }: NodeSocket, guest: Guest): SocketHandle | null {
+  if (handle === null || (handle instanceof SocketHandle && handle.sockets.guest === guest))
+    return handle;
+  throw guest.refuse(
+    handle instanceof SocketHandle
+      ? 'a connection of another program, run or start'
+      : 'a connection from before the simulation',
+    'create the client inside the program, or make the program a file',
+  );
+}
+
+function resetAndDestroy({ self, real }: Call): unknown {
+  const socket = self as NodeSocket;
+  if (!(socket._handle instanceof SocketHandle)) return real();
+  return socket.connecting ? socket.once('connect', () => socket._reset()) : socket._reset();
+}
+
+const idleTimers = new WeakMap<Socket, NodeJS.Timeout>();
+
+function setIdleTimeout({ self, real }: Call, ms: unknown, callback?: () => void): unknown {
+  const socket = self as NodeSocket;
+  clearTimeout(idleTimers.get(socket));
+  // Node.js needs no timer to turn the timeout off, or to reject its argument.
+  if (socket.destroyed || typeof ms !== 'number' || !(ms > 0 && ms < Infinity))
+    return real(ms, callback);
+  if (!idleTimers.has(socket)) socket.on('close', () => clearTimeout(idleTimers.get(socket)));
+  const fire = (): void => void (socket.destroyed || socket._onTimeout());
+  idleTimers.set(socket, setTimeout(fire, Math.min(ms, 2 ** 31 - 1)).unref());
+  socket.timeout = ms;
+  return callback === undefined ? socket : socket.once('timeout', callback);
+}

@@ -1,0 +1,193 @@
+// The handle of a `net.Socket`. The socket itself is the real one, so its events, their order and its errors
+// come from Node's own code.
+
+import type { Socket } from 'node:net';
+import { type ConnectionEnd, chunkBytes, type EndCode } from '../connection-end.ts';
+import type { Address } from '../address.ts';
+import type { ProcessSockets } from '../process-sockets.ts';
+import { errnoOf, systemError } from '../system-errors.ts';
+import { describeAddress, Handle } from './handle.ts';
+import { memberOf } from './internals.ts';
+
+interface Request {
+  oncomplete(...results: unknown[]): void;
+}
+
+/** The default of Linux. */
+const keepAliveMsDefault = 7_200_000;
+
+export class SocketHandle extends Handle {
+  /** Set by Node.js. */
+  reading = false;
+  bytesRead = 0;
+  bytesWritten = 0;
+  /** Called before bytes are passed to the socket. */
+  beforeRead = (): void => undefined;
+  readonly #isDualStack: boolean;
+  #end: ConnectionEnd | null = null;
+  #unsent: { readonly bytes: Buffer; readonly done: (error?: Error) => void } | null = null;
+  #isScheduled = false;
+  #hasSeenEnd = false;
+  #isClosed = false;
+
+  /** `accepted`: for a server. With `isDualStack`, IPv4 addresses appear as IPv6. */
+  constructor(sockets: ProcessSockets, accepted?: ConnectionEnd, isDualStack = false) {
+    super(sockets);
+    this.setActive(true);
+    this.#isDualStack = isDualStack;
+    if (accepted !== undefined) this.#attach(accepted);
+  }
+
+  /** Without a port, `target` is the path of a Unix domain socket. */
+  connect(request: Request, target: string, port?: number): number {
+    const to = port === undefined ? { ip: null, port: target } : { ip: target, port };
+    this.sockets.connect(to, this, (result) => {
+      if (typeof result !== 'string') this.#attach(result);
+      const status = typeof result === 'string' ? errnoOf(result) : 0;
+      this.later(() => request.oncomplete(status, this, request, true, true));
+    });
+    return 0;
+  }
+
+  connect6(request: Request, ip: string, port: number): number {
+    return this.connect(request, ip, port);
+  }
+
+  readStart(): number {
+    this.#schedule();
+    return 0;
+  }
+
+  readStop(): number {
+    return 0;
+  }
+
+  /** `done` is called at once if the network takes all bytes, as in Node.js. */
+  write(bytes: Buffer, done: (error?: Error) => void): void {
+    if (bytes.length > 0 && this.sockets.guest.isAlive) this.#end?.link.beforeWrite(bytes);
+    this.bytesWritten += bytes.length;
+    this.#unsent = { bytes, done };
+    this.#flush();
+  }
+
+  shutdown(request: Request): number {
+    this.#end?.shutDown();
+    this.later(() => request.oncomplete(0));
+    return 0;
+  }
+
+  close(onClosed?: () => void): void {
+    this.#close('close', onClosed);
+  }
+
+  reset(onClosed?: () => void): number {
+    this.#close('reset', onClosed);
+    return 0;
+  }
+
+  getsockname(out: object): number {
+    return this.#describe(out, this.#end?.link.local ?? { ip: '0.0.0.0', port: 0 });
+  }
+
+  getpeername(out: object): number {
+    const remote = this.#end?.link.remote;
+    return remote === undefined ? errnoOf('ENOTCONN') : this.#describe(out, remote);
+  }
+
+  setKeepAlive(isEnabled: boolean, delaySeconds: number): number {
+    if (this.#end !== null)
+      this.#end.keepAliveMs = isEnabled ? delaySeconds * 1000 || keepAliveMsDefault : null;
+    return 0;
+  }
+
+  /** The local address of a client is always chosen by the host. */
+  bind(): number {
+    return 0;
+  }
+
+  bind6(): number {
+    return 0;
+  }
+
+  useUserBuffer(): void {
+    throw this.sockets.guest.refuse('the option onread', "listen to the event 'data'");
+  }
+
+  /** `_unrefTimer` restarts its idle timeout. */
+  get #socket(): Socket & { _unrefTimer(): void } {
+    return memberOf(this, 'owner_symbol');
+  }
+
+  #attach(end: ConnectionEnd): void {
+    this.#end = end;
+    end.onChange = () => this.#schedule();
+  }
+
+  #describe(out: object, { ip, port }: Address): number {
+    const isMapped = this.#isDualStack && ip !== null && !ip.includes(':');
+    return describeAddress(out, { ip: isMapped ? `::ffff:${ip}` : ip, port });
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#isClosed) return;
+    this.#isScheduled = true;
+    this.later(() => {
+      this.#isScheduled = false;
+      this.#read();
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (this.#unsent === null || this.#end === null || !this.sockets.guest.isAlive) return;
+    const { bytes, done } = this.#unsent;
+    const rest = this.#end.send(bytes);
+    this.#unsent = typeof rest !== 'string' && rest.length > 0 ? { bytes: rest, done } : null;
+    if (typeof rest === 'string') {
+      this.#end.link.onEndSeen(rest);
+      done(systemError('write', rest === 'EOF' ? 'EPIPE' : rest));
+    } else if (rest.length < bytes.length || bytes.length === 0) {
+      this.#socket._unrefTimer();
+      if (rest.length === 0) done();
+    }
+  }
+
+  #read(): void {
+    const isReading = this.reading && !this.#isClosed && !this.#hasSeenEnd;
+    const result = isReading ? (this.#end?.read() ?? null) : null;
+    if (result === null) return;
+    const socket = this.#socket;
+    if (typeof result === 'string') {
+      this.#onEnd(socket, result);
+      return;
+    }
+    this.bytesRead += result.length;
+    this.beforeRead();
+    socket._unrefTimer();
+    if (result.length === chunkBytes || this.#end?.hasEnded) this.#schedule();
+    if (!socket.push(result)) this.reading = false;
+  }
+
+  #onEnd(socket: Socket, code: EndCode): void {
+    this.#hasSeenEnd = true;
+    this.#end?.link.onEndSeen(code);
+    if (code !== 'EOF') socket.destroy(systemError('read', code));
+    else {
+      socket.push(null);
+      socket.read(0);
+    }
+  }
+
+  #close(how: 'close' | 'reset', onClosed?: () => void): void {
+    const unsent = this.#unsent;
+    this.#isClosed = true;
+    this.setActive(false);
+    this.#unsent = null;
+    this.sockets.dialing.delete(this);
+    if (this.#end !== null) this.sockets.close(this.#end, how);
+    this.later(() => {
+      unsent?.done();
+      onClosed?.();
+    });
+  }
+}

@@ -1,0 +1,151 @@
+// The TCP network between the programs of one run. It simulates byte streams, not packets, with the stream
+// faults of the live proxy, so a receiver always gets a prefix of what was sent. Node's own `net`, `http` and
+// `fetch` run on top of it; modules/ replaces only the parts that would call the operating system.
+//
+//   net.Socket ─► SocketHandle ─► ConnectionEnd ─► Connection ─► ConnectionEnd ─► SocketHandle ─► net.Socket
+//   (Node.js)     (as libuv)      (as the kernel)  (faults)
+
+import { pick, type Random } from '../../core/model/random.ts';
+import type { StreamRule } from '../../database/faults/streams/stream.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import { type Address, isLoopback } from './address.ts';
+import type { NetworkObserver } from './observer.ts';
+import { Connection } from './connection.ts';
+import type { ConnectionEnd } from './connection-end.ts';
+import { Host } from './host.ts';
+import type { SystemErrorCode } from './system-errors.ts';
+
+/** Hits all connections between two hosts. `isBroken` also refuses new ones. */
+interface LinkFault {
+  readonly hosts: readonly [string, string];
+  readonly rule: StreamRule;
+  refusals: number;
+}
+
+/** An attempt to connect. */
+export interface Dial {
+  readonly caller: Host;
+  readonly observer: NetworkObserver;
+  readonly callee: Host;
+  readonly to: Address;
+  /** False once the caller has given up. */
+  readonly isWanted: () => boolean;
+  readonly onResult: (result: ConnectionEnd | SystemErrorCode) => void;
+}
+
+/** Linux sends a SYN again after these times, and then gives up. */
+const synTimeoutsMs = [1000, 2000, 4000, 8000, 16_000, 32_000, 64_000];
+const handshakeMs = 2;
+/** More than clients retry by default. Further attempts would cost time and show nothing new. */
+const refusalsMax = 25;
+
+export class Network {
+  readonly #scheduler: Scheduler;
+  readonly #random: Random;
+  readonly #hosts: Host[] = [];
+  readonly #connections = new Set<Connection>();
+  readonly #faults = new Set<LinkFault>();
+  /** Never zero, so that time passes in a loop of messages. */
+  readonly #latency: StreamRule;
+  #dials = 0;
+
+  constructor(scheduler: Scheduler, random: Random) {
+    this.#scheduler = scheduler;
+    this.#random = random;
+    this.#latency = { delayMs: 1, jitterMs: pick(random, [0, 1, 2, 5]) };
+  }
+
+  get isUsed(): boolean {
+    return this.#dials > 0 || this.#hosts.some((host) => host.hasListened);
+  }
+
+  addHost(name: string): Host {
+    const number = this.#hosts.length + 1;
+    const host = new Host(name, `10.0.${number >> 8}.${number & 255}`);
+    this.#hosts.push(host);
+    return host;
+  }
+
+  hostNamed(name: string): Host | undefined {
+    return this.#hosts.find((host) => host.name.toLowerCase() === name.toLowerCase());
+  }
+
+  /** The host that `from` reaches at this address. */
+  hostAt({ ip }: Address, from: Host): Host | undefined {
+    if (ip === null || isLoopback(ip) || ip === '0.0.0.0' || ip === '::') return from;
+    return this.#hosts.find((host) => host.ip === ip);
+  }
+
+  dial(dial: Dial): void {
+    this.#dials += 1;
+    this.#sendSyn(dial, 0);
+  }
+
+  /** The connections that this host has opened or accepted. */
+  connectionsOf(host: string): readonly Connection[] {
+    return [...this.#connections].filter(({ hosts }) => hosts.includes(host));
+  }
+
+  inject(hosts: readonly [string, string], rule: StreamRule, durationMs: number): void {
+    const fault = { hosts, rule, refusals: 0 };
+    this.#faults.add(fault);
+    this.#applyFaults();
+    this.#scheduler.after(durationMs, () => this.#faults.delete(fault) && this.#applyFaults());
+  }
+
+  heal(): void {
+    this.#faults.clear();
+    this.#applyFaults();
+    for (const connection of this.#connections) connection.heal();
+  }
+
+  #sendSyn(dial: Dial, attempt: number): void {
+    if (!dial.isWanted()) return;
+    const faults = this.#faultsBetween([dial.caller.name, dial.callee.name]);
+    const rules = faults.map(({ rule }) => rule);
+    const timeoutMs = synTimeoutsMs[attempt];
+    if (timeoutMs === undefined) dial.onResult('ETIMEDOUT');
+    else if (rules.some(({ isCut }) => isCut) || !dial.callee.hasPower)
+      this.#scheduler.after(timeoutMs, () => this.#sendSyn(dial, attempt + 1));
+    else {
+      const isRefused = rules.some(({ isBroken }) => isBroken);
+      for (const fault of faults)
+        if (fault.rule.isBroken && ++fault.refusals === refusalsMax) this.#faults.delete(fault);
+      const delayMs = rules.reduce((sum, rule) => sum + 2 * (rule.delayMs ?? 0), handshakeMs);
+      this.#scheduler.after(delayMs, () => {
+        if (dial.isWanted()) dial.onResult(isRefused ? 'ECONNREFUSED' : this.#establish(dial));
+      });
+    }
+  }
+
+  #establish({ caller, observer, callee, to }: Dial): ConnectionEnd | SystemErrorCode {
+    const listener = callee.listenerAt(to);
+    if (listener === undefined) return to.ip === null ? 'ENOENT' : 'ECONNREFUSED';
+    const from = caller.ephemeralAddress(to);
+    const connection: Connection = new Connection({
+      caller: { host: caller.name, address: from, observer },
+      callee: { host: callee.name, address: to, observer: listener.observer },
+      scheduler: this.#scheduler,
+      // A connection keeps its latencies when shrinking removes a fault on another host.
+      random: this.#random.stream(`${caller.name}/${from.port}`),
+      onClosed: () => this.#connections.delete(connection),
+    });
+    this.#connections.add(connection);
+    this.#applyTo(connection);
+    listener.onConnection(connection.ends.responses);
+    return connection.ends.requests;
+  }
+
+  #applyFaults(): void {
+    for (const connection of this.#connections) this.#applyTo(connection);
+  }
+
+  #applyTo(connection: Connection): void {
+    const rules = this.#faultsBetween(connection.hosts).map(({ rule }) => rule);
+    connection.setLinkRules([this.#latency, ...rules]);
+  }
+
+  #faultsBetween(between: readonly [string, string]): readonly LinkFault[] {
+    return [...this.#faults].filter(({ hosts }) => hosts.every((host) => between.includes(host)));
+  }
+}

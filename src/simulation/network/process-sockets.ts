@@ -1,0 +1,108 @@
+// The sockets of one process, which the kernel closes when the process ends.
+
+import type { Guest } from '../runtime/guest.ts';
+import { type Address, isLoopback } from './address.ts';
+import type { NetworkObserver } from './observer.ts';
+import type { ConnectionEnd } from './connection-end.ts';
+import type { Host, Listener } from './host.ts';
+import type { Network } from './network.ts';
+import type { SystemErrorCode } from './system-errors.ts';
+
+const attached = new WeakMap<Guest, ProcessSockets>();
+
+export function hasSockets(guest: Guest): boolean {
+  return attached.has(guest);
+}
+
+/** Refuses a guest that has no network. `call`: what it has called. */
+export function socketsOf(guest: Guest, call: string): ProcessSockets {
+  const sockets = attached.get(guest);
+  if (sockets !== undefined) return sockets;
+  throw guest.refuse(call, 'a node talks to others through its standard input and output');
+}
+
+export class ProcessSockets {
+  readonly guest: Guest;
+  readonly network: Network;
+  readonly host: Host;
+  /** Undo what the process has left in objects that all programs share. */
+  readonly cleanUps = new Map<unknown, () => void>();
+  /** The peers to which it is trying to connect. Deleting one cancels the attempt. */
+  readonly dialing = new Map<object, string>();
+  readonly #observer: NetworkObserver;
+  readonly #ends = new Set<ConnectionEnd>();
+
+  constructor(guest: Guest, network: Network, host: Host, observer: NetworkObserver) {
+    this.guest = guest;
+    this.network = network;
+    this.host = host;
+    this.#observer = observer;
+    host.hasPower = true;
+    attached.set(guest, this);
+  }
+
+  /** `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. */
+  connect(
+    to: Address,
+    attempt: object,
+    onResult: (result: ConnectionEnd | SystemErrorCode) => void,
+  ): void {
+    const [host, observer] = [this.host, this.#observer];
+    const callee = this.network.hostAt(to, host);
+    const peer = to.ip === null ? String(to.port) : `${callee?.name ?? to.ip}:${to.port}`;
+    const finish = (result: ConnectionEnd | SystemErrorCode): void => {
+      this.dialing.delete(attempt);
+      if (typeof result !== 'string') this.#ends.add(result);
+      else
+        observer.onFailure({ during: 'connect', peer, code: result, ...whyNot(callee, to) }, null);
+      onResult(result);
+    };
+    if (callee !== undefined) observer.beforeConnect(peer, callee.name);
+    if (!this.guest.isAlive) return;
+    this.dialing.set(attempt, peer);
+    const isWanted = () => this.dialing.has(attempt);
+    if (callee === undefined) this.guest.after(1, () => finish('ENETUNREACH'));
+    else this.network.dial({ caller: host, observer, callee, to, isWanted, onResult: finish });
+  }
+
+  listen(address: Address, onConnection: Listener['onConnection']): Address | SystemErrorCode {
+    if (!this.guest.isAlive) return 'EADDRNOTAVAIL';
+    const bound = this.host.bind(address, {
+      observer: this.#observer,
+      onConnection: (end) => {
+        this.#ends.add(end);
+        onConnection(end);
+      },
+    });
+    if (typeof bound !== 'string') this.#observer.onListen();
+    return bound;
+  }
+
+  close(end: ConnectionEnd, how: 'close' | 'reset'): void {
+    if (this.#ends.delete(end)) end.close(how);
+  }
+
+  /** The machine goes down for this long, and tells nobody. Call it before `closeAll`. */
+  cutPower(durationMs: number): void {
+    const { host } = this;
+    host.hasPower = false;
+    for (const connection of this.network.connectionsOf(host.name))
+      connection.cutPower(host.name, durationMs);
+    for (const end of this.#ends) end.close('vanish');
+  }
+
+  closeAll(): void {
+    const { host } = this;
+    for (const address of host.boundAddresses) host.unbind(address);
+    for (const end of this.#ends) this.close(end, 'close');
+    for (const cleanUp of this.cleanUps.values()) cleanUp();
+    this.cleanUps.clear();
+    this.dialing.clear();
+  }
+}
+
+/** Many servers listen on localhost by default, where no other program can reach them. */
+function whyNot(callee: Host | undefined, to: Address): { readonly boundTo?: string } {
+  const ip = callee?.boundAddresses.find(({ port }) => port === to.port)?.ip;
+  return ip && isLoopback(ip) && !isLoopback(to.ip ?? '') ? { boundTo: ip } : {};
+}

@@ -1,0 +1,103 @@
+// Follows what the two sides of a connection write, and turns it into messages for counterexamples and
+// injection points. It knows HTTP/1, WebSocket and Redis. It only observes, and never changes a byte.
+
+import type { Direction } from '../../../database/faults/streams/connection.ts';
+import { RequestReader, replyOf } from '../../../database/redis/resp.ts';
+import { httpRequestIn, httpStatusIn } from './http.ts';
+import { type Content, excerptOf, type Message } from './message.ts';
+import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
+import { webSocketFrameIn } from './websocket.ts';
+
+interface Write {
+  readonly direction: Direction;
+  readonly bytes: Buffer;
+  readonly atMs: number;
+  /** `method`: the function of a client that sends such a message. */
+  readonly originOf: (method?: string) => string | null;
+}
+
+export class Conversation {
+  readonly receivers: Readonly<Record<Direction, string>>;
+  /** The requests to which the callee has not responded, the oldest first. */
+  readonly unanswered: Message[] = [];
+  #protocol: 'http' | 'websocket' | 'redis' | 'other' | null = null;
+  readonly #commands = new RequestReader();
+  readonly #lastWriteMs = { requests: -1, responses: -1 };
+
+  constructor(receivers: Readonly<Record<Direction, string>>) {
+    this.receivers = receivers;
+  }
+
+  /** Empty if the write only continues a message. */
+  messagesIn(write: Write): readonly Message[] {
+    const { direction, bytes, atMs } = write;
+    const continues = this.#lastWriteMs[direction] === atMs;
+    this.#lastWriteMs[direction] = atMs;
+    this.#protocol ??= protocolOf(bytes);
+    switch (this.#protocol) {
+      case 'http':
+        return this.#httpMessagesIn(write) ?? (continues ? [] : [this.#data(write, raw(bytes))]);
+      case 'redis':
+        return direction === 'requests' ? this.#commandsIn(write) : this.#repliesIn(write);
+      case 'websocket':
+        return [this.#data(write, webSocketFrameIn(bytes))];
+      case 'other':
+        return [this.#data(write, raw(bytes))];
+    }
+  }
+
+  /** null: a part of a body. */
+  #httpMessagesIn(write: Write): readonly Message[] | null {
+    if (write.direction === 'requests') {
+      const request = httpRequestIn(write.bytes);
+      return request && [this.#request(write, request)];
+    }
+    const status = httpStatusIn(write.bytes);
+    if (status === 101) this.#protocol = 'websocket';
+    else if (status === null || status < 200) return null;
+    return [this.#response(write, String(status))];
+  }
+
+  #commandsIn(write: Write): readonly Message[] {
+    const commands = replyOf(() => [...this.#commands.requests(write.bytes)]);
+    if (Array.isArray(commands))
+      return commands.map((words) => this.#request(write, redisCommandOf(words)));
+    this.#protocol = 'other';
+    return [this.#data(write, raw(write.bytes))];
+  }
+
+  #repliesIn(write: Write): readonly Message[] {
+    return redisRepliesIn(write.bytes).map(({ text, isPushed }) =>
+      isPushed
+        ? this.#data(write, { name: 'message', text, isRead: false })
+        : this.#response(write, text),
+    );
+  }
+
+  #request(write: Write, content: Content): Message {
+    const request = { ...this.#data(write, content), role: 'request' } as const;
+    this.unanswered.push(request);
+    return request;
+  }
+
+  #response(write: Write, result: string): Message {
+    const request = this.unanswered.shift();
+    if (request !== undefined) return { ...request, role: 'response', result };
+    return this.#data(write, { name: 'data', text: result, isRead: false });
+  }
+
+  #data({ direction, originOf }: Write, content: Content): Message {
+    const origin = originOf(this.#protocol === 'redis' ? content.name : undefined);
+    return { ...content, role: 'data', peer: this.receivers[direction], origin };
+  }
+}
+
+function protocolOf(bytes: Buffer): 'http' | 'redis' | 'other' {
+  if (httpRequestIn(bytes) !== null) return 'http';
+  return beginsRedisCommand(bytes) ? 'redis' : 'other';
+}
+
+function raw(bytes: Buffer): Content {
+  const text = excerptOf(bytes.toString('latin1'), 40);
+  return { name: 'data', text: text.startsWith('<') ? text : `"${text}"`, isRead: false };
+}

@@ -1,0 +1,27 @@
+// Recognizes the first line of an HTTP/1 request or response.
+
+import { METHODS } from 'node:http';
+import { type Content, excerptOf } from './message.ts';
+
+const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
+const lineBytesMax = 4096;
+
+/** null: these bytes do not begin a request. */
+export function httpRequestIn(bytes: Buffer): Content | null {
+  const start = bytes.toString('latin1', 0, lineBytesMax);
+  const [, method = '', target = ''] = /^([A-Z-]+) (\S+) HTTP\/1\.[01]\r\n/.exec(start) ?? [];
+  if (!METHODS.includes(method)) return null;
+  // Later segments, and those with digits, are usually ids.
+  const [resource = '/'] = /^\/[A-Za-z._-]{0,24}(?=[/?]|$)/.exec(target) ?? [];
+  return {
+    name: `${method} ${resource}`,
+    text: `${method} ${excerptOf(target, 48)}`,
+    isRead: safeMethods.includes(method),
+  };
+}
+
+/** null: these bytes do not begin a response. */
+export function httpStatusIn(bytes: Buffer): number | null {
+  const [, status] = /^HTTP\/1\.[01] (\d{3})/.exec(bytes.toString('latin1', 0, 12)) ?? [];
+  return status === undefined ? null : Number(status);
+}

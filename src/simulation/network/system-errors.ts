@@ -1,0 +1,23 @@
+// The errors of the simulated network, in the form that Node.js gives those of the operating system.
+
+import { constants } from 'node:os';
+
+export type SystemErrorCode =
+  | 'EADDRINUSE'
+  | 'EADDRNOTAVAIL'
+  | 'ECONNREFUSED'
+  | 'ECONNRESET'
+  | 'ENETUNREACH'
+  | 'ENOENT'
+  | 'ENOTCONN'
+  | 'EPIPE'
+  | 'ETIMEDOUT';
+
+/** As libuv returns it. */
+export function errnoOf(code: SystemErrorCode): number {
+  return -constants.errno[code];
+}
+
+export function systemError(syscall: 'read' | 'write', code: SystemErrorCode): Error {
+  return Object.assign(new Error(`${syscall} ${code}`), { errno: errnoOf(code), code, syscall });
+}

@@ -1,0 +1,90 @@
+// Finds the line of the user's code that has caused what a package does, also across callbacks and promises.
+// That takes a stack trace for each of them, so it is done only for the one run that is shown to the user.
+
+import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { currentGuest, type Guest, outside } from './guest.ts';
+import { traceHere, usersLocationIn } from './source-locations.ts';
+
+/** Where a promise, a timer or a socket was created. Its text is made only when it is needed. */
+interface Origin {
+  readonly trace: Error;
+  readonly parent: Origin | undefined;
+  location?: string | null;
+}
+
+const origins = new WeakMap<object, Origin>();
+/** For each tracked guest, its promises that have not settled, by their async id. */
+const tracked = new WeakMap<Guest, Map<number, Origin>>();
+let trackers = 0;
+
+const hook = createHook({
+  init(id, type, _, resource) {
+    const pending = pendingHere();
+    if (pending === undefined) return;
+    const origin = capture();
+    origins.set(resource, origin);
+    if (type === 'PROMISE') pending.set(id, origin);
+  },
+  promiseResolve: (id) => pendingHere()?.delete(id),
+});
+
+/** Only during `work` does `trackOrigins` have an effect. */
+export async function withOrigins<Result>(work: () => Promise<Result>): Promise<Result> {
+  if (trackers++ === 0) hook.enable();
+  try {
+    return await work();
+  } finally {
+    if (--trackers === 0) hook.disable();
+  }
+}
+
+export function trackOrigins(guest: Guest): void {
+  tracked.set(guest, new Map());
+}
+
+/**
+ * null unless the current guest is tracked. A client may send a command long after it was called, from a
+ * queue. With the name of its `method`, the call is found by the promise that it has returned.
+ */
+export function originHere(method?: string): string | null {
+  const pending = pendingHere();
+  if (pending === undefined) return null;
+  const here = capture();
+  if (method === undefined || ownLocationOf(here) !== null) return locationOf(here);
+  const isCall = ({ trace }: Origin) =>
+    trace.stack?.toLowerCase().includes(`.${method.toLowerCase()} (`);
+  return locationOf(outside(() => [...pending.values()].find(isCall)) ?? here);
+}
+
+/** The line at which a tracked guest has most recently begun to wait for something. */
+export function waitingAt(guest: Guest): string | null {
+  for (const { trace } of [...(tracked.get(guest)?.values() ?? [])].reverse()) {
+    const location = usersLocationIn(trace.stack ?? '', 'innermost');
+    if (location !== null) return location;
+  }
+  return null;
+}
+
+function pendingHere(): Map<number, Origin> | undefined {
+  const guest = trackers === 0 ? undefined : currentGuest();
+  return guest && tracked.get(guest);
+}
+
+function capture(): Origin {
+  return { trace: traceHere(), parent: origins.get(executionAsyncResource()) };
+}
+
+function ownLocationOf({ trace }: Origin): string | null {
+  return outside(() => usersLocationIn(trace.stack ?? '', 'any'));
+}
+
+function locationOf(origin: Origin): string | null {
+  const path: Origin[] = [];
+  let location: string | null | undefined;
+  for (let at: Origin | undefined = origin; at && location === undefined; at = at.parent) {
+    path.push(at);
+    location = at.location !== undefined ? at.location : (ownLocationOf(at) ?? undefined);
+  }
+  for (const each of path) each.location = location ?? null;
+  return location ?? null;
+}

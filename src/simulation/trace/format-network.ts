@@ -1,0 +1,80 @@
+// The sentences for the steps of a program on the network. A trace has the names of messages but not their
+// ids and values, which packages often take from a counter or a pool that outlives a run.
+
+import { timeOf } from '../../database/faults/description.ts';
+import type { ConnectionEffect } from '../../verification/faults/planned-fault.ts';
+import type { NetworkFailure } from '../network/observer.ts';
+import type { Message } from '../network/protocols/message.ts';
+import type { NetworkSite, Purpose } from './steps.ts';
+
+export function formatMessage(message: Message, purpose: Purpose): string {
+  const text = textOf(message, purpose);
+  if (message.role === 'response')
+    return `${text} → ${purpose === 'trace' ? 'response' : message.result}`;
+  return message.role === 'request' ? text : `sends ${text} to ${message.peer}`;
+}
+
+export function formatNetworkFailure(
+  { during, peer, code, boundTo }: NetworkFailure,
+  request: Message | null,
+  purpose: Purpose,
+): string {
+  const why = boundTo === undefined ? '' : `, because it listens only on ${boundTo}`;
+  if (during === 'connect') return `connect to ${peer} → ${code}${why}`;
+  const what = request === null ? `connection to ${peer}` : textOf(request, purpose);
+  return `${what} → ${code === 'EOF' ? 'connection closed' : code}`;
+}
+
+/** A noun phrase. */
+export function formatNetworkSite(site: NetworkSite, purpose: Purpose): string {
+  if ('peer' in site) return `\`connect to ${site.peer}\``;
+  const text = `\`${textOf(site.message, purpose)}\``;
+  return site.message.role === 'response' ? `the response to ${text}` : text;
+}
+
+export function formatConnectionFault(
+  effect: ConnectionEffect,
+  durationMs: number,
+  site: NetworkSite,
+  purpose: Purpose,
+): string {
+  const isConnect = 'peer' in site;
+  const text = isConnect ? `connect to ${site.peer}` : textOf(site.message, purpose);
+  const part = isConnect || site.message.role === 'data' ? '' : `${site.message.role} `;
+  return `${text} → ${effectOf(effect, part, timeOf(durationMs), isConnect)}`;
+}
+
+function effectOf(
+  effect: ConnectionEffect,
+  part: string,
+  time: string,
+  isConnect: boolean,
+): string {
+  switch (effect.how) {
+    case 'lose':
+      return `${part}lost, then silence for ${time}`;
+    case 'half-open':
+      return `${part}lost, connection half-open for ${time}`;
+    case 'reset':
+      if (effect.afterBytes === 0) return `${part}lost, connection reset`;
+      return `${part}cut off after ${formatBytes(effect.afterBytes)}`;
+    case 'slice':
+      return `${part}sliced into pieces of ${formatBytes(effect.sliceBytes)}`;
+    case 'delay':
+      return `${part}delayed by ${time}`;
+    case 'refuse':
+      return `${isConnect ? '' : `${part}lost, `}connections refused for up to ${time}`;
+    case 'split':
+      return `network split for ${time}`;
+    case 'slow':
+      return `latency of ${timeOf(effect.delayMs)} for ${time}`;
+  }
+}
+
+function textOf({ name, text }: Message, purpose: Purpose): string {
+  return purpose === 'trace' ? name : text;
+}
+
+function formatBytes(count: number): string {
+  return count === 1 ? '1 byte' : `${count} bytes`;
+}
