@@ -7,6 +7,7 @@ import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
+import type { OpenSettings } from '../src/lab/maelstrom/simulated/time-scales.ts';
 import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
 import type { TestPlan } from '../src/lab/maelstrom/test-run.ts';
 import {
@@ -70,7 +71,10 @@ export default class Test extends DsysCommand<typeof Test> {
       helpValue: 'LANGUAGE',
     }),
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
-    duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
+    duration: timeFlag({
+      description: 'how long it runs (default 10s; with --simulate, longer for slow timers)',
+      aliases: ['time'],
+    }),
     rate: Flags.custom<number>({
       description: 'operations per second (default 100)',
       helpValue: 'N',
@@ -152,7 +156,7 @@ export default class Test extends DsysCommand<typeof Test> {
     if (flags.simulate) {
       const { presentSearch } = await import('../src/ui/cli/simulation/program.ts');
       return presentSearch(
-        plan,
+        { test: plan, open: openSettingsOf(flags) },
         flags.seeds ?? (flags.seed === undefined ? 100 : 1),
         flags,
         output,
@@ -258,6 +262,17 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
       shape: shapeOf(flags),
       faultIntervalMs: flags['nemesis-interval'] ?? maelstromDefaults.faultIntervalMs,
     }),
+  };
+}
+
+/** The defaults of Maelstrom count as given, and so does the timeout by which availability is measured. */
+function openSettingsOf(flags: FlagsOf<typeof Test>): OpenSettings {
+  const isOpen = (value: unknown): boolean => value === undefined && !usesMaelstromFlags(flags);
+  return {
+    timeMs: isOpen(flags.duration),
+    rate: isOpen(flags.rate),
+    timeoutMs: isOpen(flags.timeout ?? flags.availability),
+    settleMs: flags.settle === undefined,
   };
 }
 

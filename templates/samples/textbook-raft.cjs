@@ -6,14 +6,17 @@
 //   longest-log    compares logs by their length alone
 //   log-and        refuses a vote only if the other log is both older and shorter
 //   old-term       commits an entry of an earlier term by counting its copies (figure 8)
+//
+// A second argument multiplies its timers: `none 20` is a correct Raft that is 20 times slower.
 
 const fs = require('node:fs');
 const path = require('node:path');
 const readline = require('node:readline');
 
 const MISTAKE = process.argv[2];
-const ELECTION_MS = 150;
-const HEARTBEAT_MS = 50;
+const SLOWNESS = Number(process.argv[3] ?? 1);
+const ELECTION_MS = 150 * SLOWNESS;
+const HEARTBEAT_MS = 50 * SLOWNESS;
 const FILE = path.join(process.env.DSYS_DIR, 'raft.log');
 
 class KeyValueStore {

@@ -48,7 +48,9 @@ test('a hub n0 exists with --node-count, and gets a hint with --nodes', async ()
 
 test('a slow response is in time with the flags of Maelstrom, and otherwise gets a hint', async () => {
   expect(await simulated(`-w echo --bin ${bin} slow`)).toMatchObject({ code: 0, failed: 0 });
-  expect((await simulated(`echo -- node ${bin} slow`)).why).toContain('1000 ms (--timeout)');
+  expect((await simulated(`echo --timeout 1s -- node ${bin} slow`)).why).toContain(
+    '1000 ms (--timeout)',
+  );
 });
 
 test('a pasted line with a dash and no-break spaces splits the network, and needs all responses', async () => {

@@ -54,7 +54,7 @@ interface ProgramSystemOptions {
 export type Reply = Envelope | 'refused' | 'silent';
 
 /** The client that sends `init`. */
-const usher = 'c0';
+export const usher = 'c0';
 const backlogMax = 128 << 20;
 const backlogEveryMs = 100;
 

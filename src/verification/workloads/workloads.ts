@@ -250,6 +250,8 @@ export interface WorkloadPlan extends LoadPlan {
 }
 
 export interface LoadPlan {
+  /** A client that waits looks this often whether the workload is over. Default: 100. */
+  readonly watchMs?: number;
   /** Operations per second of all clients together. */
   readonly rate: number;
   readonly clients: number;
@@ -259,9 +261,6 @@ export interface LoadPlan {
   readonly faultIntervalMs?: number;
   readonly seed: string;
 }
-
-/** A client that waits looks this often whether the workload is over. */
-const watchMs = 100;
 
 /** Connects the clients. They are closed with the system under test. */
 export async function connectClients(
@@ -303,6 +302,7 @@ export async function playWorkload<Client extends BaseClient>(options: {
   let hasFailed = false;
   const isOver = () => hasFailed || signal.aborted || system.nowMs() >= endMs;
   const random = seededRandom(`${plan.seed}/faults`);
+  const { watchMs = 100 } = plan;
   const everyMs = (1000 * plan.clients) / plan.rate;
   let number = 0;
   const serve = async (client: Client): Promise<void> => {

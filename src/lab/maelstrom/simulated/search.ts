@@ -4,34 +4,47 @@
 import { rmSync } from 'node:fs';
 import {
   type Attempt,
+  baselineSeed,
   type SearchResult,
   type SearchTarget,
   search,
 } from '../../../simulation/search/search.ts';
 import { createRun, programTests, type Run } from '../../runs/runs.ts';
 import type { TestPlan } from '../test-run.ts';
-import { generatePlan, type SimulatedTestPlan } from './generate-faults.ts';
+import { baselinePlan, generatePlan, type SimulatedTestPlan } from './generate-faults.ts';
 import { scriptIn } from './script.ts';
 import type { SimulatedTestResult } from './test-run.ts';
+import { baselineOf, type WantedTest } from './time-scales.ts';
 import { type OnSlowRun, WorkerPool } from './worker-pool.ts';
 
 export type TestSearchResult = SearchResult<SimulatedTestPlan, SimulatedTestResult>;
 
 export async function searchTestRuns(
-  wanted: TestPlan,
+  { test, open }: WantedTest,
   seeds: readonly string[],
   signal: AbortSignal,
   { onSeed, onSlowRun }: { onSeed: (played: SimulatedTestResult) => void; onSlowRun: OnSlowRun },
 ): Promise<TestSearchResult> {
-  const test = { ...wanted, command: scriptIn(wanted.command) };
+  const wanted = { open, test: { ...test, command: scriptIn(test.command) } };
   const threads = new WorkerPool(signal, onSlowRun);
-  const target: SearchTarget<SimulatedTestPlan, SimulatedTestResult> = {
-    concurrency: threads.size,
-    generate: (seed, baseline) => generatePlan(seed, baseline?.points ?? null, test),
-    run: (plan) => threads.play({ plan, run: null, port: null }),
-    simpler: shorter,
-  };
-  return search(target, seeds, onSeed).finally(() => threads.close());
+  const run = (plan: SimulatedTestPlan) => threads.play({ plan, run: null, port: null });
+  const observe = async (each: TestPlan) =>
+    (await run(baselinePlan(baselineSeed, each))).observations;
+  try {
+    const faultless = await baselineOf(wanted, observe);
+    const target: SearchTarget<SimulatedTestPlan, SimulatedTestResult> = {
+      concurrency: threads.size,
+      generate: (seed, baseline) =>
+        baseline === null
+          ? baselinePlan(seed, faultless)
+          : generatePlan(seed, baseline.observations, wanted),
+      run,
+      simpler: shorter,
+    };
+    return await search(target, seeds, onSeed);
+  } finally {
+    await threads.close();
+  }
 }
 
 /** `port`: for a debugger. */

@@ -18,7 +18,7 @@ import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
 import { LineSplitter, type NodeProcess, type ProcessListener } from '../program-process.ts';
-import type { ProgramHost } from '../program-system.ts';
+import { type ProgramHost, usher } from '../program-system.ts';
 import { isClient, type Message } from '../protocol.ts';
 import {
   type CheckedRun,
@@ -30,10 +30,10 @@ import {
 } from '../test-run.ts';
 import { TimelineWriter } from '../timeline-writer.ts';
 import type { SimulatedTestPlan } from './generate-faults.ts';
-import { MessageTypes, type MessageWeights } from './message-types.ts';
+import { type Observations, Observer } from './observations.ts';
 
 export interface SimulatedTestResult extends RunResult {
-  readonly points: MessageWeights;
+  readonly observations: Observations;
   readonly checkedRun: Omit<CheckedRun, 'history'>;
   /** When the last operation that proves the failure began. */
   readonly provedMs: number;
@@ -50,6 +50,8 @@ interface RunContext {
 /** Of all that the nodes print in one run. */
 const messagesMax = 1_000_000;
 const printedMax = 256 << 20;
+/** For replay files from before plans had their own. */
+const releasedSilenceMs = 200;
 /** Of a longer log, only the end is kept. */
 const logLengthMax = 4 << 20;
 
@@ -60,7 +62,7 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #refused = new AbortController();
   readonly #test: TestRun;
   readonly #nemesis: Nemesis;
-  readonly #messageTypes = new MessageTypes();
+  readonly #observer = new Observer();
   readonly #nodes = new Map<string, { readonly disk: Disk; starts: number; log: string }>();
   readonly #steps: Step[] = [];
   readonly #trace: string[] = [];
@@ -107,13 +109,14 @@ export class SimulatedTestRun implements ProgramHost {
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
+    const observations = this.#observer.summary(this.monotonicMs());
     return {
-      ...{ verdict, why, checkedRun, provedMs, evidence },
+      ...{ verdict, why, checkedRun, provedMs, evidence, observations },
       isUnresponsive: checkedRun.isUnresponsive,
       symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? verdict,
       story: counterexampleOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
-      points: this.#messageTypes.weights,
+      points: observations.types,
     };
   }
 
@@ -135,10 +138,14 @@ export class SimulatedTestRun implements ProgramHost {
     this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
     this.#context.onMessage();
     if (typeof message.body.type !== 'string') return;
-    if (isClient(message.dest)) {
-      if (type.endsWith('_ok')) this.#nemesis.onSuccess();
-    } else if (this.#messageTypes.add(node, type, this.monotonicMs()))
-      this.#nemesis.onNewMessageType(node, type);
+    const { silenceMs = releasedSilenceMs } = this.#plan.test;
+    if (!isClient(message.dest)) {
+      if (this.#observer.onMessage(node, type, this.monotonicMs()) >= silenceMs)
+        this.#nemesis.onNewMessageType(node, type);
+    } else if (type.endsWith('_ok')) {
+      this.#nemesis.onSuccess();
+      if (message.dest !== usher) this.#observer.onSuccess(this.monotonicMs());
+    }
   }
 
   start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
@@ -158,6 +165,8 @@ export class SimulatedTestRun implements ProgramHost {
       env,
       disk: state.disk,
       onTurn: () => this.#context.onTurn(node),
+      onTimerSet: (ms) => this.#observer.onTimerSet(ms),
+      onTimer: () => this.#observer.onTimer(node, this.monotonicMs()),
       onStdout: (text) => this.#mayPrint(text) && stdoutLines.add(text),
       onStderr: (text) => {
         state.log =

@@ -10,6 +10,7 @@ import {
   searchTestRuns,
   type TestSearchResult,
 } from '../../../lab/maelstrom/simulated/search.ts';
+import type { WantedTest } from '../../../lab/maelstrom/simulated/time-scales.ts';
 import { type TestPlan, testResult } from '../../../lab/maelstrom/test-run.ts';
 import { historyOf } from '../../../lab/runs/history-file.ts';
 import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
@@ -33,12 +34,12 @@ import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 
 export async function presentSearch(
-  wanted: TestPlan,
+  wanted: WantedTest,
   total: number,
   flags: PageFlags,
   output: Output,
 ): Promise<CommandResult> {
-  const seeds = seedsFrom(wanted.seed, total);
+  const seeds = seedsFrom(wanted.test.seed, total);
   const phases = await output.phases();
   const progress = new RunProgress(total, { phases, note: (line) => output.note(line) });
   const { found, run } = await interruptible(async (signal) => {
@@ -52,7 +53,7 @@ export async function presentSearch(
     });
     return { found, ...(await recordPlan(found.plan, signal, null)) };
   }).finally(() => progress.end());
-  return withPage(presentFinding(wanted, found, run), () => eventsOf(run), flags, output);
+  return withPage(presentFinding(wanted.test, found, run), () => eventsOf(run), flags, output);
 }
 
 function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): CommandResult {
