@@ -10,7 +10,7 @@ import { simplerPlans } from './faults/shrink-faults.ts';
 import type { Settings } from './settings.ts';
 import { type ProgramRunResult, play } from './simulation-run.ts';
 import type { SimulateResult } from './types.ts';
-import { mostFrequent } from './watchdog.ts';
+import { loopIn } from './watchdog.ts';
 
 export type Finding = SearchResult<ProgramPlan, ProgramRunResult> &
   Pick<SimulateResult, 'sometimes'>;
@@ -51,7 +51,7 @@ function progressOf(seed: string): (steps: readonly Step[]) => void {
   const report = (steps: readonly Step[]): void => {
     if (monotonicMs() < dueMs) return;
     dueMs = monotonicMs() + progressMs;
-    process.stderr.write(`seed ${seed} is at step ${steps.length}; ${mostFrequent(steps)}\n`);
+    process.stderr.write(`seed ${seed} is at step ${steps.length}${loopIn(steps)}\n`);
   };
   return (steps) => {
     if (steps.length % progressSteps === 0) outside(() => report(steps));

@@ -14,7 +14,7 @@ import { type Guest, outside } from '../runtime/guest.ts';
 import type { UseLog } from '../runtime/leftover-state.ts';
 import { trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
-import type { FaultSite, ProgramEvent, Step } from '../trace/steps.ts';
+import type { FaultSite, ProgramEvent, Step, Location } from '../trace/steps.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import { redisGateway, redisUrl } from './redis-gateway.ts';
@@ -149,7 +149,7 @@ export class SimulatedProgram {
   }
 
   /** `event`: why. */
-  crash(forMs: number, event: ProgramEvent, location: string | null = null): void {
+  crash(forMs: number, event: ProgramEvent, location: Location = null): void {
     if (this.#process === null) return;
     this.#record(event, location);
     this.stop();
@@ -243,7 +243,10 @@ export class SimulatedProgram {
       name: this.name,
       starts: this.#starts,
       dir: this.#disk.directory,
-      redisUrl,
+      get redisUrl() {
+        if (!context.settings.redis) throw guest.refuse('Redis', 'pass the option redis: true');
+        return redisUrl;
+      },
       connect: () => this.#connect(process),
       async sleep(ms) {
         if (typeof ms !== 'number' || Number.isNaN(ms))
@@ -299,7 +302,7 @@ export class SimulatedProgram {
       site.hitProcess(fault, { timerMs }, null);
   }
 
-  #hit(fault: CallFault, site: FaultSite, location: string | null): void {
+  #hit(fault: CallFault, site: FaultSite, location: Location): void {
     const { effect, durationMs } = fault;
     const { guest, sockets } = this.#process as Process;
     const event = { kind: 'program-fault', fault, site } as const;
@@ -324,7 +327,7 @@ export class SimulatedProgram {
       this.#record({ kind: 'data-loss', loss, directory });
   }
 
-  #record(event: ProgramEvent, location: string | null = null): void {
+  #record(event: ProgramEvent, location: Location = null): void {
     this.#context.record({ who: this.name, event, location });
   }
 }

@@ -53,6 +53,7 @@ export interface RunOptions {
 
 type Ending = Pick<RunResult, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
 
+const hang = 'never ends';
 const restartMs = 300;
 /** After the faults have ended, programs get this time to learn of broken connections. */
 const settleMs = 20;
@@ -134,6 +135,7 @@ class SimulationRun implements RunContext {
       ...ending,
       ...this.#faults.observations,
       elapsedMs: this.scheduler.nowMs - this.#startMs,
+      isEndless: ending.symptom === hang,
       plan: this.#faults.plan,
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
@@ -291,7 +293,7 @@ class SimulationRun implements RunContext {
 
   #onHang(what: string): void {
     for (const program of this.#all) program.recordWhatItAwaits();
-    this.#fail('', `the test ${what}`, 'never ends');
+    this.#fail('', `the test ${what}`, hang);
   }
 
   #fail(who: string, why: string, symptom: string): void {

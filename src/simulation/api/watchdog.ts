@@ -19,6 +19,7 @@ const stepsMax = 200_000;
 /** These limit the cost of a long fault during which some program polls. */
 const faultyMsMax = 120_000;
 const faultyStepsMax = 5000;
+const repeatsMin = 20;
 const checkMs = 1000;
 
 export class Watchdog {
@@ -27,6 +28,7 @@ export class Watchdog {
   #healthyMs = 0;
   #faultyMs = 0;
   #faultySteps = 0;
+  #steps: readonly Step[] = [];
 
   constructor(options: WatchdogOptions) {
     this.#options = options;
@@ -43,8 +45,9 @@ export class Watchdog {
 
   /** `steps`: all so far. */
   onStep(steps: readonly Step[]): void {
+    this.#steps = steps;
     if (steps.length === stepsMax)
-      this.#options.onHang(`has not ended after ${stepsMax} steps; ${mostFrequent(steps)}`);
+      this.#options.onHang(`has not ended after ${stepsMax} steps${loopIn(steps)}`);
     else if (this.#isFaulty && ++this.#faultySteps === faultyStepsMax) this.#options.onLongFaults();
   }
 
@@ -55,7 +58,9 @@ export class Watchdog {
     else this.#healthyMs += ms;
     if (isDeserted) onHang('waits for a promise that nothing in the simulation will settle');
     else if (this.#healthyMs > timeMs)
-      onHang(`has not ended after ${timeOf(timeMs)} of simulated time (timeMs)`);
+      onHang(
+        `has not ended after ${timeOf(timeMs)} of simulated time (timeMs)${loopIn(this.#steps)}`,
+      );
     else if (this.#isFaulty && this.#faultyMs > faultyMsMax) onLongFaults();
   }
 
@@ -77,13 +82,13 @@ export class Watchdog {
   }
 }
 
-/** Names the loop that a run is in. */
-export function mostFrequent(steps: readonly Step[]): string {
+/** A clause that names the loop in which a run is; empty if its latest steps show none. */
+export function loopIn(steps: readonly Step[]): string {
   const counts = new Map<string, number>();
-  for (const { who, event } of steps.slice(-1000)) {
+  for (const { who, event } of steps.slice(-1000).filter((step) => step.event.kind !== 'log')) {
     const text = `${who} ${formatProgramEvent(event, 'trace')}`.slice(0, 100);
     counts.set(text, (counts.get(text) ?? 0) + 1);
   }
-  const [[text] = ['']] = [...counts].sort(([, a], [, b]) => b - a);
-  return `it keeps repeating: ${text}`;
+  const [[text, count] = ['', 0]] = [...counts].sort(([, a], [, b]) => b - a);
+  return count < repeatsMin ? '' : `; it keeps repeating: ${text}`;
 }

@@ -2,8 +2,11 @@
 // That takes a stack trace for each of them, so it is done only for the one run that is shown to the user.
 
 import { createHook, executionAsyncResource } from 'node:async_hooks';
-import { currentGuest, type Guest, outside } from './guest.ts';
+import { currentGuest, type Guest } from './guest.ts';
 import { traceHere, usersLocationIn } from './source-locations.ts';
+
+/** Formatting a stack trace is slow, and few steps are ever shown. */
+export type LazyLocation = () => string | null;
 
 /** Where a promise, a timer or a socket was created. Its text is made only when it is needed. */
 interface Origin {
@@ -46,14 +49,15 @@ export function trackOrigins(guest: Guest): void {
  * null unless the current guest is tracked. A client may send a command long after it was called, from a
  * queue. With the name of its `method`, the call is found by the promise that it has returned.
  */
-export function originHere(method?: string): string | null {
+export function originHere(method?: string): LazyLocation | null {
   const pending = pendingHere();
   if (pending === undefined) return null;
   const here = capture();
-  if (method === undefined || ownLocationOf(here) !== null) return locationOf(here);
-  const isCall = ({ trace }: Origin) =>
-    trace.stack?.toLowerCase().includes(`.${method.toLowerCase()} (`);
-  return locationOf(outside(() => [...pending.values()].find(isCall)) ?? here);
+  if (method === undefined) return () => locationOf(here);
+  const calls = [...pending.values()];
+  const frame = `.${method.toLowerCase()} (`;
+  const isCall = ({ trace }: Origin) => trace.stack?.toLowerCase().includes(frame);
+  return () => ownLocationOf(here) ?? locationOf(calls.find(isCall) ?? here);
 }
 
 /** The line at which a tracked guest has most recently begun to wait for something. */
@@ -75,7 +79,7 @@ function capture(): Origin {
 }
 
 function ownLocationOf({ trace }: Origin): string | null {
-  return outside(() => usersLocationIn(trace.stack ?? '', 'any'));
+  return usersLocationIn(trace.stack ?? '', 'any');
 }
 
 function locationOf(origin: Origin): string | null {

@@ -7,6 +7,8 @@ import dgram from 'node:dgram';
 import dns from 'node:dns';
 import http2 from 'node:http2';
 import threads from 'node:worker_threads';
+import { setImmediate } from '../../foundation/real-time.ts';
+import { stackHere } from './source-locations.ts';
 import { currentGuest } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
 
@@ -62,6 +64,9 @@ export const realIoDetector = createHook({
   init(_, type) {
     if (type === 'PROMISE') return;
     const guest = currentGuest();
+    // Node.js itself yields like this, for example in the stream of a Blob. Time waits until it goes on.
+    if (guest && type === 'Immediate' && /\(node:timers:.*\n.*\(node:/.test(stackHere()))
+      return void guest.waitFor(() => new Promise((resolve) => setImmediate(resolve)));
     const what = guest && realWork.find(([types]) => types.test(type))?.[1];
     if (what) guest?.refuse(what, hints.early);
   },

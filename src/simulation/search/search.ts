@@ -39,6 +39,8 @@ export interface RunResult {
   readonly evidence: Evidence;
   /** The system did not recover from its faults. One such run denies the whole search a pass. */
   readonly isUnresponsive?: boolean;
+  /** It was stopped in a loop. If that happens without faults, more runs would only take long. */
+  readonly isEndless?: boolean;
 }
 
 export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
@@ -98,7 +100,11 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
       at % repeatEvery === 0,
       baseline,
     );
-  for await (const each of runSeeds(seeds, start, 2 * target.concurrency - 1)) {
+  for await (const each of runSeeds(
+    baseline.run.isEndless ? [] : seeds,
+    start,
+    2 * target.concurrency - 1,
+  )) {
     const { run } = each;
     latest[run.verdict] = each;
     evidence = sumEvidence(evidence, evidenceOf(run));
@@ -115,6 +121,7 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
     traceHash: hash.digest('hex').slice(0, 16),
     evidence: withContext(evidence, { faults: evidence.faults }),
   };
+  if (baseline.run.isEndless) return { ...totals, ...baseline };
   if (latest.invalid.run.verdict === 'invalid')
     return { ...totals, ...(await shrinkFailure(target, latest.invalid)) };
   const isDecided = completed - undecided >= completed * decidedShareMin;

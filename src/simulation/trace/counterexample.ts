@@ -7,6 +7,8 @@ import { formatProgramEvent } from './format-step.ts';
 import { type ProgramEvent, roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
+/** Finding the lines of more steps would make a long run slow to open. */
+const locatedMax = 2000;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 /** A read must be nearer to a fault than a write to be shown. */
 const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
@@ -43,7 +45,9 @@ export function passagesOf(
     { t: startMs, kind: 'passage', passage: opening },
     ...steps.map((step, at): TimelineEvent => {
       const verb = roleOf(step.event);
-      const text = `${marks[verb]} ${step.who} ${textOf(step)}`.trim();
+      const isLocated = verb === 'fault' || at >= steps.length - locatedMax;
+      const text =
+        `${marks[verb]} ${step.who} ${textOf(isLocated ? step : { ...step, location: null })}`.trim();
       // Steps of the same millisecond can be visited one by one.
       const t = startMs + step.t + (at + 1) / (steps.length + 1);
       return { t, kind: 'passage', passage: { kind: 'step', verb, text, why: '' } };
@@ -79,7 +83,8 @@ function textOf({ event, location }: Step): string {
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')
     .trim();
   const short = line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
-  return location ? `${short} (${location})` : short;
+  const place = typeof location === 'function' ? location() : location;
+  return place ? `${short} (${place})` : short;
 }
 
 function mostRelevant(

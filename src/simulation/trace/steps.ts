@@ -12,6 +12,7 @@ import type { EndReason, MachineView } from '../cluster/observers/observers.ts';
 import { changesDisk, type FileOperation, type Loss } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';
 import type { Message } from '../network/protocols/message.ts';
+import type { LazyLocation } from '../runtime/origins.ts';
 
 /** A step of a run of a user's program. */
 export interface Step {
@@ -21,8 +22,10 @@ export interface Step {
   readonly who: string;
   readonly event: ProgramEvent;
   /** In the source of the program, or in the history. */
-  readonly location?: string | null;
+  readonly location?: Location;
 }
+
+export type Location = string | LazyLocation | null;
 
 export type ProgramEvent =
   | NemesisEvent

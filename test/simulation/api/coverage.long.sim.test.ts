@@ -1,25 +1,14 @@
 // `simulate` reaches the code that it claims to test, and does not pass when no fault took effect.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Db } from '../../../src/database/client/api.ts';
 import {
   type Program,
   type SimulateOptions,
   simulate,
 } from '../../../src/simulation/api/simulate.ts';
-
-const out = mkdtempSync(join(tmpdir(), 'dsys-sim-'));
-afterAll(() => rmSync(out, { recursive: true }));
-
-const failure = (options: SimulateOptions, program?: Program) =>
-  simulate({ out, ...options }, program).then(
-    () => expect.unreachable('it has passed'),
-    (error) => error,
-  );
+import { failure } from './outcomes.ts';
 
 test.each<[string, (db: Db) => Promise<unknown>]>([
   ['transaction', (db) => db.transaction((tx) => tx.incr('a'))],

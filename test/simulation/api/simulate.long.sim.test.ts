@@ -1,24 +1,13 @@
 // `simulate` of dsys/sim: its faults really happen, and its verdicts are honest.
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { connect } from '../../../src/database/client/connect.ts';
 import {
   type Program,
   type SimulateOptions,
   simulate,
 } from '../../../src/simulation/api/simulate.ts';
-
-const out = mkdtempSync(join(tmpdir(), 'dsys-sim-'));
-afterAll(() => rmSync(out, { recursive: true }));
-
-const failure = (options: SimulateOptions, program?: Program) =>
-  simulate({ out, ...options }, program).then(
-    () => expect.unreachable('it has passed'),
-    (error) => error,
-  );
+import { failure } from './outcomes.ts';
 
 const mistakes = await import(
   new URL('../../../templates/samples/mistakes.mjs', import.meta.url).href
@@ -172,7 +161,7 @@ test.each([
   [{ seeds: 0 }, /seeds must be a whole number/],
   [{ sedes: 5 }, /did you mean seed/],
   [{ faults: ['loose'] }, /did you mean lose/],
-  [{ programs: { shop: 7 } }, /shop must be a function/],
+  [{ programs: { shop: 7 } }, /shop must be a function or/],
   [{ programs: { leader: () => 1 } }, /name of a program/],
 ])('the options %j are refused', async (options, message) => {
   await expect(simulate(options as SimulateOptions, () => undefined)).rejects.toThrow(message);

@@ -12,7 +12,7 @@ import {
 import { currentGuest, outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
-import type { Call } from '../../trace/steps.ts';
+import type { Call, Location } from '../../trace/steps.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { GuestLink } from './guest-link.ts';
 import type { SiteContext } from './site.ts';
@@ -139,7 +139,7 @@ export class ClientSite {
       );
   }
 
-  #inject(fault: CallFault, call: Call, location: string | null): void {
+  #inject(fault: CallFault, call: Call, location: Location): void {
     const { effect, durationMs } = fault;
     const context = this.#context;
     const { nemesis } = this.#cluster;

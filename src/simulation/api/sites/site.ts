@@ -3,7 +3,7 @@
 
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Guest } from '../../runtime/guest.ts';
-import type { FaultSite, ProgramEvent } from '../../trace/steps.ts';
+import type { FaultSite, ProgramEvent, Location } from '../../trace/steps.ts';
 import type { InjectionPoint } from '../faults/injection-points.ts';
 import type { FaultName } from '../types.ts';
 
@@ -12,12 +12,12 @@ export interface SiteContext {
   /** The name is without that of the program. The faults of the process itself are added to `kinds`. */
   reach(point: InjectionPoint): readonly CallFault[];
   /** Plays a crash, a power cut, a pause or a skew. Ignores other faults. */
-  hitProcess(fault: CallFault, site: FaultSite, location: string | null): void;
+  hitProcess(fault: CallFault, site: FaultSite, location: Location): void;
   /** Counts a fault that has taken effect. */
   onFault(kind: FaultName, durationMs: number): void;
   /** Counts an operation that has ended. `error` is null if it has succeeded. */
   onOperation(error: unknown): void;
   noteDuration(ms: number): void;
   /** `who` defaults to this program. */
-  record(event: ProgramEvent, location?: string | null, who?: string): void;
+  record(event: ProgramEvent, location?: Location, who?: string): void;
 }

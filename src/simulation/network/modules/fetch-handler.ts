@@ -56,7 +56,15 @@ function older(handler: OlderHandler, { abort, pause, resume }: Controller): Rec
   };
 }
 
-function newer(handler: NewerHandler, controller: Controller): Receiver {
+function newer(handler: NewerHandler, given: Controller): Receiver {
+  const controller = {
+    ...given,
+    aborted: false,
+    abort(reason: unknown): void {
+      controller.aborted = true;
+      given.abort(reason);
+    },
+  };
   return {
     onStart: () => handler.onRequestStart(controller),
     onHeaders({ statusCode = 0, statusMessage = '', headers, rawHeaders }) {

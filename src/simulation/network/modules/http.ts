@@ -1,7 +1,7 @@
 // Node's `http` runs unchanged on simulated sockets, except where it shares state between programs or reads
 // the real clock: connection pools, the Date header, and the timeouts of servers.
 
-import http, { type Agent } from 'node:http';
+import http, { type Agent, type IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import { type Guest, outside } from '../../runtime/guest.ts';
 import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
@@ -35,28 +35,27 @@ function removePools(agent: Agent, suffix: string): void {
     }
 }
 
-function storeHeader({ self, real }: Call, ...given: unknown[]): void {
-  const message = self as { sendDate: boolean; _header: string };
-  const { sendDate } = message;
-  message.sendDate = false;
-  try {
-    real(...given);
-  } finally {
-    message.sendDate = sendDate;
-  }
-  if (!sendDate || /\r\ndate:/i.test(message._header)) return;
-  const date = `\r\nDate: ${new Date().toUTCString()}`;
-  message._header = message._header.replace(/\r\n(Connection: |\r\n$)/, `${date}$&`);
+/** Node.js keeps the text of the real date for a second, with a real timer. */
+function storeHeader({ self, real }: Call, firstLine: string, headers: object | null): unknown {
+  const message = self as { readonly sendDate: boolean; _header: string };
+  // The headers can be an object, a list of pairs, or a flat list.
+  const words = Object.entries(headers ?? {}).flat(2);
+  if (!message.sendDate || words.some((word) => /^date$/i.test(word)))
+    return real(firstLine, headers);
+  outside(() => real(firstLine, headers));
+  message._header = message._header.replace(/(?<=\r\nDate: ).*/, new Date().toUTCString());
+  return undefined;
 }
 
-/** The parser of one connection. Its duration is 0 between two requests. */
+/** The parser of one connection. */
 interface Parser {
   readonly socket: Socket;
-  duration(): number;
-  headersCompleted(): boolean;
+  /** The latest request whose headers are complete. */
+  readonly incoming: IncomingMessage | null;
 }
 
 interface ParserList {
+  /** Those that are within a request, or have not had one yet. */
   active(): readonly Parser[];
   expired(headersMs: number, requestMs: number): readonly Parser[];
 }
@@ -100,7 +99,7 @@ class RequestTimeouts {
     this.#parsers.expired = (headersMs, requestMs) =>
       this.#parsers.active().filter((parser) => {
         const ageMs = this.#guest.uptimeMs() - (this.#startsMs.get(parser.socket) ?? Infinity);
-        const limitsMs = [requestMs, parser.headersCompleted() ? 0 : headersMs];
+        const limitsMs = [requestMs, parser.incoming?.complete === false ? 0 : headersMs];
         const isExpired = limitsMs.some((limitMs) => limitMs > 0 && ageMs > limitMs);
         return isExpired && this.#startsMs.delete(parser.socket);
       });
@@ -112,7 +111,7 @@ class RequestTimeouts {
     this.#begin(socket);
     handle.beforeRead = () => {
       const parser: Parser | null = Reflect.get(socket, 'parser');
-      if (parser?.duration() === 0) this.#begin(socket);
+      if (parser !== null && !this.#parsers.active().includes(parser)) this.#begin(socket);
     };
   }
 

@@ -13,7 +13,7 @@ interface Write {
   readonly bytes: Buffer;
   readonly atMs: number;
   /** `method`: the function of a client that sends such a message. */
-  readonly originOf: (method?: string) => string | null;
+  readonly originOf: (method?: string) => Message['origin'];
 }
 
 export class Conversation {

@@ -1,5 +1,7 @@
 // What a program has written to a connection, in the terms of its protocol.
 
+import type { LazyLocation } from '../../runtime/origins.ts';
+
 export interface Message {
   /** `data` is all that is neither a request nor the response to one. */
   readonly role: 'request' | 'response' | 'data';
@@ -13,7 +15,7 @@ export interface Message {
   /** The receiver, such as `payments:8080`. For a response, that of its request. */
   readonly peer: string;
   /** The line of the user's code that has sent it, or its request. */
-  readonly origin: string | null;
+  readonly origin: LazyLocation | null;
   /** The expiry that it sets. */
   readonly ttlMs?: number;
 }
