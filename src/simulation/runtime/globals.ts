@@ -42,6 +42,11 @@ export function redirectGlobal(name: string, ownerNow: () => object | undefined)
   host.set(name, descriptorOf(name));
 }
 
+/** True if defining this property would give the running process a new global. */
+export function isNewGlobal(target: unknown, name: Name): boolean {
+  return active !== undefined && target === globalThis && !Object.hasOwn(globalThis, name);
+}
+
 /** After the last simulation. */
 export function restoreGlobals(): void {
   enterGlobals(undefined);

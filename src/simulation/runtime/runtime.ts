@@ -13,7 +13,7 @@ import { replaceFiles } from '../files/files.ts';
 import { replaceNetworkModules } from '../network/modules/modules.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
-import { restoreGlobals } from './globals.ts';
+import { isNewGlobal, restoreGlobals } from './globals.ts';
 import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 import { replaceThreadPool } from './thread-pool.ts';
@@ -34,6 +34,7 @@ export function installRuntime(): void {
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
+  replace(Object, { defineProperty });
   replace(globalThis, { queueMicrotask: guarded });
   replace(process, { nextTick: guarded });
   // Jest gives tests a copy of `process`, which gets no events.
@@ -66,6 +67,11 @@ function write({ guest }: Call, data: unknown, ...rest: unknown[]): boolean {
   const callback = rest.at(-1);
   if (typeof callback === 'function') process.nextTick(callback);
   return true;
+}
+
+/** A global that is not configurable would outlive its process. */
+function defineProperty({ real }: Call, target: unknown, name: string, given: object): unknown {
+  return real(target, name, isNewGlobal(target, name) ? { ...given, configurable: true } : given);
 }
 
 function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {

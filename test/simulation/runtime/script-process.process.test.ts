@@ -163,6 +163,15 @@ test('each start has fresh modules, except for the shared ones', async () => {
   expect((await run(main, { shared })).stdout).toBe('1 2\n');
 });
 
+test('a global that a script has defined as permanent ends with its process', async () => {
+  const main = save({
+    'main.js': `console.log('permanent' in globalThis);
+      Object.defineProperty(globalThis, 'permanent', { value: 1, configurable: false });`,
+  });
+  expect((await run(main)).stdout).toBe('false\n');
+  expect((await run(main)).stdout).toBe('false\n');
+});
+
 test('the globals of a script are hidden from other scripts, plain guests and the host', async () => {
   const main = save({
     'main.js': `const mine = process.env.COLOR;
