@@ -17,9 +17,12 @@ const bugs: Record<string, (isRight: boolean) => [SimulateOptions, Program]> = a
   pathToFileURL(sample('mistakes.mjs')).href
 );
 const raftBugs = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
+/** The factors by which the timers of that Raft are multiplied. */
+const slownesses = [1, 5, 20];
 /** Of raft.mjs. samples.ts looks for them in real time, where finding them takes luck. */
 const splitBugs = ['stale-cache', 'split-brain'];
 
+const roundsInFull = 1000;
 const seedsMax = 200;
 const secondsMax = 60;
 const seedsPerSecondMin = 20;
@@ -43,11 +46,11 @@ async function ofFunction(
   }
 }
 
-async function ofRaft(flags: string, bug: string, file = 'textbook-raft.cjs'): Promise<Searched> {
+async function ofRaft(flags: string, args: string, file = 'textbook-raft.cjs'): Promise<Searched> {
   const { json } = await runDsys([
     ...`test lin-kv --simulate ${flags}`.split(' '),
     sample(file),
-    bug,
+    ...args.split(' '),
   ]);
   const { failures = [], ...found } = json as Searched & { failures?: readonly Searched[] };
   return { ...found, story: failures[0]?.story };
@@ -62,7 +65,7 @@ const hundredOperations: Program = async ({ connect }) => {
 };
 
 await runProgram({
-  defaults: { seconds: secondsMax, rounds: 1000, seed: '1', nodes: 3 },
+  defaults: { seconds: secondsMax, rounds: roundsInFull, seed: '1', nodes: 3 },
   async run({ rounds, seed, nodes, seconds }, { say, cleanup }): Promise<Outcome> {
     const home = mkdtempSync(join(tmpdir(), 'dsys-simulate-'));
     cleanup(() => rm(home, { recursive: true, force: true }));
@@ -91,13 +94,22 @@ await runProgram({
       await expect(`${name}, corrected`, 'valid', () => ofFunction(make(true), seed, rounds));
     }
     const flags = `--nodes ${nodes} --seed ${seed}`;
-    for (const bug of raftBugs)
-      await expect(`Raft, ${bug}`, 'invalid', () => ofRaft(`${flags} --seeds ${seedsMax}`, bug));
+    // With few rounds, each bug is looked for at only one of the speeds.
+    const isBrief = rounds < roundsInFull;
+    for (const [at, bug] of raftBugs.entries())
+      for (const slowness of isBrief ? [slownesses[at % slownesses.length]] : slownesses)
+        await expect(`Raft with timers × ${slowness}, ${bug}`, 'invalid', () =>
+          ofRaft(`${flags} --seeds ${seedsMax}`, `${bug} ${slowness}`),
+        );
     for (const bug of splitBugs)
       await expect(`raft.mjs, ${bug}`, 'invalid', () =>
         ofRaft(`--seed ${seed} --seeds ${seedsMax} --faults split`, bug, 'raft.mjs'),
       );
-    await expect('Raft', 'valid', () => ofRaft(`${flags} --seeds ${rounds} --faults all`, 'none'));
+    const seeds = isBrief ? Math.ceil(rounds / slownesses.length) : rounds;
+    for (const slowness of slownesses)
+      await expect(`Raft with timers × ${slowness}`, 'valid', () =>
+        ofRaft(`${flags} --seeds ${seeds} --faults all`, `none ${slowness}`),
+      );
     return { json: { lines }, text: lines.join('\n'), broken, missed };
   },
 });

@@ -9,7 +9,7 @@ import { freshSeed } from '../src/lab/cluster/faults/target.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
 import type { OpenSettings } from '../src/lab/maelstrom/simulated/time-scales.ts';
 import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
-import type { TestPlan } from '../src/lab/maelstrom/test-run.ts';
+import type { TestFaultKind, TestPlan } from '../src/lab/maelstrom/test-run.ts';
 import {
   type MaelstromWorkloadName,
   maelstromWorkloads,
@@ -33,6 +33,7 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 import { faultName } from '../src/verification/checkers/evidence.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
+import { diskFaultKinds } from '../src/verification/faults/planned-fault.ts';
 import {
   parseFaultKinds,
   type RandomFaultKind,
@@ -85,7 +86,9 @@ export default class Test extends DsysCommand<typeof Test> {
       ...clientsRange,
     })(),
     faults: Flags.string({
-      description: `random faults: all, none, or some of ${possible.map(faultName).join(', ')}`,
+      description:
+        `random faults: all, none, or some of ${possible.map(faultName).join(', ')}; ` +
+        `with --simulate, and only by name, also ${diskFaultKinds.join(', ')}`,
       helpValue: 'KINDS',
     }),
     availability: Flags.custom<number>({
@@ -133,7 +136,7 @@ export default class Test extends DsysCommand<typeof Test> {
   };
   static override completions = {
     workload: workloads,
-    faults: ['all', 'none', ...possible.map(faultName)],
+    faults: ['all', 'none', ...possible.map(faultName), ...diskFaultKinds],
     nemesis: ['partition'],
   } as const;
   static override examples = [
@@ -249,7 +252,10 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
     ...{ ...target, nodes, rate, topology, timeMs },
     isolation: models === undefined ? flags.isolation : isolationOf(models),
     clients: flags.clients ?? clientsOf(concurrency ?? `${defaults.clientsPerNode}n`, nodes),
-    faults: faultsOf(flags.faults ?? flags.nemesis ?? (flags.simulate ? simulatedFaults : 'none')),
+    faults: faultsOf(
+      flags.faults ?? flags.nemesis ?? (flags.simulate ? simulatedFaults : 'none'),
+      flags.simulate === true,
+    ),
     latency: { meanMs, distribution: flags['latency-dist'] },
     timeoutMs: flags.timeout ?? defaults.timeoutMs,
     startMs: flags['start-timeout'] ?? 10_000,
@@ -276,14 +282,30 @@ function openSettingsOf(flags: FlagsOf<typeof Test>): OpenSettings {
   };
 }
 
-function faultsOf(text: string): readonly RandomFaultKind[] {
+/** `all` does not include the faults of disks, so that it means the same in a live test. */
+function faultsOf(text: string, isSimulated: boolean): readonly TestFaultKind[] {
   if (text === 'none') return [];
-  const faults = text === 'all' ? possible : parseFaultKinds(text);
-  const impossible = faults.find((kind) => inside.includes(kind));
-  if (impossible === undefined) return faults;
+  const faults = text.split(',').flatMap((word): readonly TestFaultKind[] => {
+    const ofDisk = diskFaultKinds.filter((kind) => kind === word.trim());
+    if (ofDisk.length === 0) return word.trim() === 'all' ? possible : possibleIn(word);
+    if (isSimulated) return ofDisk;
+    throw new DsysError({
+      code: 'unsupported',
+      message: `the fault ${ofDisk} needs a simulated disk, but a live node writes to the real one`,
+      hint: 'add --simulate, which works for JavaScript and TypeScript',
+    });
+  });
+  return [...new Set(faults)];
+}
+
+function possibleIn(word: string): readonly RandomFaultKind[] {
+  if (didYouMean(word, [...randomFaultKinds, 'disk-error']) === 'disk-error')
+    throw usage(`unknown fault ${JSON.stringify(word)}`, 'did you mean disk-error?');
+  const faults = parseFaultKinds(word);
+  if (!faults.some((kind) => inside.includes(kind))) return faults;
   throw new DsysError({
     code: 'unsupported',
-    message: `the fault ${impossible} needs the clock or the files of a node, which a program uses directly`,
+    message: `the fault ${faults} needs the clock or the files of a node, which a program uses directly`,
     hint: `use all, or ${possible.map(faultName).join(', ')}`,
   });
 }

@@ -104,6 +104,54 @@ test('a killed node loses its memory but keeps its directory, and a replay shows
   expect(await dsys('replay', replay)).toMatchObject({ error: { code: 'config-invalid' } });
 });
 
+/** Counts its starts in a file, and writes one byte for each request. `flush`: whether it syncs the count. */
+const counting = (flush: boolean) =>
+  written({
+    'starts.cjs': `const fs = require('fs'), dir = process.env.DSYS_DIR;
+      const file = fs.openSync(dir + '/starts', 'a');
+      fs.writeSync(file, '.');
+      if (${flush}) for (const each of [file, fs.openSync(dir, 'r')]) fs.fsyncSync(each);
+      const start = fs.fstatSync(file).size;
+      let count = 0;
+      ${serving(`start, count++, fs.appendFileSync(dir + '/log', '.')`)}`,
+  });
+
+test('only a power cut shows a missing fsync', async () => {
+  const tested = (faults: string, flush: boolean) =>
+    simulated(`unique-ids --time 3s --seeds 9 --faults ${faults}`, counting(flush));
+  expect(await tested('all', false)).toMatchObject({ verdict: 'valid' });
+  const synced = await tested('all,power-cut', true);
+  expect(synced).toMatchObject({ verdict: 'valid' });
+  expect(synced.evidence.faults.effective['power-cut']).toBeGreaterThan(0);
+  const [{ story, replay }] = (await tested('power-cut', false)).failures;
+  expect(story.join('\n')).toMatch(/cut the power of (n\d).*\1 .*starts.*start \1/s);
+  expect(await dsys('replay', replay)).toMatchObject({ verdict: 'fails-as-before' });
+});
+
+test.each(['disk-error', 'disk-full'])(
+  'a node may exit on a %s, which counts only if a file operation has failed',
+  async (kind) => {
+    const tested = (file: string) =>
+      simulated(`unique-ids --time 3s --seeds 4 --faults ${kind}`, file);
+    const { verdict, evidence } = await tested(counting(false));
+    expect([verdict, evidence.faults.effective[kind] > 0]).toEqual(['valid', true]);
+    const diskless = await tested(written({ 'random.js': serving('Math.random()') }));
+    expect(diskless.evidence.faults).toEqual({ requested: [kind], effective: {} });
+  },
+);
+
+test('a slow Raft gets a longer run, unless its length is given', async () => {
+  const tested = (flags: string) =>
+    simulated(
+      `lin-kv --faults none${flags}`,
+      inProject('templates/samples/textbook-raft.cjs'),
+      'none',
+      '100',
+    );
+  expect(await tested('')).toMatchObject({ verdict: 'valid' });
+  expect(await tested(' --time 10s')).toMatchObject({ verdict: 'unknown' });
+});
+
 const ping = `console.log(JSON.stringify({ src: 'n1', dest: 'n1', body: { x: 'x'.repeat(1e6) } }))`;
 
 test.each([

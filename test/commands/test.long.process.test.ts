@@ -160,6 +160,7 @@ it.each([
   ['echo --latency 2.5 -- x', 'did you mean 2.5ms?'],
   ['echo --node-count 3 --nodes 5 -- x', '--node-count'],
   ['echo --faults skew -- x', 'needs the clock'],
+  ['echo --faults kill,power-cut -- x', 'needs a simulated disk'],
   ['echo --rate 9999 --time 1h -- x', 'a million operations'],
 ])('test %s is refused before anything starts', async (words, text) => {
   const { code, stderr } = await lab.run(['test', ...words.split(' ')]);

@@ -21,6 +21,8 @@ import {
   withFindings,
 } from '../../verification/checkers/result.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
+import type { DiskEffect } from '../../verification/faults/planned-fault.ts';
+import type { RandomFaultKind } from '../../verification/faults/random-faults.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';
@@ -48,7 +50,11 @@ import {
   type WorkloadContext,
 } from './workloads.ts';
 
-export interface TestPlan extends LoadPlan {
+/** Only simulated nodes get the faults of disks. */
+export type TestFaultKind = RandomFaultKind | DiskEffect['how'];
+
+export interface TestPlan extends Omit<LoadPlan, 'faults'> {
+  readonly faults: readonly TestFaultKind[];
   readonly workload: MaelstromWorkloadName;
   readonly command: readonly string[];
   readonly nodes: number;
@@ -223,7 +229,8 @@ export class TestRun {
     const all = this.#connect();
     const clients = all.slice(0, plan.clients);
     const { nemesis } = this.#context;
-    const load = nemesis === undefined ? plan : { ...plan, faults: [] };
+    const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
+    const load = { ...plan, faults: nemesis === undefined ? atRandom : [] };
     const [played, faults = played.faults] = await Promise.all([
       playWorkload({ system, workload, clients, plan: load, signal: system.signal }),
       nemesis?.(),

@@ -3,8 +3,8 @@
 
 import {
   type CallFault,
-  type ClusterEffect,
-  isClusterEffect,
+  isNodeEffect,
+  type NodeEffect,
   type PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
 
@@ -44,7 +44,7 @@ interface StoredClusterFault {
   readonly afterMs: number;
   readonly forMs: number;
   /** null: the clients are idle. */
-  readonly effect: ClusterEffect | null;
+  readonly effect: NodeEffect | null;
 }
 
 export function encodePlan({ seed, test, faults, withoutCluster }: FaultPlan): StoredPlan {
@@ -72,7 +72,7 @@ function encodeFault(fault: PlannedFault): StoredCallFault | StoredClusterFault 
       : { cue: trigger.type, awaitsSuccess: trigger.awaitsSuccess }),
     afterMs: trigger.afterMs,
     forMs: durationMs,
-    effect: isClusterEffect(effect) ? effect : null,
+    effect: isNodeEffect(effect) ? effect : null,
   };
 }
 

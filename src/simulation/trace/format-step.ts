@@ -13,7 +13,7 @@ import {
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { showOperation } from '../../verification/checkers/report.ts';
 import type { MessageCause } from '../../verification/faults/nemesis.ts';
-import type { CallFault, ClusterEffect } from '../../verification/faults/planned-fault.ts';
+import type { CallFault, NodeEffect } from '../../verification/faults/planned-fault.ts';
 import type { EndReason } from '../cluster/observers/observers.ts';
 import { textOf } from '../cluster/plans/generate-operations.ts';
 import { formatFileOperation, formatLoss } from '../files/operation.ts';
@@ -37,7 +37,7 @@ import type {
 export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'reader'): string {
   switch (event.kind) {
     case 'fault-start':
-      return `${describeEffect(event.effect)}${event.cause ? `, ${formatCause(event.cause)}` : ''}`;
+      return `${formatEffect(event.effect)}${event.cause ? `, ${formatCause(event.cause)}` : ''}`;
     case 'fault-end':
       return formatFaultEnd(event.effect);
     case 'program-fault':
@@ -91,9 +91,22 @@ function formatCause({ node, type, agoMs }: MessageCause): string {
   return `${agoMs === 0 ? `as ${node} begins` : `${agoMs} ms after ${node} began`} to send ${type}`;
 }
 
-function formatFaultEnd(effect: ClusterEffect): string {
+const diskFaults = {
+  'power-cut': 'cut the power of',
+  'disk-error': 'disk errors (EIO) on',
+  'disk-full': 'disk full (ENOSPC) on',
+};
+
+function formatEffect(effect: NodeEffect): string {
+  return effect.kind === 'disk'
+    ? `${diskFaults[effect.how]} ${effect.node}`
+    : describeEffect(effect);
+}
+
+function formatFaultEnd(effect: NodeEffect): string {
+  if (effect.kind === 'disk' && effect.how === 'power-cut') return `start ${effect.node}`;
   if (effect.kind === 'kill') return `start ${effect.node}`;
-  return effect.kind === 'pause' ? `resume ${effect.node}` : `end of ${describeEffect(effect)}`;
+  return effect.kind === 'pause' ? `resume ${effect.node}` : `end of ${formatEffect(effect)}`;
 }
 
 function formatSite(site: FaultSite, purpose: Purpose): string {

@@ -1,26 +1,36 @@
 // Plays planned faults: waits for the trigger of each, injects its effect, and ends it after its duration.
 // Faults may overlap. The run reports what can trigger one: calls, new types of messages, and successes.
 
+import { assert } from '../../core/model/assert.ts';
+import { countsOf } from '../checkers/evidence.ts';
 import type { SystemUnderTest } from '../system-under-test.ts';
-import { countFaults, type FaultCounts, injectFault } from './inject-fault.ts';
+import { countFaults, type EndFault, type FaultCounts, injectFault } from './inject-fault.ts';
 import {
   type CallFault,
-  type ClusterEffect,
+  type DiskEffect,
   isClusterEffect,
+  isNodeEffect,
   isProcessEffect,
   type MessageTrigger,
+  type NodeEffect,
   type PlannedFault,
+  type ProcessEffect,
 } from './planned-fault.ts';
 
 export type NemesisEvent =
-  | { readonly kind: 'fault-start'; readonly effect: ClusterEffect; readonly cause?: MessageCause }
-  | { readonly kind: 'fault-end'; readonly effect: ClusterEffect };
+  | { readonly kind: 'fault-start'; readonly effect: NodeEffect; readonly cause?: MessageCause }
+  | { readonly kind: 'fault-end'; readonly effect: NodeEffect };
 
 /** `node` began to send messages of this type `agoMs` before the fault. */
 export interface MessageCause {
   readonly node: string;
   readonly type: string;
   readonly agoMs: number;
+}
+
+export interface DiskInjector {
+  inject(effect: DiskEffect): Promise<EndFault>;
+  hasHit(effect: DiskEffect): boolean;
 }
 
 interface Clock {
@@ -34,8 +44,9 @@ export class Nemesis {
   readonly #system: SystemUnderTest;
   readonly #clock: Clock;
   readonly #onEvent: (event: NemesisEvent) => void;
-  readonly #started: ClusterEffect[] = [];
-  /** Nodes that are killed, paused or starting. Further faults of these kinds skip them. */
+  readonly #disks: DiskInjector | undefined;
+  readonly #started: NodeEffect[] = [];
+  /** Nodes that are killed, paused or starting, or whose disk fails. Further such faults skip them. */
   readonly #down = new Set<string>();
   /** For each active fault: what ends it, and the promise of its end. */
   readonly #active = new Map<() => void, Promise<void>>();
@@ -46,14 +57,29 @@ export class Nemesis {
   #idleUntilMs = 0;
   #isDisarmed = false;
 
-  constructor(system: SystemUnderTest, clock: Clock, onEvent: (event: NemesisEvent) => void) {
+  constructor(
+    system: SystemUnderTest,
+    clock: Clock,
+    onEvent: (event: NemesisEvent) => void,
+    disks?: DiskInjector,
+  ) {
+    this.#disks = disks;
     this.#system = system;
     this.#clock = clock;
     this.#onEvent = onEvent;
   }
 
   get counts(): FaultCounts {
-    return countFaults(this.#system, this.#started);
+    const { injected, effective } = countFaults(
+      this.#system,
+      this.#started.filter(isClusterEffect),
+    );
+    const ofDisks = this.#started.filter((effect) => effect.kind === 'disk');
+    const count = (effects: readonly DiskEffect[]) => countsOf(effects.map(({ how }) => how));
+    return {
+      injected: { ...injected, ...count(ofDisks) },
+      effective: { ...effective, ...count(ofDisks.filter((each) => this.#disks?.hasHit(each))) },
+    };
   }
 
   /** How long clients must still wait before their next request. */
@@ -112,9 +138,9 @@ export class Nemesis {
   }
 
   /** Starts a fault now. Returns what ends it early. */
-  start(effect: ClusterEffect, durationMs: number, cause?: MessageCause): () => void {
+  start(effect: NodeEffect, durationMs: number, cause?: MessageCause): () => void {
     let end = (): void => undefined;
-    if (isProcessEffect(effect) && this.#down.has(effect.node)) return end;
+    if (isExclusive(effect) && this.#down.has(effect.node)) return end;
     const over = new Promise<void>((resolve) => {
       end = resolve;
     });
@@ -130,7 +156,7 @@ export class Nemesis {
 
   #fire({ effect, durationMs }: PlannedFault): void {
     if (effect.kind === 'idle') this.#idleUntilMs = this.#clock.nowMs + durationMs;
-    else if (isClusterEffect(effect) && !this.#isDisarmed) this.start(effect, durationMs);
+    else if (isNodeEffect(effect) && !this.#isDisarmed) this.start(effect, durationMs);
   }
 
   #fireAtSender(
@@ -142,26 +168,37 @@ export class Nemesis {
     // Two events, so that the previous fault has ended when this one starts.
     this.#clock.after(trigger.afterMs, () => this.#endMessageFault());
     this.#clock.after(trigger.afterMs, () => {
-      if (this.#isDisarmed || !isClusterEffect(effect)) return;
+      if (this.#isDisarmed || !isNodeEffect(effect)) return;
       const aimed = withNodesSwapped(effect, this.#system.nodes[0] ?? '', node);
       const cause = { node, type: trigger.type, agoMs: this.#clock.nowMs - sinceMs };
       this.#endMessageFault = this.start(aimed, durationMs, cause);
     });
   }
 
-  async #hold(effect: ClusterEffect, over: Promise<void>): Promise<void> {
-    if (isProcessEffect(effect)) this.#down.add(effect.node);
-    const end = await injectFault(this.#system, effect);
+  async #hold(effect: NodeEffect, over: Promise<void>): Promise<void> {
+    if (isExclusive(effect)) this.#down.add(effect.node);
+    const end = await this.#inject(effect);
     if (effect.kind !== 'restart') {
       await over;
       this.#onEvent({ kind: 'fault-end', effect });
       await end();
     }
-    if (isProcessEffect(effect)) this.#down.delete(effect.node);
+    if (isExclusive(effect)) this.#down.delete(effect.node);
+  }
+
+  #inject(effect: NodeEffect): Promise<EndFault> {
+    if (effect.kind !== 'disk') return injectFault(this.#system, effect);
+    assert(this.#disks !== undefined, 'only nodes with a simulated disk get its faults');
+    return this.#disks.inject(effect);
   }
 }
 
-function withNodesSwapped(effect: ClusterEffect, one: string, other: string): ClusterEffect {
+/** A node has only one of these at a time. */
+function isExclusive(effect: NodeEffect): effect is ProcessEffect | DiskEffect {
+  return isProcessEffect(effect) || effect.kind === 'disk';
+}
+
+function withNodesSwapped(effect: NodeEffect, one: string, other: string): NodeEffect {
   const swapped = (_: string, value: unknown) =>
     value === one ? other : value === other ? one : value;
   return JSON.parse(JSON.stringify(effect), swapped);

@@ -1,11 +1,12 @@
 // A fault as a search plans it: when it starts, what it does, and how long it lasts. The generators of
 // `simulate` and `dsys test --simulate` produce these, and nemesis.ts plays them.
 
+import type { NodeId } from '../../core/model/ids.ts';
 import type { Effect, LiveEffect } from '../../database/faults/fault.ts';
 
 export interface PlannedFault {
   readonly trigger: Trigger;
-  readonly effect: ClusterEffect | ProgramEffect | IdleClients;
+  readonly effect: NodeEffect | ProgramEffect | IdleClients;
   readonly durationMs: number;
 }
 
@@ -46,6 +47,18 @@ export type CallFault = PlannedFault & { readonly trigger: CallTrigger };
 /** Hits nodes or the links between them. */
 export type ClusterEffect = LiveEffect | ProcessEffect;
 export type ProcessEffect = Extract<Effect, { kind: 'kill' | 'pause' | 'restart' }>;
+
+/** What the nemesis injects. */
+export type NodeEffect = ClusterEffect | DiskEffect;
+
+export const diskFaultKinds = ['power-cut', 'disk-error', 'disk-full'] as const;
+
+/** Hits the simulated disk of a user's node. */
+export interface DiskEffect {
+  readonly kind: 'disk';
+  readonly how: (typeof diskFaultKinds)[number];
+  readonly node: NodeId;
+}
 
 /** Hits the program that has reached the trigger. `lose` hits the request, or `after` it the response. */
 export type ProgramEffect =
@@ -93,5 +106,9 @@ export function isProcessEffect(effect: AnyEffect): effect is ProcessEffect {
 }
 
 export function isClusterEffect(effect: AnyEffect): effect is ClusterEffect {
+  return isNodeEffect(effect) && effect.kind !== 'disk';
+}
+
+export function isNodeEffect(effect: AnyEffect): effect is NodeEffect {
   return effect.kind !== 'idle' && !isProgramEffect(effect);
 }

@@ -7,10 +7,14 @@ import { pick, type Random, seededRandom, shuffled } from '../../../core/model/r
 import { effectOf } from '../../../database/faults/fault.ts';
 import type { FaultPlan } from '../../../simulation/search/stored-plan.ts';
 import { generateFault } from '../../../verification/faults/generate-faults.ts';
-import type { ClusterEffect, PlannedFault } from '../../../verification/faults/planned-fault.ts';
-import type { RandomFaultKind } from '../../../verification/faults/random-faults.ts';
+import {
+  type ClusterEffect,
+  diskFaultKinds,
+  type NodeEffect,
+  type PlannedFault,
+} from '../../../verification/faults/planned-fault.ts';
 import { nodeNames } from '../program-system.ts';
-import type { TestPlan } from '../test-run.ts';
+import type { TestFaultKind, TestPlan } from '../test-run.ts';
 import type { Observations } from './observations.ts';
 import { slowedDown, timeScalesOf, type WantedTest } from './time-scales.ts';
 
@@ -23,7 +27,7 @@ export interface SimulatedTestPlan extends FaultPlan {
 interface Context {
   readonly random: Random;
   readonly members: readonly NodeId[];
-  readonly kinds: readonly RandomFaultKind[];
+  readonly kinds: readonly TestFaultKind[];
   readonly types: Observations['types'];
   readonly timeMs: number;
   readonly scaleMs: number;
@@ -33,9 +37,15 @@ interface Context {
 
 type Strategy = (context: Context) => readonly PlannedFault[];
 
-const ofOneNode: readonly RandomFaultKind[] = ['kill', 'restart', 'pause', 'clients'];
-const crashes: readonly RandomFaultKind[] = ['kill', 'restart'];
-const outages: readonly RandomFaultKind[] = ['partition', 'isolate', 'kill'];
+const ofOneNode: readonly TestFaultKind[] = [
+  'kill',
+  'restart',
+  'pause',
+  'clients',
+  ...diskFaultKinds,
+];
+const crashes: readonly TestFaultKind[] = ['kill', 'restart', 'power-cut'];
+const outages: readonly TestFaultKind[] = ['partition', 'isolate', 'kill', 'power-cut'];
 
 /** The run without faults. */
 export function baselinePlan(seed: string, test: TestPlan): SimulatedTestPlan {
@@ -212,7 +222,7 @@ function generateLeaderChanges(context: Context): readonly PlannedFault[] {
   }));
 }
 
-function interruptionsOf(kinds: readonly RandomFaultKind[]): readonly RandomFaultKind[] {
+function interruptionsOf(kinds: readonly TestFaultKind[]): readonly TestFaultKind[] {
   return kinds.filter((kind) => kind === 'slow' || crashes.includes(kind));
 }
 
@@ -244,10 +254,12 @@ function generateInterruptions(context: Context): readonly PlannedFault[] {
 
 function generateEffect(
   context: Context,
-  kind: RandomFaultKind,
+  kind: TestFaultKind,
   victims: readonly NodeId[] | undefined,
-): ClusterEffect {
+): NodeEffect {
   const { random, members } = context;
+  if (kind === 'power-cut' || kind === 'disk-error' || kind === 'disk-full')
+    return { kind: 'disk', how: kind, node: pick(random, victims ?? members) };
   const effect = effectOf(
     generateFault(random, { kind, at: tick(0), members, ...(victims && { victims }) }),
   );

@@ -13,7 +13,7 @@ import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
 import type { Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
-import { Nemesis } from '../../../verification/faults/nemesis.ts';
+import { Nemesis, type NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
@@ -29,6 +29,7 @@ import {
   TestRun,
 } from '../test-run.ts';
 import { TimelineWriter } from '../timeline-writer.ts';
+import { DiskFaults } from './disk-faults.ts';
 import type { SimulatedTestPlan } from './generate-faults.ts';
 import { type Observations, Observer } from './observations.ts';
 
@@ -47,6 +48,15 @@ interface RunContext {
   readonly onMessage: () => void;
 }
 
+/** What outlives the processes of a node. */
+interface NodeState {
+  readonly disk: Disk;
+  starts: number;
+  log: string;
+}
+
+const directoryOf = (node: string): string => `/dsys/${node}`;
+
 /** Of all that the nodes print in one run. */
 const messagesMax = 1_000_000;
 const printedMax = 256 << 20;
@@ -62,8 +72,9 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #refused = new AbortController();
   readonly #test: TestRun;
   readonly #nemesis: Nemesis;
+  readonly #diskFaults: DiskFaults;
   readonly #observer = new Observer();
-  readonly #nodes = new Map<string, { readonly disk: Disk; starts: number; log: string }>();
+  readonly #nodes = new Map<string, NodeState>();
   readonly #steps: Step[] = [];
   readonly #trace: string[] = [];
   /** How many messages of each type were sent. */
@@ -88,9 +99,16 @@ export class SimulatedTestRun implements ProgramHost {
       nemesis: () => this.#playFaults(),
       onCheck: () => context.onTurn(null),
     });
-    this.#nemesis = new Nemesis(this.#test.system, this.#scheduler, (event) =>
-      this.#steps.push({ t: this.monotonicMs(), who: '', event }),
-    );
+    const { system } = this.#test;
+    this.#diskFaults = new DiskFaults({
+      system,
+      random: seededRandom(`${plan.seed}/disks`),
+      diskOf: (node) => this.#stateOf(node).disk,
+      onLoss: (node, loss) =>
+        this.#record(node, { kind: 'data-loss', loss, directory: directoryOf(node) }),
+    });
+    const onEvent = (event: NemesisEvent): void => this.#record('', event);
+    this.#nemesis = new Nemesis(system, this.#scheduler, onEvent, this.#diskFaults);
   }
 
   async play(): Promise<SimulatedTestResult> {
@@ -149,14 +167,9 @@ export class SimulatedTestRun implements ProgramHost {
   }
 
   start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
-    const state = this.#nodes.get(node) ?? {
-      disk: new Disk({ directory: `/dsys/${node}` }),
-      starts: 0,
-      log: '',
-    };
+    const state = this.#stateOf(node);
     const { command, env } = commandOf(node, this.#plan.test, state.disk.directory);
     const stdoutLines = new LineSplitter(onLine);
-    this.#nodes.set(node, state);
     const script = new ScriptProcess({
       scheduler: this.#scheduler,
       random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
@@ -164,6 +177,7 @@ export class SimulatedTestRun implements ProgramHost {
       argv: command,
       env,
       disk: state.disk,
+      fileObserver: this.#diskFaults.observerOf(node),
       onTurn: () => this.#context.onTurn(node),
       onTimerSet: (ms) => this.#observer.onTimerSet(ms),
       onTimer: () => this.#observer.onTimer(node, this.monotonicMs()),
@@ -172,7 +186,10 @@ export class SimulatedTestRun implements ProgramHost {
         state.log =
           (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
       },
-      onExit: (code) => onEnd(`exit code ${code}`),
+      onExit: (code) => {
+        if (this.#diskFaults.onExit(node)) this.#record(node, { kind: 'exit', code });
+        else onEnd(`exit code ${code}`);
+      },
       onRefusal: (error) =>
         this.#refused.abort(error.with({ message: `${node}: ${error.message}` })),
     });
@@ -183,6 +200,20 @@ export class SimulatedTestRun implements ProgramHost {
       signal: (name) => (name === 'SIGSTOP' ? script.guest.pause() : script.guest.resume()),
       kill: async () => script.guest.kill(),
     };
+  }
+
+  #stateOf(node: string): NodeState {
+    const state = this.#nodes.get(node) ?? {
+      disk: new Disk({ directory: directoryOf(node) }),
+      starts: 0,
+      log: '',
+    };
+    this.#nodes.set(node, state);
+    return state;
+  }
+
+  #record(who: string, event: Step['event']): void {
+    this.#steps.push({ t: this.monotonicMs(), who, event });
   }
 
   /** Resolves when the time of the workload is over, and everything is healed. */
