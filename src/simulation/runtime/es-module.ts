@@ -45,8 +45,12 @@ export class EsModule {
   #pending: Promise<void> | undefined;
   #namespace: object | undefined;
 
-  /** `context`: what the function of the module gets in place of `import`. */
-  constructor(source: EsSource, context: object, load: (specifier: string) => ImportedModule) {
+  /** `start` calls the function of the module. */
+  constructor(
+    source: EsSource,
+    start: (hooks: ModuleHooks) => Generator | AsyncGenerator,
+    load: (specifier: string) => ImportedModule,
+  ) {
     const bindings: Binding[] = [];
     const hooks: ModuleHooks = {
       declare: (getters, setters) => {
@@ -60,7 +64,7 @@ export class EsModule {
     };
     this.#source = source;
     this.#load = load;
-    this.#body = source.instantiate(hooks, context);
+    this.#body = start(hooks);
     void this.#body.next();
     for (const [at, name] of source.variables.entries())
       this.#bindings.set(name, bindings[at] as Binding);

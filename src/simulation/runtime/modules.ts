@@ -37,6 +37,7 @@ export class Modules {
   /** `require.cache`. */
   readonly #required: Record<string, CommonJsModule> = Object.create(null);
   readonly #imported = new Map<string, ImportedModule>();
+  #mainModule: CommonJsModule | undefined;
 
   /** `provided`: the exports of modules that are not loaded, by names such as `node:process` or `dsys`. */
   constructor(guest: Guest, main: string, provided: Readonly<Record<string, unknown>>) {
@@ -104,8 +105,12 @@ export class Modules {
       resolve: (name: string): string => resolveUrl(name, url),
       url,
     };
-    return new EsModule(source, Object.assign(this.#importFrom(path), { meta }), (name) =>
-      this.#moduleOf(this.#locate(name, path, 'import')),
+    const context = Object.assign(this.#importFrom(path), { meta });
+    const commonJs = source.seesCommonJs ? this.#variablesOf(this.#create(path, null)) : [];
+    return new EsModule(
+      source,
+      (hooks) => source.enclose(...commonJs)(hooks, context),
+      (name) => this.#moduleOf(this.#locate(name, path, 'import')),
     );
   }
 
@@ -114,7 +119,8 @@ export class Modules {
     const known = this.#required[id];
     if (known !== undefined) return known.exports;
     if (id.endsWith('.node')) throw declineAddon(this.#guest, id);
-    const module = this.#register(id, parent);
+    const module = this.#create(id, parent);
+    this.#required[id] = module;
     try {
       this.#evaluate(module);
     } catch (error) {
@@ -125,7 +131,7 @@ export class Modules {
     return module.exports;
   }
 
-  #register(filename: string, parent: CommonJsModule | null): CommonJsModule {
+  #create(filename: string, parent: CommonJsModule | null): CommonJsModule {
     const module: CommonJsModule = {
       id: filename === this.#main ? '.' : filename,
       filename,
@@ -138,27 +144,21 @@ export class Modules {
       loaded: false,
     };
     parent?.children.push(module);
-    this.#required[filename] = module;
+    if (filename === this.#main) this.#mainModule ??= module;
     return module;
   }
 
   #evaluate(module: CommonJsModule): void {
-    const { filename, path, exports } = module;
+    const { filename, exports } = module;
     const source = sourceOf(filename);
     if (source.format === 'json') module.exports = JSON.parse(source.text);
     else if (source.format === 'module') module.exports = this.#requireEsModule(filename);
-    else {
-      const require = this.#requireFrom(filename);
-      source.run.call(
-        exports,
-        exports,
-        require,
-        module,
-        filename,
-        path,
-        this.#importFrom(filename),
-      );
-    }
+    else source.run.call(exports, ...this.#variablesOf(module), this.#importFrom(filename));
+  }
+
+  #variablesOf(module: CommonJsModule): readonly unknown[] {
+    const { exports, filename, path } = module;
+    return [exports, this.#requireFrom(filename), module, filename, path];
   }
 
   #requireEsModule(path: string): unknown {
@@ -189,7 +189,7 @@ export class Modules {
       resolve: Object.assign(resolve, { paths: (name: string) => real().paths(name) }),
       cache: this.#required,
       extensions: { ...realRequire.extensions },
-      main: this.#required[this.#main],
+      main: this.#mainModule,
     });
   }
 }

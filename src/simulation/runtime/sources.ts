@@ -28,13 +28,19 @@ export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
   readonly format: 'module';
   readonly path: string;
   readonly url: string;
-  instantiate(hooks: ModuleHooks, context: object): Generator | AsyncGenerator;
+  /** TypeScript outside a package of ES modules is compiled to CommonJS, so it may use `require`. */
+  readonly seesCommonJs: boolean;
+  /** Takes the values of `commonJsNames`, and returns the function of the module. */
+  enclose(
+    ...commonJs: unknown[]
+  ): (hooks: ModuleHooks, context: object) => Generator | AsyncGenerator;
 }
 
 /** Jest replaces this module by one with its own resolver. */
 export const nodeModule: typeof import('node:module') =
   runInThisContext('process').getBuiltinModule('node:module');
 
+const commonJsNames = 'exports, require, module, __filename, __dirname';
 const conditions = new Set(['node', 'import', 'module-sync', 'node-addons']);
 
 /** Returns a path, or a name that begins with `node:`. */
@@ -65,28 +71,27 @@ export const sourceOf = remembered((path: string): Source => {
   const isModule =
     extension.startsWith('.m') ||
     (!extension.startsWith('.c') && packageType(dirname(path)) === 'module');
-  if (isModule) return esSource(text, path);
+  if (isModule) return esSource(text, path, false);
   try {
     return commonJsSource(text, path);
   } catch (error) {
     if (extension === '.cjs') throw located(error, path);
-    return esSource(text, path);
+    return esSource(text, path, isTypeScript(path));
   }
 });
 
 function commonJsSource(text: string, path: string): Source {
-  const head = `function (exports, require, module, __filename, __dirname, ${importName}) {`;
+  const head = `function (${commonJsNames}, ${importName}) {`;
   return { format: 'commonjs', run: compile(head, rewriteCommonJs(text), path, path) };
 }
 
-function esSource(text: string, path: string): EsSource {
+function esSource(text: string, path: string, seesCommonJs: boolean): EsSource {
   try {
     const { head, body, ...syntax } = rewriteModule(text);
     const url = pathToFileURL(path).href;
-    const compiled = compile(head, body, path, url);
-    const instantiate = (hooks: ModuleHooks, context: object) =>
-      compiled(hooks, context) as Generator;
-    return { ...syntax, format: 'module', path, url, instantiate };
+    const outer = `function (${seesCommonJs ? commonJsNames : ''}) { return ${head}`;
+    const enclose = compile(outer, `${body}\n}`, path, url) as EsSource['enclose'];
+    return { ...syntax, format: 'module', path, url, seesCommonJs, enclose };
   } catch (error) {
     throw located(error, path);
   }

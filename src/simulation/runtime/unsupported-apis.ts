@@ -8,9 +8,9 @@ import dns from 'node:dns';
 import http2 from 'node:http2';
 import threads from 'node:worker_threads';
 import { setImmediate } from '../../foundation/real-time.ts';
-import { stackHere } from './source-locations.ts';
 import { currentGuest } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
+import { stackHere } from './source-locations.ts';
 
 const hints = {
   dns: 'use dns.lookup with the name of a program',

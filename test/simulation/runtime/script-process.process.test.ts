@@ -172,6 +172,15 @@ test('a global that a script has defined as permanent ends with its process', as
   expect((await run(main)).stdout).toBe('false\n');
 });
 
+test('TypeScript can use require beside import, unless it is an ES module', async () => {
+  const main = save({
+    'main.ts': `import { seen } from './modern.mjs';
+      console.log(require.main === module, require('path').dirname(__filename) === __dirname, seen);`,
+    'modern.mts': 'export const seen: string = typeof require;',
+  });
+  expect((await run(main)).stdout).toBe('true true undefined\n');
+});
+
 test('the globals of a script are hidden from other scripts, plain guests and the host', async () => {
   const main = save({
     'main.js': `const mine = process.env.COLOR;
