@@ -93,7 +93,7 @@ export const errorCodes = {
   declined: facts(1, false, 'the user answered no'),
   'not-as-expected': facts(1, false, 'a scenario or lesson did not end as it should'),
   'program-failed': facts(1, false, 'a program under test has ended, or has broken the protocol'),
-  'not-simulated': facts(1, false, 'a simulated program uses files, sockets, processes or threads'),
+  'not-simulated': facts(1, false, 'a simulated program uses something that is not simulated'),
   'not-deterministic': facts(
     1,
     false,

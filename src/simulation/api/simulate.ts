@@ -154,7 +154,7 @@ function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: s
   const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
   const opening =
     verdict === 'invalid'
-      ? `seed ${plan.seed}: ${why.split('\n')[0]}`
+      ? `seed ${plan.seed}: ${why.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ')}`
       : `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
   return new DsysError({
     code: 'not-as-expected',

@@ -238,15 +238,12 @@ export class SimulatedProgram {
     const [context, { guest }] = [this.#context, process];
     // The program goes on in an event of its own, so not while it is paused or after it has crashed.
     const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
-    return {
+    const world: World = {
       seed: Number(context.seed),
       name: this.name,
       starts: this.#starts,
       dir: this.#disk.directory,
-      get redisUrl() {
-        if (!context.settings.redis) throw guest.refuse('Redis', 'pass the option redis: true');
-        return redisUrl;
-      },
+      redisUrl,
       connect: () => this.#connect(process),
       async sleep(ms) {
         if (typeof ms !== 'number' || Number.isNaN(ms))
@@ -263,6 +260,11 @@ export class SimulatedProgram {
         if (guest.isAlive) context.sometimes(label, Boolean(condition));
       },
     };
+    const get = (): never => {
+      throw guest.refuse('Redis', 'pass the option redis: true');
+    };
+    if (context.settings.redis) return world;
+    return Object.defineProperty(world, 'redisUrl', { get, enumerable: false });
   }
 
   async #connect(process: Process): Promise<Db> {
@@ -312,7 +314,7 @@ export class SimulatedProgram {
     if (kind === 'power-cut') sockets.cutPower(durationMs);
     if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, event, location);
     else this.#record(event, location);
-    if (kind === 'power-cut') this.#loseUnsyncedData();
+    if (effect.kind === 'crash-host') this.#loseUnsyncedData(effect.seed);
     if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
     if (kind === 'pause') {
       guest.pause();
@@ -320,10 +322,9 @@ export class SimulatedProgram {
     }
   }
 
-  #loseUnsyncedData(): void {
+  #loseUnsyncedData(seed: number): void {
     const { directory } = this.#disk;
-    const random = seededRandom(`${this.#context.seed}/disk/${this.name}/${this.#starts}`);
-    for (const loss of this.#disk.cutPower(random))
+    for (const loss of this.#disk.cutPower(seededRandom(seed)))
       this.#record({ kind: 'data-loss', loss, directory });
   }
 

@@ -64,8 +64,8 @@ export type Program = (world: World) => unknown;
 
 /** A script, as `node FILE` would run it. Each start gets fresh modules. */
 export interface ProgramFile {
-  /** A relative path is looked up in the current directory, and then beside the calling file. */
-  readonly file: string | URL;
+  /** A URL, or a path. A relative one is tried in the current directory, then beside the calling file. */
+  readonly file: string | { readonly href: string };
   readonly args?: readonly string[];
   /** Added to the environment of the test, and to DSYS_DIR and REDIS_URL. */
   readonly env?: Readonly<Record<string, string>>;

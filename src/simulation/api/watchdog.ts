@@ -59,7 +59,7 @@ export class Watchdog {
     if (isDeserted) onHang('waits for a promise that nothing in the simulation will settle');
     else if (this.#healthyMs > timeMs)
       onHang(
-        `has not ended after ${timeOf(timeMs)} of simulated time (timeMs)${loopIn(this.#steps)}`,
+        `has not ended after ${timeOf(timeMs)} of simulated time (timeMs, without long sleeps)${loopIn(this.#steps)}`,
       );
     else if (this.#isFaulty && this.#faultyMs > faultyMsMax) onLongFaults();
   }

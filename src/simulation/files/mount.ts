@@ -62,7 +62,9 @@ export class Mount {
     const injected = this.#announce(call);
     const isFsync = call.operation.method === 'fsync';
     const { random } = this.calls;
-    await this.guest.sleep(isFsync ? random.between(1, fsyncMsMax) : random.between(0, callMsMax));
+    const [msMin, msMax] = isFsync ? [1, fsyncMsMax] : [0, callMsMax];
+    // Reading a real file takes no time, because a package may do it only in the first of many runs.
+    await this.guest.sleep(call.isObserved ? random.between(msMin, msMax) : 0);
     return this.#perform(call, injected);
   }
 

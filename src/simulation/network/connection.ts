@@ -135,10 +135,7 @@ export class Connection {
   #beforeWrite(direction: Direction, bytes: Buffer, observer: NetworkObserver): void {
     const write = { direction, bytes, atMs: this.#options.scheduler.nowMs, originOf: originHere };
     const messages = this.#conversation.messagesIn(write);
-    if (direction === 'responses') this.#responseBytes += bytes.length;
-    for (const message of messages)
-      if (message.role === 'response')
-        this.#inFlight.push({ message, untilByte: this.#responseBytes });
+    if (direction === 'responses') this.#noteResponses(messages, bytes.length);
     const [first, ...rest] = messages;
     if (first === undefined || this.ends[direction].isOver) return;
     observer.beforeSend({
@@ -148,6 +145,15 @@ export class Connection {
       bytes: bytes.length,
       inject: (rule, durationMs) => this.#inject(direction, rule, durationMs),
     });
+  }
+
+  #noteResponses(messages: readonly Message[], bytes: number): void {
+    let untilByte = this.#responseBytes;
+    this.#responseBytes += bytes;
+    for (const message of messages) {
+      untilByte += message.bytes ?? bytes;
+      if (message.role === 'response') this.#inFlight.push({ message, untilByte });
+    }
   }
 
   /** An orderly close is worth a step only if it leaves a request without its response. */

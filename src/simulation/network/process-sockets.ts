@@ -25,7 +25,7 @@ export class ProcessSockets {
   readonly guest: Guest;
   readonly network: Network;
   readonly host: Host;
-  /** Undo what the process has left in objects that all programs share. */
+  /** Undo what the process has left in objects that outlive it. */
   readonly cleanUps = new Map<unknown, () => void>();
   /** The peers to which it is trying to connect. Deleting one cancels the attempt. */
   readonly dialing = new Map<object, string>();

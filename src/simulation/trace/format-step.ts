@@ -53,7 +53,7 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
     case 'advance':
       return `the time jumps by ${exactDuration(event.byMs)}`;
     case 'log':
-      return `logs: ${event.line}`;
+      return `logs: ${event.line.replaceAll(/\n +at .*/g, '')}`;
     case 'call':
       return formatCall(event.call, event.result);
     case 'pending-call':
@@ -139,7 +139,7 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     case 'pause-program':
       return `is paused for ${timeOf(durationMs)} ${moment}`;
     case 'file-error':
-      return `${site} fails with ${effect.code}`;
+      return `${site} ${effect.code === 'EIO' ? 'fails' : 'runs out of space'} (${effect.code})`;
     case 'crash-host':
       return `loses power ${moment}`;
     default:

@@ -66,8 +66,8 @@ export type ProgramEffect =
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
   | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
   | { readonly kind: 'skew-program'; readonly offsetMs: number }
-  /** A power cut. */
-  | { readonly kind: 'crash-host' }
+  /** A power cut. `seed` decides which unsynced data is lost. */
+  | { readonly kind: 'crash-host'; readonly seed: number }
   | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' }
   | ConnectionEffect;
 

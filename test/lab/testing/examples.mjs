@@ -62,13 +62,14 @@ function compileEverywhere() {
     }
 }
 
-/** The first example of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
+/** The examples of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
 function simulateEverywhere() {
   const text = readFileSync(
     new URL('../../../docs/guide/simulating-your-code.md', import.meta.url),
     'utf8',
   );
-  const [, example] = /```js\n(.*?)```/s.exec(text);
+  const [pay, service, checkout] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  write('src/payments.mjs', service);
   const env = {
     ...process.env,
     DSYS_HOME: join(project, 'home'),
@@ -85,14 +86,20 @@ function simulateEverywhere() {
     vitest: 'npx vitest run',
     '@jest/globals': 'npx jest',
   };
-  for (const [name, command] of Object.entries(runners)) {
-    write('src/pay.test.mjs', example.replace('node:test', name));
-    const [, file] = expectFailure(
-      `${command} src/pay.test.mjs`,
-      / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s,
-    );
-    expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace \w+, as before/ms);
-  }
+  const tests = {
+    'src/pay.test.mjs': [pay, / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s],
+    'src/checkout.test.mjs': [
+      checkout,
+      /RPUSH charges 7[^\n]*\(src.payments.mjs:8:.*?replay (\S+json)/s,
+    ],
+  };
+  for (const [name, command] of Object.entries(runners))
+    for (const [path, [example, pattern]] of Object.entries(tests)) {
+      write(path, example.replace('node:test', name));
+      const timeout = name === 'node:test' ? '' : '--testTimeout=600000';
+      const [, file] = expectFailure(`${command} ${path} ${timeout}`, pattern);
+      expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace \w+, as before/ms);
+    }
   run('npx', ['dsys', 'test', '--new', 'ts']);
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
 }
@@ -112,7 +119,14 @@ try {
   mkdirSync(join(project, 'src'));
   writeJson('package.json', { type: 'module', private: true });
   for (const [, text, name] of examples) write(`src/${name}`, text);
-  const packages = ['@types/node@20', 'vitest@4', 'jest@30', '@jest/globals@30'];
+  const packages = [
+    '@types/node@20',
+    'vitest@4',
+    'jest@30',
+    '@jest/globals@30',
+    'express@5',
+    'ioredis@6',
+  ];
   const compilers = ['5.4', '5.9', 'latest'].map(
     (version) => `typescript-${version}@npm:typescript@${version}`,
   );

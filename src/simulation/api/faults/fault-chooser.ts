@@ -58,6 +58,8 @@ export class FaultChooser {
   readonly #baseline: Observations;
   readonly #nodes: number;
   readonly #enabled: readonly FaultName[];
+  /** Most bugs need only one fault, and further ones often end a run before its assertions. */
+  readonly #isSingle: boolean;
   /** The chance of a fault at the first visit of a new point. */
   readonly #curiosity: number;
   readonly #targets: { readonly group: string; readonly count: number; kind: FaultName }[] = [];
@@ -74,8 +76,9 @@ export class FaultChooser {
     this.#baseline = baseline;
     this.#nodes = nodes;
     this.#enabled = some.length > 0 && random.chance(0.6) ? some : faults;
-    this.#curiosity = pick(random, [0, 0.15, 0.4, 0.7]);
-    for (let left = pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
+    this.#isSingle = random.chance(0.4);
+    this.#curiosity = this.#isSingle ? 0 : pick(random, [0.15, 0.4, 0.7]);
+    for (let left = this.#isSingle ? 1 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
       const kind = this.#pickKind(possible);
       if (kind === null) break;
       const candidates = points.filter(([, { kinds }]) => kinds.includes(kind));
@@ -91,7 +94,8 @@ export class FaultChooser {
     if (outage !== undefined && kinds.includes(outage.kind)) return [this.#generate(visit, outage)];
     const kind = this.#targetAt(group, visit) ?? this.#noveltyAt(group, visit);
     if (kind === null) return [];
-    const attempts = pick(this.#random, retried.includes(kind) ? [1, 1, 1, 2, 2, 3, 5, 12] : [1]);
+    const canLast = retried.includes(kind) && !this.#isSingle;
+    const attempts = pick(this.#random, canLast ? [1, 1, 1, 2, 2, 3, 5, 12] : [1]);
     const when = this.#random.chance(0.35) ? 'before' : 'after';
     return [this.#generate(visit, { kind, when, attempts })];
   }

@@ -46,7 +46,10 @@ export function generateFault(
       return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
     case 'crash':
     case 'power-cut': {
-      const effect = { kind: kind === 'crash' ? kind : 'crash-host' } as const;
+      const effect =
+        kind === 'crash'
+          ? { kind }
+          : ({ kind: 'crash-host', seed: random.below(2 ** 30) } as const);
       return { when, effect, durationMs: pick(random, [10, durationMs]) };
     }
     case 'skew': {

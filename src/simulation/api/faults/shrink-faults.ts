@@ -4,9 +4,10 @@ import type { PlannedFault } from '../../../verification/faults/planned-fault.ts
 import type { FaultPlan } from '../../search/stored-plan.ts';
 
 export function simplerPlans(plan: FaultPlan): readonly FaultPlan[] {
-  return [...withoutOneRetry(plan), ...withOneReset(plan)];
+  return [...withLastAlone(plan), ...withoutOneRetry(plan), ...withOneReset(plan)];
 }
 
+const visitsMax = 8;
 const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
 
 /** Of the ways to lose a message, a reset is the easiest to understand. */
@@ -18,6 +19,25 @@ function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
       (effect.how === 'reset' ? effect.afterBytes > 0 : ['lose', 'half-open'].includes(effect.how));
     return loses ? [{ ...plan, faults: plan.faults.with(at, { ...fault, effect: reset }) }] : [];
   });
+}
+
+/** Earlier faults may only have moved the last one to a later visit of its point, as a restart does. */
+function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
+  const last = plan.faults.at(-1);
+  if (plan.faults.length < 2 || last?.trigger.kind !== 'call') return [];
+  const { trigger, effect } = last;
+  // With other files on the disk, the same power cut loses other data.
+  const effects =
+    effect.kind === 'crash-host'
+      ? [1, 2, 3, 4, 5, 6].map((seed) => ({ ...effect, seed }))
+      : [effect];
+  const visits = Array.from({ length: Math.min(trigger.occurrence, visitsMax) }, (_, at) => at + 1);
+  return visits.flatMap((occurrence) =>
+    effects.map((each) => ({
+      ...plan,
+      faults: [{ ...last, effect: each, trigger: { ...trigger, occurrence } }],
+    })),
+  );
 }
 
 /** A fault often causes a retry. Without it, the later faults at the same point come one visit earlier. */

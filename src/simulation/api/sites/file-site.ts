@@ -36,11 +36,7 @@ export class FileSite implements FileObserver {
     const site = { operation, directory: this.#directory };
     this.#faults.set(operation, faults);
     for (const fault of faults.filter(({ trigger }) => trigger.when === 'before')) {
-      if (fault.effect.kind === 'file-error') {
-        context.onFault(kindOf[fault.effect.code], 0);
-        context.record({ kind: 'program-fault', fault, site }, originHere());
-        return fault.effect.code;
-      }
+      if (fault.effect.kind === 'file-error') return fault.effect.code;
       context.hitProcess(fault, site, originHere());
     }
     return null;
@@ -51,10 +47,17 @@ export class FileSite implements FileObserver {
     const context = this.#context;
     const faults = this.#faults.get(operation) ?? [];
     const site = { operation, directory: this.#directory };
+    // A call that fails anyway ignores an injected error.
+    const fault = faults.find(
+      ({ effect }) => effect.kind === 'file-error' && effect.code === errorCode,
+    );
     context.onOperation(null);
-    if (!faults.some(({ effect }) => effect.kind === 'file-error'))
-      context.record({ kind: 'file', ...site, errorCode }, originHere());
-    for (const fault of faults)
-      if (fault.trigger.when === 'after') context.hitProcess(fault, site, originHere());
+    if (fault === undefined) context.record({ kind: 'file', ...site, errorCode }, originHere());
+    else {
+      context.onFault(kindOf[errorCode as InjectedErrorCode], 0);
+      context.record({ kind: 'program-fault', fault, site }, originHere());
+    }
+    for (const each of faults)
+      if (each.trigger.when === 'after') context.hitProcess(each, site, originHere());
   }
 }

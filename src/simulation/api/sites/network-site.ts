@@ -94,13 +94,18 @@ export class NetworkSite implements NetworkObserver {
   }
 
   #hitConnection(fault: CallFault, effect: ConnectionEffect, send: Send): void {
-    const { hosts, messages, bytes } = send;
-    const [message] = messages;
+    const { hosts, bytes } = send;
+    const { message, seen } = victimOf(effect, send);
     // What happens to a response is told as a step of the program that waits for it.
     const name = message.role === 'response' ? hosts[0] : this.#host;
     const durationMs = durationOf(effect, bytes) ?? fault.durationMs;
     this.#context.onFault(effect.how, Number.isFinite(durationMs) ? durationMs : 0);
-    this.#context.record({ kind: 'program-fault', fault, site: { message } }, message.origin, name);
+    const event = {
+      kind: 'program-fault',
+      fault: { ...fault, effect: seen },
+      site: { message },
+    } as const;
+    this.#context.record(event, message.origin, name);
     outside(() => {
       if (linkKinds.includes(effect.how)) this.#network.inject(hosts, ruleOf(effect), durationMs);
       else send.inject(ruleOf(effect), durationMs);
@@ -110,6 +115,16 @@ export class NetworkSite implements NetworkObserver {
 
 function nameOf({ role, name, peer }: Message): string {
   return role === 'response' ? `response to ${name}` : `${name} to ${peer}`;
+}
+
+/** The message of a write that the fault hits first, and the fault as it looks for that message. */
+function victimOf(effect: ConnectionEffect, { messages, bytes }: Send) {
+  let afterBytes = effect.how === 'reset' ? effect.afterBytes : 0;
+  for (const message of effect.how === 'reset' ? messages : []) {
+    if (afterBytes < (message.bytes ?? bytes)) return { message, seen: { ...effect, afterBytes } };
+    afterBytes -= message.bytes ?? bytes;
+  }
+  return { message: messages[0], seen: effect };
 }
 
 /** Of faults that last as long as their message. */

@@ -3,12 +3,15 @@
 
 import { assert } from '../../../core/model/assert.ts';
 
+const symbols = new Map<string, symbol>();
+
 /** The own symbol of `owner` with this description. */
 export function symbolOf(owner: object, description: string): symbol {
-  const found = Object.getOwnPropertySymbols(owner).find(
-    (each) => each.description === description,
-  );
+  const found =
+    symbols.get(description) ??
+    Object.getOwnPropertySymbols(owner).find((each) => each.description === description);
   assert(found !== undefined, `this version of Node.js has no ${description}`);
+  symbols.set(description, found);
   return found;
 }
 

@@ -7,6 +7,7 @@ import type { Address } from '../address.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
 import { errnoOf, systemError } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';
+import { freeParserOf, type ParsedSocket } from './http-parser.ts';
 import { memberOf } from './internals.ts';
 
 interface Request {
@@ -34,6 +35,7 @@ export class SocketHandle extends Handle {
   constructor(sockets: ProcessSockets, accepted?: ConnectionEnd, isDualStack = false) {
     super(sockets);
     this.setActive(true);
+    sockets.cleanUps.set(this, () => freeParserOf(this.#socket));
     this.#isDualStack = isDualStack;
     if (accepted !== undefined) this.#attach(accepted);
   }
@@ -114,7 +116,7 @@ export class SocketHandle extends Handle {
   }
 
   /** `_unrefTimer` restarts its idle timeout. */
-  get #socket(): Socket & { _unrefTimer(): void } {
+  get #socket(): Socket & ParsedSocket & { _unrefTimer(): void } {
     return memberOf(this, 'owner_symbol');
   }
 
@@ -188,6 +190,7 @@ export class SocketHandle extends Handle {
     this.later(() => {
       unsent?.done();
       onClosed?.();
+      this.sockets.cleanUps.delete(this);
     });
   }
 }

@@ -67,11 +67,12 @@ export class Conversation {
   }
 
   #repliesIn(write: Write): readonly Message[] {
-    return redisRepliesIn(write.bytes).map(({ text, isPushed }) =>
-      isPushed
+    return redisRepliesIn(write.bytes).map(({ text, bytes, isPushed }) => ({
+      ...(isPushed
         ? this.#data(write, { name: 'message', text, isRead: false })
-        : this.#response(write, text),
-    );
+        : this.#response(write, text)),
+      bytes,
+    }));
   }
 
   #request(write: Write, content: Content): Message {

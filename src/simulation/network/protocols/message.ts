@@ -16,6 +16,8 @@ export interface Message {
   readonly peer: string;
   /** The line of the user's code that has sent it, or its request. */
   readonly origin: LazyLocation | null;
+  /** Its size, if it is known to be one of several in a write. */
+  readonly bytes?: number;
   /** The expiry that it sets. */
   readonly ttlMs?: number;
 }

@@ -35,6 +35,7 @@ function ttlOf(command: string, args: Words): number {
 
 export interface RedisReply {
   readonly text: string;
+  readonly bytes: number;
   /** True for a message to a subscriber, which answers no command. */
   readonly isPushed: boolean;
 }
@@ -50,6 +51,7 @@ export function redisRepliesIn(bytes: Buffer): readonly RedisReply[] {
     const more = values.length > wordsShown ? ' …' : '';
     replies.push({
       text: isList ? `[${shown.join(' ')}${more}]` : shown.join(''),
+      bytes: Math.min(end, text.length) - at,
       isPushed: isList && /^[ps]?message$/.test(values[0] ?? ''),
     });
     at = end;

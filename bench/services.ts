@@ -1,0 +1,81 @@
+// `npm run bench:services`: two HTTP services in the simulator, with all faults. A client places five orders at
+// a shop, which charges each at a payment service, so a run without faults has ten requests.
+
+import assert from 'node:assert/strict';
+import http from 'node:http';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { type Program, simulate } from '../src/simulation/api/simulate.ts';
+import { type Outcome, runProgram } from './program.ts';
+
+const orders = 5;
+const seedsPerSecondMin = 30;
+const growthMiBMax = 5;
+
+setFlagsFromString('--expose-gc');
+const collectGarbage: () => void = runInNewContext('gc');
+
+function heapMiB(): number {
+  collectGarbage();
+  return getHeapStatistics().used_heap_size / 2 ** 20;
+}
+
+async function post(url: string): Promise<boolean> {
+  const response = await fetch(url, { method: 'POST', body: '{}' }).catch(() => null);
+  return (await response?.text().catch(() => null)) === 'ok';
+}
+
+const charged = new Set<unknown>();
+
+const payments: Program = () =>
+  http.createServer(({ url }, response) => response.end(charged.add(url) && 'ok')).listen(80);
+
+const shop: Program = () =>
+  http
+    .createServer(async ({ url }, response) =>
+      response.end((await post(`http://payments${url}`)) ? 'ok' : 'failed'),
+    )
+    .listen(80);
+
+const client: Program = async ({ sleep }) => {
+  for (let order = 0; order < orders; order++)
+    for (let waitMs = 100; !(await post(`http://shop/orders/${order}`)); waitMs *= 1.5)
+      await sleep(waitMs);
+  assert.equal(charged.size, orders);
+};
+
+await runProgram({
+  defaults: { seconds: 1, seed: '1', rounds: 5000, nodes: 3 },
+  async run({ seed: first, rounds: seeds }): Promise<Outcome> {
+    const heapsMiB: number[] = [];
+    const sampled = [Math.floor(seeds / 10), seeds - 1].map((offset) => Number(first) + offset);
+    const setup: Program = ({ seed }) => {
+      charged.clear();
+      if (sampled.includes(seed)) heapsMiB[sampled.indexOf(seed)] = heapMiB();
+    };
+    const startMs = performance.now();
+    const { evidence } = await simulate(
+      { seed: first, seeds, setup, programs: { payments, shop } },
+      client,
+    );
+    const seedsPerSecond = (1000 * seeds) / (performance.now() - startMs);
+    const [earlyMiB = 0, lateMiB = 0] = heapsMiB;
+    const faults = Object.values(evidence.faults?.effective ?? {}).reduce(
+      (sum, each) => sum + each,
+    );
+    const perSeed = (count: number) => (count / seeds).toFixed(1);
+    return {
+      json: { seeds, seedsPerSecond, earlyMiB, lateMiB, faults, operations: evidence.operations },
+      text: [
+        `${seedsPerSecond.toFixed(1)} seeds a second, over ${seeds} seeds`,
+        `each with ${perSeed(faults)} faults and ${perSeed(evidence.operations)} requests and timers`,
+        `heap: ${earlyMiB.toFixed(1)} MiB after a tenth of them, ${lateMiB.toFixed(1)} MiB at the end`,
+      ].join('\n'),
+      broken:
+        lateMiB - earlyMiB > growthMiBMax
+          ? [`the heap grows by more than ${growthMiBMax} MiB`]
+          : [],
+      missed: seedsPerSecond < seedsPerSecondMin ? [`${seedsPerSecondMin} seeds a second`] : [],
+    };
+  },
+});
