@@ -24,6 +24,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['proxy', ['proxy']],
   ['redis', ['redis']],
   ['simulate', ['simulate']],
+  ['packages', ['packages']],
   ['samples', ['samples']],
 ]);
 

@@ -1,0 +1,120 @@
+// The packages of `npm run bench:packages`, and their tests in bench/packages.
+
+export interface PublishedBug {
+  /** Of its test in bench/packages/bugs. */
+  readonly name: string;
+  readonly package: string;
+  /** The last version with the bug, and the first one without it. */
+  readonly versions: readonly [broken: string, fixed: string];
+  /** Matches the error with which the test fails. Any other failure does not count. */
+  readonly symptom: RegExp;
+}
+
+export const publishedBugs: readonly PublishedBug[] = [
+  {
+    // https://github.com/redis/ioredis/issues/965
+    name: 'ioredis-pipeline',
+    package: 'ioredis',
+    versions: ['4.16.0', '4.16.1'],
+    symptom: /GET \w+ has returned/,
+  },
+  {
+    // https://github.com/redis/ioredis/pull/1318
+    name: 'ioredis-health-check',
+    package: 'ioredis',
+    versions: ['4.24.5', '4.24.6'],
+    symptom: /does not reconnect/,
+  },
+  {
+    // https://github.com/redis/ioredis/pull/1497
+    name: 'ioredis-scripts',
+    package: 'ioredis',
+    versions: ['4.28.4', '4.28.5'],
+    symptom: /NOSCRIPT/,
+  },
+  {
+    // https://github.com/redis/node-redis/issues/2010
+    name: 'redis-shutdown',
+    package: 'redis',
+    versions: ['4.5.0', '4.5.1'],
+    symptom: /connects again/,
+  },
+  {
+    // The changelog of 5.3.1.
+    name: 'redis-semaphore',
+    package: 'redis-semaphore',
+    versions: ['5.3.0', '5.3.1'],
+    symptom: /never learns of the loss/,
+  },
+  {
+    // https://github.com/taskforcesh/bullmq/issues/2466, matched by its date and symptom
+    name: 'bullmq-idle-worker',
+    package: 'bullmq',
+    versions: ['5.7.13', '5.7.14'],
+    symptom: /takes no job/,
+  },
+  {
+    // https://github.com/websockets/ws/pull/1494
+    name: 'ws-close',
+    package: 'ws',
+    versions: ['6.1.2', '6.1.3'],
+    symptom: /does not close/,
+  },
+  {
+    // https://github.com/brianc/node-postgres/issues/2716
+    name: 'pg-end',
+    package: 'pg',
+    versions: ['8.9.0', '8.10.0'],
+    symptom: /end\(\) does not settle/,
+  },
+  {
+    // https://github.com/moxystudio/node-proper-lockfile/issues/71
+    name: 'proper-lockfile',
+    package: 'proper-lockfile',
+    versions: ['3.2.0', '4.0.0'],
+    symptom: /within the stale threshold/,
+  },
+  {
+    // 1.3.2 has added the fsync, but cannot write a Buffer.
+    name: 'write-file-atomic',
+    package: 'write-file-atomic',
+    versions: ['1.3.1', '1.3.3'],
+    symptom: /state\.json contains/,
+  },
+];
+
+/** Of the tests in bench/packages/correct. */
+export const correctPrograms: readonly string[] = [
+  'express',
+  'fastify',
+  'axios',
+  'fetch',
+  'ws',
+  'socket-io',
+  'ioredis',
+  'node-redis',
+  'redlock',
+  'bullmq',
+  'write-file-atomic',
+  'nanoid',
+  'uuid',
+  'p-queue',
+];
+
+/** What a test gets unless it is about another version. */
+export const currentVersions: Readonly<Record<string, string>> = {
+  axios: '1.23.0',
+  bullmq: '6.9.0',
+  express: '5.3.0',
+  fastify: '5.12.10',
+  ioredis: '6.2.0',
+  nanoid: '5.1.16',
+  'p-queue': '9.3.5',
+  redis: '6.4.0',
+  redlock: '4.2.0',
+  'socket.io': '4.8.4',
+  'socket.io-client': '4.8.4',
+  uuid: '14.0.3',
+  'write-file-atomic': '7.0.1',
+  ws: '8.23.4',
+};

@@ -1,0 +1,40 @@
+// Installs the packages of `npm run bench:packages`, which do not come with dsys. Old versions are installed
+// under aliases, and a link gives them their own name, so that one test file runs with any version.
+
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageRoot } from '../src/foundation/package.ts';
+import { currentVersions, publishedBugs } from './packages-cases.ts';
+
+const tests = join(packageRoot(), 'bench/packages');
+
+/** Also copies the tests into the directory, where their imports get the current versions. */
+export function installPackages(directory: string): void {
+  const current = Object.entries(currentVersions).map(([name, version]) => `${name}@${version}`);
+  const old = publishedBugs.flatMap(({ package: name, versions }) =>
+    versions.map((version) => `${aliasOf(name, version)}@npm:${name}@${version}`),
+  );
+  // redis-semaphore 5.3 asks for an older ioredis, but only uses the client that it is given.
+  const flags = '--ignore-scripts --legacy-peer-deps --no-audit --no-fund --prefer-offline'.split(
+    ' ',
+  );
+  execFileSync('npm', ['install', '--prefix', directory, ...flags, ...current, ...old], {
+    stdio: 'pipe',
+  });
+  cpSync(tests, directory, { recursive: true });
+}
+
+/** Returns a directory inside the project with the tests, in which one package has another version. */
+export function withVersion(project: string, name: string, version: string): string {
+  const alias = aliasOf(name, version);
+  const directory = join(project, alias);
+  mkdirSync(join(directory, 'node_modules'), { recursive: true });
+  symlinkSync(join(project, 'node_modules', alias), join(directory, 'node_modules', name));
+  cpSync(tests, directory, { recursive: true });
+  return directory;
+}
+
+function aliasOf(name: string, version: string): string {
+  return `${name}-${version}`;
+}

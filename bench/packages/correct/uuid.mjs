@@ -1,0 +1,9 @@
+// Ids from uuid v7 are unique.
+
+import { expectUniqueIds } from '../unique-ids.mjs';
+
+const file = new URL('../programs/id-server.mjs', import.meta.url);
+
+export const options = { programs: { ids: { file, args: ['uuid'] } } };
+
+export const test = () => expectUniqueIds('http://ids');
