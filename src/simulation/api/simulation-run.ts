@@ -8,7 +8,7 @@ import { seededRandom } from '../../core/model/random.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import { type CallFault, isClusterEffect } from '../../verification/faults/planned-fault.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
 import { memberNames } from '../cluster/machines/initial-cluster.ts';
 import { globalTimeMs } from '../cluster/machines/machine.ts';
@@ -189,7 +189,10 @@ class SimulationRun implements RunContext {
   }
 
   reach(point: InjectionPoint): readonly CallFault[] {
-    return this.isHealed || !this.#isSetUp ? [] : this.#faults.at(point);
+    const faults = this.isHealed || !this.#isSetUp ? [] : this.#faults.at(point);
+    for (const { effect, durationMs } of faults)
+      if (isClusterEffect(effect)) this.#watchdog.onFault(durationMs);
+    return faults;
   }
 
   onError(program: SimulatedProgram, cause: unknown): void {

@@ -57,11 +57,10 @@ export class Watchdog {
     if (this.#isFaulty) this.#faultyMs += ms;
     else this.#healthyMs += ms;
     if (isDeserted) onHang('waits for a promise that nothing in the simulation will settle');
-    else if (this.#healthyMs > timeMs)
-      onHang(
-        `has not ended after ${timeOf(timeMs)} of simulated time (timeMs, without long sleeps)${loopIn(this.#steps)}`,
-      );
-    else if (this.#isFaulty && this.#faultyMs > faultyMsMax) onLongFaults();
+    else if (this.#healthyMs > timeMs) {
+      const time = `${timeOf(timeMs)} of simulated time (timeMs, without long sleeps)`;
+      onHang(`has not ended after ${time}${loopIn(this.#steps)}`);
+    } else if (this.#isFaulty && this.#faultyMs > faultyMsMax) onLongFaults();
   }
 
   /** For a run without the ticks of a cluster. A long sleep counts as one interval. */

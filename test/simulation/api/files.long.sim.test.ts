@@ -123,7 +123,8 @@ describe('a program that is a file', () => {
       const path: string = process.env.DSYS_DIR + '/starts';
       let requests = 0;
       appendFileSync(path, process.argv[2]);
-      createServer((_, response) => response.end(++requests + readFileSync(path, 'utf8'))).listen(process.env.PORT);`,
+      createServer((_, response) => response.end(++requests + readFileSync(path, 'utf8')))
+        .listen(process.env.PORT);`,
     );
     const programs = { api: { file, args: ['x'], env: { PORT: '81' } } };
     await simulate({ seeds: 3, faults: [], programs }, async ({ finished, crash, heal }) => {

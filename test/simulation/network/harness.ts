@@ -1,5 +1,5 @@
-// Runs one case of the contract suite on the real network and on the simulated one. A case logs what each side
-// sees. The order between two sides depends on timing, so each has its own list.
+// Runs one case of the contract suite on the real network and on the simulated one. A case logs what each
+// side sees. The order between two sides depends on timing, so each has its own list.
 
 import { type EventEmitter, once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
