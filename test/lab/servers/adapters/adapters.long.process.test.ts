@@ -199,3 +199,21 @@ describe('a running cluster with an adapter', () => {
     expect(stale).toMatchObject({ code: 1, stderr: expect.stringContaining('not linearizable') });
   });
 });
+
+test('startCluster takes a configuration with settings, and kills its leader', async () => {
+  await using cluster = await startCluster({
+    config,
+    settings: { elections: 'on' },
+    nodes: 2,
+    timeoutMs: 200_000,
+  });
+  expect(cluster.urls).toEqual({
+    db1: `http://${cluster.addresses[0]}`,
+    db2: `http://${cluster.addresses[1]}`,
+  });
+  expect(cluster.url).toBe(cluster.urls.db1);
+  const [killed] = await cluster.kill('leader');
+  await cluster.waitFor('leader', { timeoutMs: 200_000 });
+  const { leader } = (await cluster.status()).consensus.control;
+  expect([killed, leader].sort()).toEqual(['db1', 'db2']);
+});
