@@ -29,6 +29,13 @@ interface ConnectionOptions {
   readonly onClosed: () => void;
 }
 
+interface InFlight {
+  readonly message: Message;
+  /** The position of its end in the stream. */
+  readonly untilByte: number;
+  readonly sentMs: number;
+}
+
 const opposite = { requests: 'responses', responses: 'requests' } as const;
 const noBytes = Buffer.alloc(0);
 
@@ -42,9 +49,9 @@ export class Connection {
   readonly #conversation: Conversation;
   readonly #faults = new Map<StreamRule, Direction>();
   #linkRules: readonly StreamRule[] = [];
-  /** Responses that the caller has not read yet, with their position in the stream. */
-  readonly #inFlight: { readonly message: Message; readonly untilByte: number }[] = [];
-  #responseBytes = 0;
+  /** The messages that their receiver has not read yet. */
+  readonly #inFlight: Record<Direction, InFlight[]> = { requests: [], responses: [] };
+  readonly #sentBytes = { requests: 0, responses: 0 };
 
   constructor(options: ConnectionOptions) {
     const { caller, callee, scheduler, random } = options;
@@ -90,7 +97,8 @@ export class Connection {
   }
 
   get #awaited(): readonly Message[] {
-    return [...this.#inFlight.map(({ message }) => message), ...this.#conversation.unanswered];
+    const unread = this.#inFlight.responses.map(({ message }) => message);
+    return [...unread.filter(({ role }) => role === 'response'), ...this.#conversation.unanswered];
   }
 
   /** A fault of this connection alone. */
@@ -120,11 +128,7 @@ export class Connection {
       beforeWrite: (bytes) => this.#beforeWrite(direction, bytes, self.observer),
       send: (piece) => this.#streams.push(direction, piece),
       sendLater: (piece) => void scheduler.after(0, () => this.#streams.push(direction, piece)),
-      onRead: (totalBytes) => {
-        while (direction === 'requests' && (this.#inFlight[0]?.untilByte ?? Infinity) <= totalBytes)
-          for (const { message } of this.#inFlight.splice(0, 1)) self.observer.onResponse(message);
-        this.#streams.onDrain(opposite[direction]);
-      },
+      onRead: (totalBytes) => this.#onRead(opposite[direction], totalBytes, self.observer),
       onEndSeen: (code) => this.#onEndSeen(direction, code, self.observer),
       onClosed: () => {
         if (this.ends.requests.isOver && this.ends.responses.isOver) onClosed();
@@ -135,7 +139,7 @@ export class Connection {
   #beforeWrite(direction: Direction, bytes: Buffer, observer: NetworkObserver): void {
     const write = { direction, bytes, atMs: this.#options.scheduler.nowMs, originOf: originHere };
     const messages = this.#conversation.messagesIn(write);
-    if (direction === 'responses') this.#noteResponses(messages, bytes.length);
+    this.#noteInFlight(direction, messages, bytes.length);
     const [first, ...rest] = messages;
     if (first === undefined || this.ends[direction].isOver) return;
     observer.beforeSend({
@@ -147,13 +151,22 @@ export class Connection {
     });
   }
 
-  #noteResponses(messages: readonly Message[], bytes: number): void {
-    let untilByte = this.#responseBytes;
-    this.#responseBytes += bytes;
+  #noteInFlight(direction: Direction, messages: readonly Message[], bytes: number): void {
+    const [startByte, sentMs] = [this.#sentBytes[direction], this.#options.scheduler.nowMs];
+    let offset = 0;
     for (const message of messages) {
-      untilByte += message.bytes ?? bytes;
-      if (message.role === 'response') this.#inFlight.push({ message, untilByte });
+      offset = message.bytes === undefined ? bytes : offset + message.bytes;
+      this.#inFlight[direction].push({ message, untilByte: startByte + offset, sentMs });
     }
+    this.#sentBytes[direction] += bytes;
+  }
+
+  #onRead(direction: Direction, totalBytes: number, reader: NetworkObserver): void {
+    const inFlight = this.#inFlight[direction];
+    const unreadAt = inFlight.findIndex(({ untilByte }) => untilByte > totalBytes);
+    for (const { message, sentMs } of inFlight.splice(0, unreadAt < 0 ? inFlight.length : unreadAt))
+      reader.onReceive(message, this.#options.scheduler.nowMs - sentMs);
+    this.#streams.onDrain(direction);
   }
 
   /** An orderly close is worth a step only if it leaves a request without its response. */

@@ -11,8 +11,8 @@ export interface NetworkObserver {
   beforeConnect(peer: string, callee: string): void;
   /** May inject faults, too. */
   beforeSend(send: Send): void;
-  /** The process has read a response. */
-  onResponse(message: Message): void;
+  /** The process has read a message, this long after it was sent. */
+  onReceive(message: Message, afterMs: number): void;
   /** `request`: the oldest one that is still waiting for its response. */
   onFailure(failure: NetworkFailure, request: Message | null): void;
 }

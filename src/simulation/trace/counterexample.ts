@@ -59,6 +59,7 @@ export function passagesOf(
 function isImplied(steps: readonly Step[], at: number): boolean {
   const { who, event, location } = steps[at] as Step;
   if (event.kind === 'waiting') return !location;
+  if (event.kind === 'late-message') return event.message.name === handshake;
   if (event.kind !== 'message') return false;
   const { message } = event;
   if (message.name === handshake || messageHitIn(steps[at - 1]?.event) === message) return true;

@@ -60,6 +60,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return `still waits for \`${formatCall(event.call)}\``;
     case 'message':
       return formatMessage(event.message, purpose);
+    case 'late-message':
+      return `receives ${formatNetworkSite(event, purpose)} after ${timeOf(event.afterMs)}`;
     case 'network-failure':
       return formatNetworkFailure(event.failure, event.request, purpose);
     case 'file':

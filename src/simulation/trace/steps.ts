@@ -38,6 +38,8 @@ export type ProgramEvent =
   | { readonly kind: 'pending-call'; readonly call: Call }
   /** A request or data when it is sent, a response when it is read. */
   | { readonly kind: 'message'; readonly message: Message }
+  /** A request or data that is read much later than usual. */
+  | { readonly kind: 'late-message'; readonly message: Message; readonly afterMs: number }
   | {
       readonly kind: 'network-failure';
       readonly failure: NetworkFailure;
@@ -145,6 +147,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'call':
       return reads.includes(event.call.method) ? 'read' : 'write';
     case 'message':
+    case 'late-message':
       return event.message.isRead ? 'read' : 'write';
     case 'network-failure':
       return event.request === null || event.request.isRead ? 'read' : 'write';

@@ -63,7 +63,7 @@ test('one message is held back while later ones pass', async () => {
     await Promise.all([fetch('http://log/a'), sleep(500).then(() => fetch('http://log/b'))]);
     assert.ok(order[0] === '/a', 'overtaken');
   });
-  expect(message).toMatch(/GET \/a → request delayed by/);
+  expect(message).toMatch(/GET \/a → request delayed by.*log +receives `GET \/a` after/s);
 });
 
 test('a long fault does not turn a program that polls into a hang', async () => {

@@ -79,8 +79,10 @@ export class NetworkSite implements NetworkObserver {
       }
   }
 
-  onResponse(message: Message): void {
-    this.#recordMessage(message);
+  onReceive(message: Message, afterMs: number): void {
+    if (message.role === 'response') this.#recordMessage(message);
+    else if (afterMs > 2 * transitMs)
+      this.#context.record({ kind: 'late-message', message, afterMs });
   }
 
   onFailure(failure: NetworkFailure, request: Message | null): void {

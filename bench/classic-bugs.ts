@@ -1,0 +1,60 @@
+// `npm run bench:classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the default
+// faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
+
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { DsysError } from '../src/foundation/errors.ts';
+import { packageRoot } from '../src/foundation/package.ts';
+import { type Program, type SimulateOptions, simulate } from '../src/simulation/api/simulate.ts';
+import { type Outcome, runProgram } from './program.ts';
+
+type Twins = (isFixed: boolean) => [SimulateOptions, Program];
+
+const seedsMax = 200;
+const foundMin = 9;
+
+const modules: Record<string, Twins>[] = await Promise.all(
+  ['sockets', 'files', 'redis'].map(
+    (name) => import(pathToFileURL(join(packageRoot(), `bench/classic-bugs/${name}.mjs`)).href),
+  ),
+);
+
+/** null: it has passed. */
+async function failureOf([options, test]: ReturnType<Twins>, search: SimulateOptions) {
+  try {
+    await simulate({ ...options, ...search }, test);
+    return null;
+  } catch (error) {
+    if (error instanceof DsysError && error.code === 'not-as-expected') return error;
+    throw error;
+  }
+}
+
+await runProgram({
+  defaults: { seconds: 1, seed: '1', rounds: seedsMax, nodes: 3 },
+  async run({ seed, rounds, only = '' }, { cleanup, say }): Promise<Outcome> {
+    const out = mkdtempSync(join(tmpdir(), 'dsys-classic-bugs-'));
+    cleanup(() => rm(out, { recursive: true }));
+    const bugs = modules.flatMap(Object.entries<Twins>).filter(([name]) => name.startsWith(only));
+    const seedsNeeded: Record<string, number | null> = {};
+    const broken: string[] = [];
+    for (const [name, twins] of bugs) {
+      const found = await failureOf(twins(false), { seed, seeds: seedsMax, out });
+      const isFound = found?.details.verdict === 'invalid';
+      seedsNeeded[name] = isFound ? Number(found.details.seeds) : null;
+      say(`${name}: ${found?.message ?? 'not found'}`);
+      const wrong = await failureOf(twins(true), { seed, seeds: rounds, out });
+      if (wrong !== null) broken.push(`the corrected ${name} fails: ${wrong.message}`);
+    }
+    const missing = Object.values(seedsNeeded).filter((seeds) => seeds === null).length;
+    const lines = Object.entries(seedsNeeded).map(
+      ([name, seeds]) =>
+        `${name.padEnd(22)}${seeds === null ? 'not found' : `found in ${seeds} seeds`}`,
+    );
+    const missed = missing > 10 - foundMin ? [`${foundMin} of 10 bugs are found`] : [];
+    return { json: { seedsNeeded }, text: lines.join('\n'), broken, missed };
+  },
+});
