@@ -24,6 +24,8 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['proxy', ['proxy']],
   ['redis', ['redis']],
   ['simulate', ['simulate']],
+  ['services', ['services']],
+  ['classic-bugs', ['classic-bugs']],
   ['packages', ['packages']],
   ['samples', ['samples']],
 ]);

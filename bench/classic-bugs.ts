@@ -1,5 +1,5 @@
 // `npm run bench:classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the default
-// faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
+// faults. Nine must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
 
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { type Outcome, runProgram } from './program.ts';
 type Twins = (isFixed: boolean) => [SimulateOptions, Program];
 
 const seedsMax = 200;
-const foundMin = 9;
+const missingMax = 1;
 
 const modules: Record<string, Twins>[] = await Promise.all(
   ['sockets', 'files', 'redis'].map(
@@ -54,7 +54,7 @@ await runProgram({
       ([name, seeds]) =>
         `${name.padEnd(22)}${seeds === null ? 'not found' : `found in ${seeds} seeds`}`,
     );
-    const missed = missing > 10 - foundMin ? [`${foundMin} of 10 bugs are found`] : [];
-    return { json: { seedsNeeded }, text: lines.join('\n'), broken, missed };
+    if (missing > missingMax) broken.push(`${missing} bugs were not found`);
+    return { json: { seedsNeeded }, text: lines.join('\n'), broken, missed: [] };
   },
 });

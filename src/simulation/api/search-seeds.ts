@@ -31,7 +31,7 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
         play(plan, settings, { isCompared, onStep: progressOf(plan.seed) }),
       suspects: (one, other) => one.uses.suspects(other.uses),
       planOf: (run) => run.plan,
-      simpler: ({ plan }) => simplerPlans(plan),
+      variants: ({ plan }, { points }) => simplerPlans(plan, points),
     },
     settings.seeds,
     ({ situations }) => {

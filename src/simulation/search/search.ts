@@ -56,6 +56,8 @@ export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   planOf?(run: Run): Plan;
   /** Plans that may fail in the same way, the simplest first. */
   simpler?(failure: Attempt<Plan, Run>): readonly Plan[];
+  /** Like `simpler`, but tried only after faults have been left out. */
+  variants?(failure: Attempt<Plan, Run>, baseline: Run): readonly Plan[];
 }
 
 export interface Attempt<Plan, Run> {
@@ -123,7 +125,7 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   };
   if (baseline.run.isEndless) return { ...totals, ...baseline };
   if (latest.invalid.run.verdict === 'invalid')
-    return { ...totals, ...(await shrinkFailure(target, latest.invalid)) };
+    return { ...totals, ...(await shrinkFailure(target, latest.invalid, baseline.run)) };
   const isDecided = completed - undecided >= completed * decidedShareMin;
   return { ...totals, ...(unresponsive ?? latest[isDecided ? 'valid' : 'unknown']) };
 }
@@ -204,6 +206,7 @@ function firstDifference(a: ArrayLike<string>, b: ArrayLike<string>): number {
 async function shrinkFailure<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
   failure: Attempt<Plan, Run>,
+  baseline: Run,
 ): Promise<Attempt<Plan, Run>> {
   let best = failure;
   const fails = async (plan: Plan): Promise<boolean> => {
@@ -212,10 +215,17 @@ async function shrinkFailure<Plan extends SearchPlan, Run extends RunResult>(
     if (isAlike) best = { plan, run };
     return isAlike;
   };
-  const simpler: Reducer<Plan> = async (shrinker) => {
-    for (const plan of target.simpler?.(best) ?? []) if (await shrinker.try(plan)) return;
-  };
-  await shrink(failure.plan, [simpler, fewerFaults], { fails, runsMax: shrinkRunsMax });
+  const firstOf =
+    (candidates: () => readonly Plan[] | undefined): Reducer<Plan> =>
+    async (shrinker) => {
+      for (const plan of candidates() ?? []) if (await shrinker.try(plan)) return;
+    };
+  const reducers = [
+    firstOf(() => target.simpler?.(best)),
+    fewerFaults,
+    firstOf(() => target.variants?.(best, baseline)),
+  ];
+  await shrink(failure.plan, reducers, { fails, runsMax: shrinkRunsMax });
   return best;
 }
 

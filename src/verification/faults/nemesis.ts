@@ -1,12 +1,11 @@
 // Plays planned faults: waits for the trigger of each, injects its effect, and ends it after its duration.
-// Faults may overlap. The run reports what can trigger one: calls, new types of messages, and successes.
+// Faults may overlap. The run reports what can trigger one: new types of messages, and successes.
 
 import { assert } from '../../core/model/assert.ts';
 import { countsOf } from '../checkers/evidence.ts';
 import type { SystemUnderTest } from '../system-under-test.ts';
 import { countFaults, type EndFault, type FaultCounts, injectFault } from './inject-fault.ts';
 import {
-  type CallFault,
   type DiskEffect,
   isClusterEffect,
   isNodeEffect,
@@ -50,7 +49,6 @@ export class Nemesis {
   readonly #down = new Set<string>();
   /** For each active fault: what ends it, and the promise of its end. */
   readonly #active = new Map<() => void, Promise<void>>();
-  #atCalls: readonly CallFault[] = [];
   #atMessages: MessageFault[] = [];
   #onSuccess: (() => void) | null = null;
   #endMessageFault = (): void => undefined;
@@ -93,7 +91,6 @@ export class Nemesis {
 
   /** Time triggers count from now. */
   arm(faults: readonly PlannedFault[]): void {
-    this.#atCalls = faults.filter((fault): fault is CallFault => fault.trigger.kind === 'call');
     this.#atMessages = faults.filter(
       (fault): fault is MessageFault => fault.trigger.kind === 'message',
     );
@@ -112,13 +109,6 @@ export class Nemesis {
     this.disarm();
     for (const end of this.#active.keys()) end();
     await Promise.all(this.#active.values());
-  }
-
-  /** The faults of this call. The program starts them, because only it knows when the call is sent. */
-  faultsAt(point: string, occurrence: number): readonly CallFault[] {
-    return this.#atCalls.filter(
-      ({ trigger }) => trigger.point === point && trigger.occurrence === occurrence,
-    );
   }
 
   /** The node sends a type of message that it has not sent for a while. */

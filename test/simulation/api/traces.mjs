@@ -5,7 +5,11 @@ import { execFileSync } from 'node:child_process';
 import { simulate } from '../../../dist/lib/simulation/api/simulate.js';
 import * as mistakes from '../../../templates/samples/mistakes.mjs';
 
-for (const [name, make] of Object.entries(mistakes)) {
+// Not those with HTTP, because the headers and timeouts of Node.js differ between its versions.
+const { framing, missedEvents } = await import('../../../bench/classic-bugs/sockets.mjs');
+const withRedis = await import('../../../bench/classic-bugs/redis.mjs');
+
+for (const [name, make] of Object.entries({ ...mistakes, framing, missedEvents, ...withRedis })) {
   const [options, test] = make(true);
   console.log(name, (await simulate({ ...options, seeds: 5 }, test)).traceHash);
 }

@@ -2,12 +2,16 @@
 
 import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
+import type { ReachedPoints } from './injection-points.ts';
 
-export function simplerPlans(plan: FaultPlan): readonly FaultPlan[] {
-  return [...withLastAlone(plan), ...withoutOneRetry(plan), ...withOneReset(plan)];
+/** `baseline`: what the run without faults has reached. */
+export function simplerPlans(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
+  const alone = [...withLastAlone(plan), ...withCrashAlone(plan, baseline)];
+  return [...withoutOneRetry(plan), ...alone.slice(0, aloneMax), ...withOneReset(plan)];
 }
 
-const visitsMax = 8;
+const visitsMax = 4;
+const aloneMax = 40;
 const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
 
 /** Of the ways to lose a message, a reset is the easiest to understand. */
@@ -31,13 +35,35 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
     effect.kind === 'crash-host'
       ? [1, 2, 3, 4, 5, 6].map((seed) => ({ ...effect, seed }))
       : [effect];
-  const visits = Array.from({ length: Math.min(trigger.occurrence, visitsMax) }, (_, at) => at + 1);
-  return visits.flatMap((occurrence) =>
+  return visitsUpTo(trigger.occurrence).flatMap((occurrence) =>
     effects.map((each) => ({
       ...plan,
       faults: [{ ...last, effect: each, trigger: { ...trigger, occurrence } }],
     })),
   );
+}
+
+/** Other faults may only have kept a program at the place where a crash hurts. */
+function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
+  const crash = plan.faults.findLast(({ effect }) => effect.kind === 'crash');
+  if (plan.faults.length < 2 || crash?.trigger.kind !== 'call') return [];
+  const { trigger } = crash;
+  const ofProgram = trigger.point.slice(0, trigger.point.indexOf(': ') + 1);
+  return Object.entries(baseline)
+    .filter(([point]) => point.startsWith(ofProgram))
+    .reverse()
+    .flatMap(([point, { count }]) =>
+      visitsUpTo(count).flatMap((occurrence) =>
+        (['before', 'after'] as const).map((when) => ({
+          ...plan,
+          faults: [{ ...crash, trigger: { ...trigger, point, occurrence, when } }],
+        })),
+      ),
+    );
+}
+
+function visitsUpTo(last: number): readonly number[] {
+  return Array.from({ length: Math.min(last, visitsMax) }, (_, at) => at + 1);
 }
 
 /** A fault often causes a retry. Without it, the later faults at the same point come one visit earlier. */
