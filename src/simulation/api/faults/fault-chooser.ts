@@ -57,6 +57,7 @@ export class FaultChooser {
   readonly #random: Random;
   readonly #baseline: Observations;
   readonly #nodes: number;
+  readonly #allowsPause: boolean;
   readonly #enabled: readonly FaultName[];
   /** Most bugs need only one fault, and further ones often end a run before its assertions. */
   readonly #isSingle: boolean;
@@ -75,6 +76,7 @@ export class FaultChooser {
     this.#random = random;
     this.#baseline = baseline;
     this.#nodes = nodes;
+    this.#allowsPause = faults.includes('pause');
     this.#enabled = some.length > 0 && random.chance(0.6) ? some : faults;
     this.#isSingle = random.chance(0.4);
     this.#curiosity = this.#isSingle ? 0 : pick(random, [0.15, 0.4, 0.7]);
@@ -88,12 +90,15 @@ export class FaultChooser {
   }
 
   faultsAt(visit: Visit): readonly CallFault[] {
-    const { name, group = name, kinds } = visit.point;
+    const { name, group = name, kinds, site } = visit.point;
     const outage = this.#outages.get(group);
     this.#outages.delete(group);
     if (outage !== undefined && kinds.includes(outage.kind)) return [this.#generate(visit, outage)];
-    const kind = this.#targetAt(group, visit) ?? this.#noveltyAt(group, visit);
-    if (kind === null) return [];
+    const chosen = this.#targetAt(group, visit) ?? this.#noveltyAt(group, visit);
+    if (chosen === null) return [];
+    // What endangers the holder of a lock is a pause.
+    const mayLoseLock = site.kind === 'call' && site.holdsLock && this.#allowsPause;
+    const kind = mayLoseLock && this.#random.chance(0.6) ? 'pause' : chosen;
     const canLast = retried.includes(kind) && !this.#isSingle;
     const attempts = pick(this.#random, canLast ? [1, 1, 1, 2, 2, 3, 5, 12] : [1]);
     const when = this.#random.chance(0.35) ? 'before' : 'after';

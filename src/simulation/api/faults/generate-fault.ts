@@ -25,7 +25,6 @@ interface Situation extends Omit<Observations, 'points'>, Pick<CallTrigger, 'whe
 
 /** After a lock has expired, it takes a while until another program gets it and has used it. */
 const outlastLock = {
-  when: 'before',
   effect: { kind: 'pause-program', outlastsLock: true },
   durationMs: limits.coolingTicks * limits.tickMs + 3000,
 } as const;
@@ -42,7 +41,8 @@ export function generateFault(
   const durationMs = generateDuration(random, situation);
   switch (kind) {
     case 'pause':
-      if (site.kind === 'call' && site.holdsLock && random.chance(0.5)) return outlastLock;
+      if (site.kind === 'call' && site.holdsLock && random.chance(0.8))
+        return { when, ...outlastLock };
       return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
     case 'crash':
     case 'power-cut': {
