@@ -96,7 +96,9 @@ export function leakedSlot(isFixed) {
     serve(async () => {
       if (free === 0) throw new Error('busy');
       free -= 1;
-      const release = () => void (free += 1);
+      const release = () => {
+        free += 1;
+      };
       const request = post('http://backend/work');
       await (isFixed ? request.finally(release) : request.then(release));
     });

@@ -14,7 +14,7 @@ import { type Guest, outside } from '../runtime/guest.ts';
 import type { UseLog } from '../runtime/leftover-state.ts';
 import { trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
-import type { FaultSite, ProgramEvent, Step, Location } from '../trace/steps.ts';
+import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import { redisGateway, redisUrl } from './redis-gateway.ts';

@@ -6,8 +6,8 @@ import { type Direction, FaultyConnection } from '../../database/faults/streams/
 import type { StreamRule } from '../../database/faults/streams/stream.ts';
 import { originHere } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
-import { ConnectionEnd, type EndCode } from './connection-end.ts';
 import type { Address } from './address.ts';
+import { ConnectionEnd, type EndCode } from './connection-end.ts';
 import type { NetworkObserver } from './observer.ts';
 import { Conversation } from './protocols/conversation.ts';
 import type { Message } from './protocols/message.ts';

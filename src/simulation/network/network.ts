@@ -9,10 +9,10 @@ import { pick, type Random } from '../../core/model/random.ts';
 import type { StreamRule } from '../../database/faults/streams/stream.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import { type Address, isLoopback } from './address.ts';
-import type { NetworkObserver } from './observer.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEnd } from './connection-end.ts';
 import { Host } from './host.ts';
+import type { NetworkObserver } from './observer.ts';
 import type { SystemErrorCode } from './system-errors.ts';
 
 /** Hits all connections between two hosts. `isBroken` also refuses new ones. */

@@ -2,10 +2,10 @@
 
 import type { Guest } from '../runtime/guest.ts';
 import { type Address, isLoopback } from './address.ts';
-import type { NetworkObserver } from './observer.ts';
 import type { ConnectionEnd } from './connection-end.ts';
 import type { Host, Listener } from './host.ts';
 import type { Network } from './network.ts';
+import type { NetworkObserver } from './observer.ts';
 import type { SystemErrorCode } from './system-errors.ts';
 
 const attached = new WeakMap<Guest, ProcessSockets>();

@@ -4,8 +4,8 @@
 import { assertNever } from '../../../core/model/assert.ts';
 import type { StreamRule } from '../../../database/faults/streams/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../verification/faults/planned-fault.ts';
-import type { NetworkFailure, NetworkObserver, Send } from '../../network/observer.ts';
 import type { Network } from '../../network/network.ts';
+import type { NetworkFailure, NetworkObserver, Send } from '../../network/observer.ts';
 import type { Message } from '../../network/protocols/message.ts';
 import { outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';

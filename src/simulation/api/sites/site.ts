@@ -3,7 +3,7 @@
 
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Guest } from '../../runtime/guest.ts';
-import type { FaultSite, ProgramEvent, Location } from '../../trace/steps.ts';
+import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
 import type { InjectionPoint } from '../faults/injection-points.ts';
 import type { FaultName } from '../types.ts';
 

@@ -1,7 +1,7 @@
 // The handle of a `net.Server`.
 
-import type { ConnectionEnd } from '../connection-end.ts';
 import type { Address } from '../address.ts';
+import type { ConnectionEnd } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
 import { errnoOf } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';

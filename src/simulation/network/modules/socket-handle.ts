@@ -2,8 +2,8 @@
 // come from Node's own code.
 
 import type { Socket } from 'node:net';
-import { type ConnectionEnd, chunkBytes, type EndCode } from '../connection-end.ts';
 import type { Address } from '../address.ts';
+import { type ConnectionEnd, chunkBytes, type EndCode } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
 import { errnoOf, systemError } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';
