@@ -47,8 +47,8 @@ export interface RunContext extends Pick<SiteContext, 'onFault' | 'onOperation' 
   reach(point: InjectionPoint): readonly CallFault[];
   sometimes(label: string, isReached: boolean): void;
   onError(program: SimulatedProgram, error: unknown): void;
-  /** A file has ended with a code other than 0. */
-  onBadExit(program: SimulatedProgram, code: number): void;
+  /** A file, which has run since `startMs`, has ended with a code other than 0. */
+  onBadExit(program: SimulatedProgram, code: number, startMs: number): void;
   onRefusal(error: DsysError): void;
   crash(target: string): Promise<void>;
   heal(): Promise<void>;
@@ -106,6 +106,7 @@ export class SimulatedProgram {
 
   start(): void {
     const context = this.#context;
+    const startMs = context.scheduler.nowMs;
     this.#starts += 1;
     if (this.#starts > 1) this.#record({ kind: 'restart' });
     const guest = launch(this.#program, {
@@ -125,7 +126,7 @@ export class SimulatedProgram {
       onTimerSet: (ms) => site.noteDuration(ms),
       onTimer: (ms) => this.#onTimer(ms, site),
       onLoaded: () => this.#onProgress(process, 'isLoaded'),
-      onExit: (code) => this.#onExit(code),
+      onExit: (code) => this.#onExit(code, startMs),
     });
     const site = this.#siteOf(guest);
     const onListen = (): void => this.#onProgress(process, 'hasListened');
@@ -197,8 +198,8 @@ export class SimulatedProgram {
       this.#onReturn();
   }
 
-  #onExit(code: number): void {
-    if (code !== 0) this.#context.onBadExit(this, code);
+  #onExit(code: number, startMs: number): void {
+    if (code !== 0) this.#context.onBadExit(this, code, startMs);
     else {
       this.#record({ kind: 'exit', code });
       this.stop();

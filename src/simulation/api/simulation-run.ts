@@ -57,6 +57,8 @@ const hang = 'never ends';
 const restartMs = 300;
 /** After the faults have ended, programs get this time to learn of broken connections. */
 const settleMs = 20;
+/** One program that exits can make the next one exit. */
+const restartsMs = 5000;
 const recoveryMsMax = 30_000;
 
 /** A run begins without a cluster, because starting one takes longer than many whole runs. */
@@ -209,9 +211,13 @@ class SimulationRun implements RunContext {
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
   }
 
-  /** Many programs exit when they lose a connection, and leave the rest to their supervisor. */
-  onBadExit(program: SimulatedProgram, code: number): void {
-    if (this.#hasFaults && !this.settings.strict) program.crash(restartMs, { kind: 'exit', code });
+  /**
+   * Many programs exit when they lose a connection, and leave the rest to their supervisor. That does not
+   * explain a process that has started well after the faults.
+   */
+  onBadExit(program: SimulatedProgram, code: number, startMs: number): void {
+    const isExcused = this.#hasFaults && startMs < this.#watchdog.faultsUntilMs + restartsMs;
+    if (isExcused && !this.settings.strict) program.crash(restartMs, { kind: 'exit', code });
     else this.#fail(program.name, `${program.name} has exited with code ${code}`, 'exits');
   }
 

@@ -34,13 +34,18 @@ export class Watchdog {
     this.#options = options;
   }
 
+  /** When the last fault so far ends, or has ended. */
+  get faultsUntilMs(): number {
+    return this.#faultsUntilMs;
+  }
+
   onFault(durationMs: number): void {
     const { nowMs } = this.#options.scheduler;
     this.#faultsUntilMs = Math.max(this.#faultsUntilMs, nowMs + durationMs);
   }
 
   onHeal(): void {
-    this.#faultsUntilMs = 0;
+    this.#faultsUntilMs = Math.min(this.#faultsUntilMs, this.#options.scheduler.nowMs);
   }
 
   /** `steps`: all so far. */

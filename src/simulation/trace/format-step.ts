@@ -139,7 +139,8 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     case 'skew-program':
       return `its clock jumps by ${offsetOf(effect.offsetMs)} ${moment}`;
     case 'pause-program':
-      return `is paused for ${timeOf(durationMs)} ${moment}`;
+      // A program cannot be stopped within a write, so the message is on its way in any case.
+      return `is paused for ${timeOf(durationMs)} ${'message' in at ? `after ${site}` : moment}`;
     case 'file-error':
       return `${site} ${effect.code === 'EIO' ? 'fails' : 'runs out of space'} (${effect.code})`;
     case 'crash-host':

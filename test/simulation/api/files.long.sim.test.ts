@@ -152,6 +152,24 @@ describe('a program that is a file', () => {
     expect(result.sometimes).toEqual({ stored: 10 });
   });
 
+  test('may exit because of a fault, but must not go on doing so', async () => {
+    const programOf = (name: string, check: string) => {
+      const source = `const fs = require('node:fs');
+        process.on('uncaughtException', () => process.exit(1));
+        const path = process.env.DSYS_DIR + '/state';
+        ${check}
+        fs.writeFileSync(path, '{}');`;
+      return {
+        faults: ['disk-full'],
+        programs: { app: { file: fileWith(name, source) } },
+      } as const;
+    };
+    await simulate(programOf('recovers.cjs', ''));
+    const check = `if (fs.existsSync(path)) JSON.parse(fs.readFileSync(path));`;
+    const { message } = await failure(programOf('stuck.cjs', check));
+    expect(message).toMatch(/app has exited with code 1.*runs out of space/s);
+  });
+
   test.each([
     [
       'exits.cjs',
