@@ -105,7 +105,7 @@ describe('the documentation', () => {
   it('names only existing npm scripts', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
     const gone = pages.flatMap((page) =>
-      [...read(page).matchAll(/npm run (\w[\w:]*)/g)]
+      [...read(page).matchAll(/npm run (\w[\w:-]*)/g)]
         .filter(([, script = '']) => !(script in scripts))
         .map(([command]) => `${page}: ${command}`),
     );

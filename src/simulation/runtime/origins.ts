@@ -55,8 +55,9 @@ export function originHere(method?: string): LazyLocation | null {
   const here = capture();
   if (method === undefined) return () => locationOf(here);
   const calls = [...pending.values()];
-  const frame = `.${method.toLowerCase()} (`;
-  const isCall = ({ trace }: Origin) => trace.stack?.toLowerCase().includes(frame);
+  const frames = [`.${method.toLowerCase()} (`, `[as ${method.toLowerCase()}]`];
+  const isCall = ({ trace }: Origin) =>
+    frames.some((frame) => trace.stack?.toLowerCase().includes(frame));
   return () => ownLocationOf(here) ?? locationOf(calls.find(isCall) ?? here);
 }
 
