@@ -76,7 +76,8 @@ export class Lab {
   async shell(line: string): Promise<{ code: number; stdout: string; stderr: string }> {
     const script = `dsys() { "${process.execPath}" "${this.#entry}" "$@"; }\n${line}`;
     const options = { reject: false, stripFinalNewline: false, timeout: hangsMs } as const;
-    const run = await execa('bash', ['-c', script], { ...options, env: this.#env() });
+    // A first shell whose input is a socket would read ~/.bashrc, which can change the PATH.
+    const run = await execa('bash', ['--norc', '-c', script], { ...options, env: this.#env() });
     return { code: run.exitCode ?? -1, stdout: run.stdout, stderr: run.stderr };
   }
 

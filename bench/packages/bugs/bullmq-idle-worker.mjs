@@ -4,8 +4,7 @@ import assert from 'node:assert/strict';
 import { Queue, Worker } from 'bullmq';
 import { becomesTrue, ignore } from '../waiting.mjs';
 
-// For its client info, ioredis 5 reads a file once per process, so the first run would differ.
-const connection = { host: 'redis', disableClientInfo: true };
+const connection = { host: 'redis' };
 
 function worker() {
   new Worker('mail', async () => 'sent', { connection, drainDelay: 1 }).on('error', ignore);
