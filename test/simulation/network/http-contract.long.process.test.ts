@@ -63,7 +63,11 @@ function slowClient(options: http.ServerOptions, sent: string): Case {
     );
     const socket = net.connect(await listen(server));
     socket.write(sent);
-    log('client', (await text(socket)).split('\r\n')[0]);
+    let received = '';
+    // On a busy machine, the server may close before it has read the request, which is a reset.
+    socket.on('data', (data) => (received += data)).on('error', () => undefined);
+    await new Promise((resolve) => socket.on('close', resolve));
+    log('client', received.split('\r\n')[0]);
   };
 }
 

@@ -130,7 +130,7 @@ const cases: Record<string, Case> = {
   'an idle timeout does not close': watched(async (client, _, { log }) => {
     await once(client.setTimeout(5), 'timeout');
     log('client', client.timeout, client.destroyed);
-    client.end();
+    client.setTimeout(0).end();
   }),
   async 'a timeout can be turned off'(context) {
     const [client, server] = await pair(context);
