@@ -90,6 +90,8 @@ class SimulationRun implements RunContext {
   readonly #gateway: SimulatedProgram | null;
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #steps: Step[] = [];
+  /** The open calls of `finished`, as steps for the report of a hang. */
+  readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
   #isSetUp = false;
   #hasFaults = false;
@@ -206,7 +208,10 @@ class SimulationRun implements RunContext {
       return;
     }
     const location = locationIn(String(stack));
-    this.record({ who: program.name, event: { kind: 'failure', message: why }, location });
+    // Without its cause, `fetch failed` says nothing.
+    const reason: unknown = Object(Object(cause).cause).message;
+    const told = typeof reason === 'string' && reason !== why ? `${why}: ${reason}` : why;
+    this.record({ who: program.name, event: { kind: 'failure', message: told }, location });
     const symptom = cause instanceof DsysError ? cause.code : (location ?? withoutNumbers(why));
     this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
   }
@@ -251,9 +256,13 @@ class SimulationRun implements RunContext {
   async finished(names: readonly string[], caller: SimulatedProgram): Promise<void> {
     const others = [...this.#programs.keys()].filter((name) => name !== caller.name);
     for (const name of names) expectAmong('program', name, others);
-    await Promise.all(
-      (names.length > 0 ? names : others).map((name) => this.#programs.get(name)?.returned),
-    );
+    const wait = async (program: string): Promise<void> => {
+      const step = { who: caller.name, event: { kind: 'pending-program', program } } as const;
+      this.#awaitedPrograms.add(step);
+      await this.#programs.get(program)?.returned;
+      this.#awaitedPrograms.delete(step);
+    };
+    await Promise.all((names.length > 0 ? names : others).map(wait));
   }
 
   get #all(): readonly SimulatedProgram[] {
@@ -302,6 +311,7 @@ class SimulationRun implements RunContext {
 
   #onHang(what: string): void {
     for (const program of this.#all) program.recordWhatItAwaits();
+    for (const step of this.#awaitedPrograms) this.record(step);
     this.#fail('', `the test ${what}`, hang);
   }
 

@@ -74,6 +74,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return `exits with code ${event.code}`;
     case 'pending':
       return `still waits for ${formatNetworkSite(event.site, purpose)}`;
+    case 'pending-program':
+      return `still waits until ${event.program} has finished`;
     case 'waiting':
       return 'is waiting';
     case 'failure':

@@ -51,6 +51,7 @@ export type ProgramEvent =
   /** In a hang: a request or an attempt to connect, and the line at which the test stands. */
   | { readonly kind: 'pending'; readonly site: NetworkSite }
   | { readonly kind: 'waiting' }
+  | { readonly kind: 'pending-program'; readonly program: string }
   | { readonly kind: 'failure'; readonly message: string }
   /** One of the operations that prove a violation. */
   | { readonly kind: 'witness'; readonly operation: Operation };

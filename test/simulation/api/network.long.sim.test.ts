@@ -272,10 +272,11 @@ test('a port in use and an unknown host are failures, also after a fault', async
   expect((await failure({ programs: { twice } }, ({ sleep }) => sleep(9))).message).toMatch(
     /EADDRINUSE/,
   );
-  const { cause } = await failure({ programs: { web } }, () =>
+  const { cause, message } = await failure({ programs: { web } }, () =>
     fetch('http://web').catch(() => fetch('http://typo')),
   );
   expect(codeOf(cause)).toBe('ENOTFOUND');
+  expect(message).toMatch(/✖ test +fetch failed: getaddrinfo ENOTFOUND typo/);
 });
 
 test('a hang names the request and the line that wait', async () => {
@@ -284,6 +285,14 @@ test('a hang names the request and the line that wait', async () => {
     await once(http.get('http://silent/slow'), 'response');
   });
   expect(message).toMatch(/still waits for `GET \/slow` \(test\/.*\n.*test +is waiting \(test\//);
+});
+
+test('a hang names the program that has not finished', async () => {
+  const stuck: Program = () => new Promise(ignore);
+  const { details } = await failure({ programs: { web, stuck } });
+  expect(details.story.filter((line: string) => line.includes('has finished'))).toEqual([
+    expect.stringContaining('still waits until stuck has finished'),
+  ]);
 });
 
 test('an endless loop of messages or of reconnects is named', async () => {
