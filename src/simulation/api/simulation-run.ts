@@ -33,7 +33,6 @@ import type { FaultName } from './types.ts';
 import { Watchdog } from './watchdog.ts';
 
 export interface ProgramRunResult extends RecordedResult, Observations {
-  readonly points: Observations['points'];
   /** With the faults that were chosen. It repeats this run. */
   readonly plan: FaultPlan;
   /** For each label of `sometimes`, whether its condition was true. */

@@ -34,8 +34,6 @@ export interface RunResult {
   readonly story: readonly string[];
   /** Everything that the program has done, one step on each line. */
   readonly trace: string;
-  /** The injection points that the run has reached, by name. */
-  readonly points: Readonly<Record<string, unknown>>;
   readonly evidence: Evidence;
   /** The system did not recover from its faults. One such run denies the whole search a pass. */
   readonly isUnresponsive?: boolean;

@@ -6,7 +6,7 @@ import { noEvidence } from '../../../src/verification/checkers/evidence.ts';
 
 /** Seed N has the faults 0 to N - 1. */
 function searched(outcome: (faults: readonly unknown[]) => Partial<RunResult>, concurrency = 1) {
-  const passed = { verdict: 'valid', why: '', symptom: '', story: [], points: {} } as const;
+  const passed = { verdict: 'valid', why: '', symptom: '', story: [] } as const;
   const generate = (seed: string): SearchPlan => ({
     seed,
     faults: [...Array(Number(seed)).keys()],

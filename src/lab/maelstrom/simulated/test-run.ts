@@ -134,7 +134,6 @@ export class SimulatedTestRun implements ProgramHost {
       symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? verdict,
       story: counterexampleOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
-      points: observations.types,
     };
   }
 
