@@ -102,7 +102,7 @@ describe.each([
   },
 ])('$rule', ({ program, faults, symptom, plant }) => {
   test('holds', async () => {
-    expect((await simulate({ out, faults, seeds: 40 }, program)).undecided).toBeLessThan(20);
+    expect((await simulate({ out, faults, seeds: 40 }, program)).undecided).toBeLessThan(10);
   });
 
   test('is broken by a mutant', async () => {

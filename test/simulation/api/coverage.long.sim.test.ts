@@ -87,7 +87,7 @@ test('a timer fires late in a paused program', async () => {
     waited.add(performance.now() - startMs);
   });
   expect(Math.min(...waited)).toBe(100);
-  expect(Math.max(...waited)).toBeGreaterThan(200);
+  expect(Math.max(...waited)).toBeGreaterThan(1000);
 });
 
 test.each<[string, (cause: unknown) => Error]>([
