@@ -85,7 +85,7 @@ import { OptimisticTransactions } from './operations/optimistic-transactions.ts'
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
 
-const writeMs = 2000;
+export const writeMs = 2000;
 const queryMs = 250;
 const administerMs = 5000;
 

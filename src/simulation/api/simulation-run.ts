@@ -201,7 +201,8 @@ class SimulationRun implements RunContext {
   onError(program: SimulatedProgram, cause: unknown): void {
     const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
     const why = stripVTControlCharacters(String(message));
-    const isExcused = this.#hasFaults && !this.settings.strict && comesFromFaults(cause);
+    const isExcused =
+      this.#hasFaults && !this.settings.strict && comesFromFaults(cause, this.network.isUsed);
     if (isExcused && this.#programs.has(program.name)) {
       program.crash(restartMs, { kind: 'crash', isUnhandledError: true });
       return;

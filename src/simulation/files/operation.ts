@@ -89,6 +89,6 @@ function shortPath(path: string, directory: string): string {
   return `${path}/`.startsWith(`${directory}/`) ? relative(directory, path) || '.' : path;
 }
 
-function formatBytes(count: number): string {
+export function formatBytes(count: number): string {
   return count === 1 ? '1 byte' : `${count} bytes`;
 }

@@ -3,6 +3,7 @@
 
 import { timeOf } from '../../database/faults/description.ts';
 import type { ConnectionEffect } from '../../verification/faults/planned-fault.ts';
+import { formatBytes } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';
 import type { Message } from '../network/protocols/message.ts';
 import type { NetworkSite, Purpose } from './steps.ts';
@@ -73,8 +74,4 @@ function effectOf(
 
 function textOf({ name, text }: Message, purpose: Purpose): string {
   return purpose === 'trace' ? name : text;
-}
-
-function formatBytes(count: number): string {
-  return count === 1 ? '1 byte' : `${count} bytes`;
 }

@@ -72,3 +72,11 @@ test('without the option, there is no such host', async () => {
   const { message } = await failure({}, async ({ redisUrl }) => new Redis(redisUrl).get('a'));
   expect(message).toMatch(/the option redis/);
 });
+
+test('a client that only connects has tested nothing', async () => {
+  const { message } = await failure(
+    { redis: true, seeds: 2, faults: [] },
+    ({ redisUrl }) => new Promise((resolve) => open(redisUrl).on('ready', resolve)),
+  );
+  expect(message).toMatch(/^nothing was tested/);
+});

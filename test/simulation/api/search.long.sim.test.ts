@@ -106,3 +106,14 @@ test('state that a crash leaves behind is no failure of the program', async () =
     'not-deterministic',
   );
 });
+
+test("without a network, a timeout that nothing catches is the program's own failure", async () => {
+  const worker: Program = async ({ sleep }) => {
+    const signal = AbortSignal.timeout(150);
+    for (const _ of [1, 2]) await sleep(50);
+    signal.throwIfAborted();
+  };
+  expect((await failure({ faults: ['pause'], programs: { worker } })).cause.name).toBe(
+    'TimeoutError',
+  );
+});

@@ -14,16 +14,23 @@ const classes = /Timeout(Error)?$|^(Abort|MaxRetriesPerRequest|SocketClosedUnexp
 /** ioredis has no other mark for these, and neither have the replies of the gateway. */
 const redisTexts = /^(Connection is closed\.|Command timed out|CLUSTERDOWN |UNKNOWN )/;
 
-/** Programs wrap errors in their own, and `Promise.any` collects them. */
-export function comesFromFaults(error: unknown, seen = new Set<unknown>()): boolean {
+/**
+ * Programs wrap errors in their own, and `Promise.any` collects them. Without a network, a timeout or an
+ * abort is the program's own.
+ */
+export function comesFromFaults(
+  error: unknown,
+  hasNetwork: boolean,
+  seen = new Set<unknown>(),
+): boolean {
   if (typeof error !== 'object' || error === null || seen.has(error)) return false;
   if (error instanceof DsysError)
     return error.retryable || error.outcome === 'unknown' || dsysCodes.includes(error.code);
-  if (isInjectedFileError(error) || isNetworkError(error)) return true;
+  if (isInjectedFileError(error) || (hasNetwork && isNetworkError(error))) return true;
   const path = new Set([...seen, error]);
   const { cause, errors } = error as Partial<AggregateError>;
   const inner = Array.isArray(errors) && errors.length > 0 ? errors : [cause];
-  return inner.every((each) => comesFromFaults(each, path));
+  return inner.every((each) => comesFromFaults(each, hasNetwork, path));
 }
 
 function isNetworkError(error: Partial<NodeJS.ErrnoException>): boolean {

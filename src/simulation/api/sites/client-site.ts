@@ -1,6 +1,7 @@
 // The clients of one process, with the faults that hit their calls.
 
 import type { Db } from '../../../database/client/api.ts';
+import { writeMs } from '../../../database/client/database.ts';
 import { type ClientPlatform, withJumps } from '../../../database/client/platform/platform.ts';
 import { checkedDb } from '../../../database/client/validation/checked-client.ts';
 import { DsysError } from '../../../foundation/errors.ts';
@@ -19,8 +20,6 @@ import type { SiteContext } from './site.ts';
 import { type TracedCall, tracedDb } from './traced-db.ts';
 
 const kinds = ['lose', 'delay', 'kill', 'split', 'slow'] as const;
-/** Of the client library. */
-const timeoutMsDefault = 2000;
 /** A pause that outlasts a lock is extended by at most this. */
 const lockMsMax = 60_000;
 
@@ -126,7 +125,7 @@ export class ClientSite {
 
   #faultsOf(call: Call, lockMs: number): readonly CallFault[] {
     const options = 'options' in call ? call.options : undefined;
-    const { timeoutMs = timeoutMsDefault, ttlMs = 0 } = options ?? {};
+    const { timeoutMs = writeMs, ttlMs = 0 } = options ?? {};
     for (const ms of [timeoutMs, ttlMs, lockMs]) this.#context.noteDuration(ms);
     const holdsLock = lockMs > 0;
     const name = `${call.method}${holdsLock ? ' with a lock' : ''}`;

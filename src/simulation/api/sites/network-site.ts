@@ -6,7 +6,7 @@ import type { StreamRule } from '../../../database/faults/streams/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../verification/faults/planned-fault.ts';
 import type { Network } from '../../network/network.ts';
 import type { NetworkFailure, NetworkObserver, Send } from '../../network/observer.ts';
-import type { Message } from '../../network/protocols/message.ts';
+import { handshake, type Message } from '../../network/protocols/message.ts';
 import { outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
 import type { FaultName } from '../types.ts';
@@ -86,12 +86,13 @@ export class NetworkSite implements NetworkObserver {
   }
 
   onFailure(failure: NetworkFailure, request: Message | null): void {
-    if (request !== null) this.#context.onOperation(failure);
+    if (request !== null && request.name !== handshake) this.#context.onOperation(failure);
     this.#context.record({ kind: 'network-failure', failure, request }, request?.origin ?? null);
   }
 
   #recordMessage(message: Message): void {
-    if (message.role !== 'request') this.#context.onOperation(null);
+    // A client that only connects has tested nothing.
+    if (message.role !== 'request' && message.name !== handshake) this.#context.onOperation(null);
     this.#context.record({ kind: 'message', message }, message.origin);
   }
 
