@@ -1,11 +1,9 @@
-// A recorded run as a timeline: the operations of its clients, and what happened to the cluster meanwhile,
-// which is written to the directory of the run while a workload runs.
+// A recorded run as a timeline: the operations of its clients, and what happened to the cluster meanwhile
+// (record-timeline.ts).
 
-import { appendFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
 import {
-  formatEvents,
   type OperationEvent,
   parseEvents,
   type TimelineEvent,
@@ -24,41 +22,10 @@ import {
 import { type Json, show } from '../../verification/checkers/history/json.ts';
 import { readHistory } from '../../verification/checkers/history/read-history.ts';
 import type { CheckerResult } from '../../verification/checkers/result.ts';
-import type { Cluster } from '../cluster/cluster.ts';
 import { Tail } from '../cluster/processes/logs.ts';
-import { ClusterEvents, followTimeline, monotonicMs } from '../cluster/status/timelines.ts';
+import { ClusterEvents } from '../cluster/status/timelines.ts';
 import { pause } from '../cluster/wait-until.ts';
 import { type Run, readSummary } from './runs.ts';
-
-/** The history has the operations of all clients. */
-const leftOut: readonly TimelineEvent['kind'][] = [
-  ...(['message', 'entry', 'applied', 'operation', 'rate', 'skipped'] as const),
-];
-
-/**
- * Resolves after `signal` aborts, or when it cannot go on: the history of the run is complete without it.
- */
-export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
-  return record(cluster, run, signal).catch(() => undefined);
-}
-
-/** The times are relative to the beginning of the recording. */
-async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
-  const began = monotonicMs();
-  let past: ClusterState | null = new ClusterState();
-  for await (const events of followTimeline(cluster, signal)) {
-    for (const event of past === null ? [] : events) past?.apply(event);
-    const news = past === null ? events : eventsOfState(past);
-    past = null;
-    const kept = news.filter(({ kind }) => !leftOut.includes(kind));
-    const moved = kept.map((event) => {
-      const t = Math.max(0, event.t - began);
-      if (event.kind !== 'opening' || event.epochMs === null) return { ...event, t };
-      return { ...event, t, epochMs: event.epochMs + began };
-    });
-    if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
-  }
-}
 
 /** In the directory of a run. Its times are those of the history. */
 export function timelineFile({ directory }: Pick<Run, 'directory'>): string {

@@ -42,7 +42,7 @@ import { withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/sites.ts';
 import { withLiveStore } from './live-system.ts';
-import { recordTimeline } from './run-timeline.ts';
+import { recordTimeline } from './record-timeline.ts';
 import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from './runs.ts';
 import {
   expectWorkload,

@@ -5,8 +5,9 @@ import type { PageFacts } from '../packed-events.ts';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type Run } from './commands.tsx';
 import { summaryOf, timeText } from './descriptions.ts';
+import { KeysPanel } from './keys.tsx';
 import { LessonPanel, type Reply } from './lesson.tsx';
-import { EventsPanel, FaultsPanel, KeysPanel, NodesPanel } from './panels.tsx';
+import { EventsPanel, FaultsPanel, NodesPanel } from './panels.tsx';
 import { useMemo } from './preact.ts';
 import type { Range, State, Tab } from './shown-state.ts';
 import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
@@ -150,7 +151,7 @@ function Panel(props: AppProps) {
 }
 
 function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
-  const { tab, eventStore, playhead, selected, lines } = state;
+  const { tab, playhead, selected, lines } = state;
   const { clusterState } = cluster;
   const onSeek = (t: number): void => state.seek(t);
   // The line before this moment is the current one; it changes rarely.
@@ -177,11 +178,7 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
   if (tab === 'nodes')
     return <NodesPanel clusterState={clusterState} selected={selected} run={run} />;
   if (tab === 'faults') return <FaultsPanel clusterState={clusterState} run={run} />;
-  const shown = { eventStore, clusterState, keyText: state.key, run, onSeek };
-  const onKey = (key: string): void => {
-    state.key = key;
-  };
-  return <KeysPanel {...shown} t={Math.ceil(playhead.t / 500) * 500} onKey={onKey} />;
+  return <KeysPanel state={state} clusterState={clusterState} run={run} />;
 }
 
 function Timeline({ state, slow }: AppProps) {

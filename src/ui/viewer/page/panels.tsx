@@ -1,19 +1,12 @@
-// The panels beside the picture: what happened, what the nodes believe, the way of a key, and the faults,
-// each with its commands.
+// The panels beside the picture: what happened, what the nodes believe, and the faults, each with its
+// commands.
 
 import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
-import type {
-  EntryEvent,
-  OperationEvent,
-  TimelineEvent,
-  TimelineHeader,
-} from '../../../database/timeline/event.ts';
-import { activityOf, type EventLine } from '../../../database/timeline/format-event.ts';
+import type { TimelineEvent, TimelineHeader } from '../../../database/timeline/event.ts';
+import type { EventLine } from '../../../database/timeline/format-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
 import { standingOf, timeText } from './descriptions.ts';
-import type { EventStore } from './event-store.ts';
-import { partitionOfKey } from './key-partition.ts';
-import { useEffect, useMemo, useRef, useState } from './preact.ts';
+import { useEffect, useRef, useState } from './preact.ts';
 
 const linesShown = 300;
 
@@ -208,139 +201,6 @@ function beliefOf(
 
 function titleOf(name: string, peer: string, belief: string | null): string {
   return belief === null ? '' : `${name} about ${peer}: ${belief}`;
-}
-
-const shownMax = 30;
-/** Enough for some minutes of a busy cluster. */
-const searchedMax = 200_000;
-
-/** The way of a key: its partition, the replicas, and what was done with it. */
-export function KeysPanel(props: {
-  readonly eventStore: EventStore;
-  readonly clusterState: ClusterState;
-  /** Rounded, so that the search does not run in every frame. */
-  readonly t: number;
-  readonly keyText: string;
-  readonly onKey: (key: string) => void;
-  readonly onSeek: (t: number) => void;
-  readonly run: Run | null;
-}) {
-  const { eventStore, clusterState, t, keyText: key, onKey, onSeek, run } = props;
-  const [value, setValue] = useState('hello');
-  const used = useMemo(() => keysBefore(eventStore, t), [eventStore, t]);
-  const found = useMemo(() => activityBefore(eventStore, t, key), [eventStore, t, key]);
-  return (
-    <>
-      <label class="field">
-        <span>Key</span>
-        <input
-          value={key}
-          list="keys"
-          placeholder="user:1001"
-          autocomplete="off"
-          spellcheck={false}
-          onInput={({ currentTarget }) => onKey(currentTarget.value)}
-        />
-        <datalist id="keys">
-          {used.map((each) => (
-            <option key={each} value={each} />
-          ))}
-        </datalist>
-      </label>
-      {run !== null && (
-        <label class="field">
-          <span>Value</span>
-          <input value={value} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
-        </label>
-      )}
-      <CommandRow label="Write" words={['put', key, value]} run={run} isReady={key !== ''} />
-      <CommandRow label="Read" words={['get', key]} run={run} isReady={key !== ''} />
-      {key === '' ? (
-        <p class="hint">Enter a key to see where it is stored and what was done with it.</p>
-      ) : (
-        <Place clusterState={clusterState} keyText={key} />
-      )}
-      <ol class="events">
-        {found.map((event, index) => (
-          <li key={`${event.t} ${index}`}>
-            <button type="button" onClick={() => onSeek(event.t)}>
-              <time>{timeText(event.t, clusterState.opening)}</time>
-              <i class={event.kind === 'operation' ? event.outcome : 'plain'} aria-hidden="true" />
-              <span>{activityOf(event, clusterState)}</span>
-            </button>
-          </li>
-        ))}
-      </ol>
-    </>
-  );
-}
-
-/** key → partition → replicas, with the leader first. */
-function Place({
-  clusterState,
-  keyText,
-}: {
-  readonly clusterState: ClusterState;
-  readonly keyText: string;
-}) {
-  const group = partitionOfKey(keyText, clusterState.opening?.partitions ?? 1);
-  const leader = clusterState.leaderOf(group)?.node;
-  const replicas = clusterState.sortedNodes.filter(({ replicas }) => replicas.has(group));
-  return (
-    <ol class="path">
-      <li>
-        <small>key</small>
-        {keyText}
-      </li>
-      {!clusterState.isPbft && (
-        <li>
-          <small>partition</small>
-          {group}
-        </li>
-      )}
-      <li>
-        <small>replicas</small>
-        <span>
-          {leader !== undefined && <b>{`${leader} (${clusterState.words.leader}) `}</b>}
-          {replicas
-            .map(({ name }) => name)
-            .filter((name) => name !== leader)
-            .join(' ')}
-        </span>
-      </li>
-    </ol>
-  );
-}
-
-type Activity = OperationEvent | EntryEvent;
-
-function* recent(eventStore: EventStore, t: number): Generator<Activity> {
-  let searched = 0;
-  for (const event of eventStore.before(t)) {
-    searched += 1;
-    if (searched > searchedMax) return;
-    if (event.kind === 'operation' || event.kind === 'entry') yield event;
-  }
-}
-
-function activityBefore(eventStore: EventStore, t: number, key: string): readonly Activity[] {
-  const found: Activity[] = [];
-  if (key === '') return found;
-  for (const event of recent(eventStore, t)) {
-    if (event.keys.includes(key)) found.push(event);
-    if (found.length === shownMax) break;
-  }
-  return found;
-}
-
-/** Suggestions for the input. */
-function keysBefore(eventStore: EventStore, t: number): readonly string[] {
-  const keys = new Set<string>();
-  for (const event of recent(eventStore, t)) {
-    for (const key of event.keys) keys.add(key);
-    if (keys.size >= shownMax) break;
-  }
-  return [...keys].sort();
 }
 
 /** The faults that are active, and the commands that start and end them. */

@@ -1,0 +1,39 @@
+// Writes what happens to a cluster to the directory of a run, while a workload or a recording runs.
+
+import { appendFileSync } from 'node:fs';
+import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
+import { formatEvents, type TimelineEvent } from '../../database/timeline/event.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { followTimeline, monotonicMs } from '../cluster/status/timelines.ts';
+import { timelineFile } from './run-timeline.ts';
+import type { Run } from './runs.ts';
+
+/** The history has the operations of all clients. */
+const leftOut: readonly TimelineEvent['kind'][] = [
+  ...(['message', 'entry', 'applied', 'operation', 'rate', 'skipped'] as const),
+];
+
+/**
+ * Resolves after `signal` aborts, or when it cannot go on: the history of the run is complete without it.
+ */
+export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
+  return record(cluster, run, signal).catch(() => undefined);
+}
+
+/** The times are relative to the beginning of the recording. */
+async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
+  const began = monotonicMs();
+  let past: ClusterState | null = new ClusterState();
+  for await (const events of followTimeline(cluster, signal)) {
+    for (const event of past === null ? [] : events) past?.apply(event);
+    const news = past === null ? events : eventsOfState(past);
+    past = null;
+    const kept = news.filter(({ kind }) => !leftOut.includes(kind));
+    const moved = kept.map((event) => {
+      const t = Math.max(0, event.t - began);
+      if (event.kind !== 'opening' || event.epochMs === null) return { ...event, t };
+      return { ...event, t, epochMs: event.epochMs + began };
+    });
+    if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
+  }
+}
