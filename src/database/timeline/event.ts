@@ -15,10 +15,13 @@ import { describeEffect } from '../faults/description.ts';
 import { type Effect, isNetworkEffect } from '../faults/fault.ts';
 import { healthyLink, linkState } from '../faults/links.ts';
 import type { Passage } from './passage.ts';
+import type { ReplicaEvent } from './replica-event.ts';
 
 interface Moment {
   /** Milliseconds, with decimals, on the clock of the timeline (see `TimelineHeader`). */
   readonly t: number;
+  /** Part of the state in which a recording began. It happened earlier, at an unknown time. */
+  readonly isInitial?: true;
 }
 
 interface AtNode extends Moment {
@@ -249,6 +252,7 @@ export type TimelineEvent =
   | NodeRecord
   | FaultEvent
   | PassageEvent
+  | ReplicaEvent
   | ViolationEvent;
 
 const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
@@ -268,6 +272,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   conflict: true,
   note: true,
   passage: true,
+  replica: true,
   violation: true,
   skipped: true,
 };

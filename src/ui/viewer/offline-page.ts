@@ -36,7 +36,9 @@ function pack(events: readonly TimelineEvent[]): string {
   return deflateRawSync(packEvents(events), { level: 6 }).toString('base64');
 }
 
-const frequent: readonly TimelineEvent['kind'][] = ['message', 'entry', 'applied', 'operation'];
+const frequent: readonly TimelineEvent['kind'][] = [
+  ...(['message', 'entry', 'applied', 'operation', 'replica'] as const),
+];
 
 /** Leaves out frequent events that are far from every violation, and says so. */
 function nearViolations(events: readonly TimelineEvent[], ms: number): readonly TimelineEvent[] {

@@ -9,6 +9,7 @@ import { KeysPanel } from './keys.tsx';
 import { LessonPanel, type Reply } from './lesson.tsx';
 import { EventsPanel, FaultsPanel, NodesPanel } from './panels.tsx';
 import { useMemo } from './preact.ts';
+import { Replicas } from './replicas.tsx';
 import type { Range, State, Tab } from './shown-state.ts';
 import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
 import { Violation } from './violation.tsx';
@@ -58,6 +59,7 @@ export function App(props: AppProps) {
               </li>
             )}
           </ul>
+          <Replicas state={state} clusterState={cluster.clusterState} />
         </section>
         <Panel {...props} />
         <Timeline {...props} />
@@ -233,7 +235,7 @@ function Header({
   const source = opening?.source ?? '';
   return (
     <header>
-      <h1>{opening?.cluster ?? 'dsys'}</h1>
+      <h1>{state.title}</h1>
       {clusterState.isPbft && <span class="source">PBFT</span>}
       {source !== '' && source !== 'live' && <span class="source">{source}</span>}
       <p class="summary">{summaryOf(clusterState)}</p>

@@ -29,6 +29,7 @@ const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'applied',
   'operation',
   'rate',
+  'replica',
   'skipped',
 ]);
 

@@ -20,6 +20,7 @@ import {
 import type { Passage, TitlePassage } from '../../../database/timeline/passage.ts';
 import { EventStore } from './event-store.ts';
 import { Rates } from './rates.ts';
+import { ReplicaHistory } from './replica-history.ts';
 
 type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
 export type Tab = 'story' | 'events' | 'messages' | 'nodes' | 'keys' | 'faults';
@@ -42,6 +43,7 @@ export class State {
   eventStore = new EventStore();
   rates = new Rates();
   bands = new Bands();
+  replicas = new ReplicaHistory();
   playhead = new Playhead();
   lines: EventLine[] = [];
   passages: PassageEvent[] = [];
@@ -69,6 +71,7 @@ export class State {
     this.eventStore = new EventStore();
     this.rates = new Rates();
     this.bands = new Bands();
+    this.replicas = new ReplicaHistory();
     this.lines = [];
     this.passages = [];
     this.violations = [];
@@ -116,6 +119,12 @@ export class State {
   get story(): TitlePassage['of'] | null {
     const first = this.passages[0]?.passage;
     return first?.kind === 'title' ? first.of : null;
+  }
+
+  /** A lesson has a cluster of its own, whose name means nothing to the learner. */
+  get title(): string {
+    const lesson = this.story === 'lesson' ? this.passages[0]?.passage.text : undefined;
+    return lesson ?? this.eventStore.latest.opening?.cluster ?? 'dsys';
   }
 
   /** The passages until the moment of the playhead, so that no response is given away. */
@@ -213,10 +222,11 @@ export class State {
     const { latest } = this.eventStore;
     // A late event is shown when it arrives.
     const event = given.t < latest.t ? { ...given, t: latest.t } : given;
-    const line = this.#formatter.describe(event, latest);
+    const line = 'isInitial' in event ? null : this.#formatter.describe(event, latest);
     if (line !== null) this.lines.push(line);
     if (this.lines.length > linesMax * 1.2) this.lines = this.lines.slice(-linesMax);
     this.bands.add(event);
+    this.replicas.add(event);
     this.eventStore.add(event);
     if (event.kind === 'message' && event.program !== undefined) this.hasMessages = true;
     if (event.kind === 'passage') this.passages.push(event);
