@@ -1,8 +1,8 @@
 // `dsys test --new LANGUAGE`: copies a first program from templates/programs into the current directory,
-// or with `samples` all the samples.
+// or the solutions of the Raft course, or all the samples.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join, parse } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
@@ -18,6 +18,13 @@ interface Starter {
 
 /** Node.js 22.18 and later run TypeScript themselves. */
 const runsTypeScript = 'typescript' in process.features && Boolean(process.features.typescript);
+
+function courseFiles(language: string, extension: string): readonly string[] {
+  const stages = [1, 2, 3, 4, 5, 6].map((number) => `stage${number}`);
+  return ['node', ...stages, 'bugs', 'main'].map(
+    (name) => `raft-course/${language}/${name}.${extension}`,
+  );
+}
 
 const starters = {
   js: { files: ['node.mjs'], build: null, command: ['node', 'node.mjs'] },
@@ -46,6 +53,12 @@ const starters = {
     command: ['node', 'raft.mjs'],
     sampleOf: 'lin-kv',
   },
+  'raft-course': {
+    files: [...courseFiles('js', 'mjs'), ...courseFiles('python', 'py')],
+    build: null,
+    command: ['node', 'raft-course/js/main.mjs', '6'],
+    sampleOf: 'lin-kv',
+  },
 } as const satisfies Record<string, Starter>;
 
 type Language = keyof typeof starters;
@@ -54,11 +67,15 @@ export const languages = Object.keys(starters) as readonly Language[];
 /** Overwrites nothing. */
 export function writeStarter(language: Language): Starter {
   const starter: Starter = starters[language];
-  copyFiles(
-    starter.sampleOf === undefined ? 'templates/programs' : 'templates/samples',
-    starter.files,
-  );
+  copyFiles(starter.files, (file) => templateOf(language, file));
   return starter;
+}
+
+/** The solutions of the course import a first program, and get their own copy of it. */
+function templateOf(language: Language, file: string): string {
+  if (language === 'raft') return `templates/samples/${file}`;
+  if (language === 'raft-course' && parse(file).name !== 'node') return `templates/${file}`;
+  return `templates/programs/${basename(file)}`;
 }
 
 /** Keeps the paths that the samples have in the repository, so the commands in the manual work as printed. */
@@ -69,11 +86,11 @@ export function writeSamples(): Starter {
     .filter((file) => statSync(join(packageRoot(), file)).isFile());
   // The sample in Rust includes this file.
   const files = [...samples.sort(), 'templates/programs/json.rs'];
-  copyFiles('.', files);
+  copyFiles(files, (file) => file);
   return { files, build: null, command: ['node', `${folder}/raft.mjs`], sampleOf: 'lin-kv' };
 }
 
-function copyFiles(folder: string, files: readonly string[]): void {
+function copyFiles(files: readonly string[], sourceOf: (file: string) => string): void {
   const taken = files.find(existsSync);
   if (taken !== undefined)
     throw new DsysError({
@@ -83,7 +100,7 @@ function copyFiles(folder: string, files: readonly string[]): void {
     });
   for (const file of files) {
     createDirectory(dirname(file));
-    writeGivenFile(file, readFileSync(join(packageRoot(), folder, file), 'utf8'));
+    writeGivenFile(file, readFileSync(join(packageRoot(), sourceOf(file)), 'utf8'));
   }
 }
 
