@@ -1,11 +1,19 @@
 // `dsys get KEY`: prints only the value on stdout, details on stderr. Exit code 4 if the key does
 // not exist. A file or pipe receives the exact bytes; on a terminal a line break is added.
+// With `--replicas` it prints what each replica holds instead, and exits with 0.
 
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { evidence, jsonValue, keyNotFound, runOperation } from '../src/ui/cli/data.ts';
+import { consensusOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import {
+  type DataFlags,
+  evidence,
+  jsonValue,
+  keyNotFound,
+  runOperation,
+} from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
@@ -14,13 +22,22 @@ export default class Get extends DsysCommand<typeof Get> {
   static override summary = 'read a value';
   static override group = 'data';
   static override args = { key: keyArgument };
-  static override flags = { ...dataFlags, ...fenceFlag };
+  static override flags = {
+    ...dataFlags,
+    ...fenceFlag,
+    replicas: Flags.boolean({
+      description: 'show what each replica holds: value, unmerged writes, end of its log',
+      exclusive: ['consistency', 'via', 'fence'],
+    }),
+  };
   static override examples = [
     '<%= config.bin %> get user:1001',
     '<%= config.bin %> get user:1001 --consistency one --via node3',
+    '<%= config.bin %> get user:1001 --replicas',
   ];
 
   async execute({ args: { key }, flags, output }: Input<typeof Get>): Promise<CommandResult> {
+    if (flags.replicas) return presentReplicas(key, flags);
     const { result, durationMs } = await runOperation(flags, (db, options) => db.get(key, options));
     const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
     const { value, text, version, via, siblings } = result;
@@ -32,6 +49,18 @@ export default class Get extends DsysCommand<typeof Get> {
     const data = isLine ? [text.replace(/\n$/, '')] : value;
     return { json, text: () => data, names: data };
   }
+}
+
+async function presentReplicas(key: string, { name, timeout }: DataFlags): Promise<CommandResult> {
+  const { readReplicas } = await import('../src/lab/cluster/status/replicas.ts');
+  const { replicasLines } = await import('../src/ui/terminal/replicas-view.ts');
+  const cluster = await openCluster(name);
+  const report = await readReplicas(cluster, key, timeout);
+  return {
+    json: { ...report },
+    text: () => replicasLines(report, consensusOf(cluster)),
+    names: report.replicas.map(({ node }) => node),
+  };
 }
 
 function jsonOf(

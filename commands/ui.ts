@@ -62,8 +62,11 @@ async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
   const { followTimeline } = await import('../src/lab/cluster/status/timelines.ts');
   const { runDsys } = await import('../src/lab/cluster/processes/workers.ts');
+  const { ReplicaSampler } = await import('../src/database/timeline/replica-sampler.ts');
+  const sampler = new ReplicaSampler();
   return {
-    events: (signal) => followTimeline(cluster, signal),
+    events: (signal) => followTimeline(cluster, signal, { sampler }),
+    select: (key) => sampler.select(key),
     run: (words) => runDsys([...words, '--name', cluster.paths.name]),
   };
 }
@@ -73,8 +76,8 @@ async function eventsOf(
   run: string | undefined,
   name: string | undefined,
 ): Promise<readonly TimelineEvent[]> {
-  const { pastEventsOf } = await import('../src/lab/cluster/status/timelines.ts');
-  if (run === undefined) return pastEventsOf(await openCluster(name));
+  const { pastWithReplicasOf } = await import('../src/lab/cluster/status/timelines.ts');
+  if (run === undefined) return pastWithReplicasOf(await openCluster(name));
   const { findHistory } = await import('../src/lab/runs/history-file.ts');
   const { recordedTimeline } = await import('../src/lab/runs/run-timeline.ts');
   return recordedTimeline(await findHistory(run, name)).events;

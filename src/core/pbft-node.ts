@@ -31,8 +31,9 @@ import {
   term,
 } from './model/ids.ts';
 import { limits } from './model/limits.ts';
-import type { Request, Result } from './model/operation.ts';
+import type { ReplicaQuery, Request, Result } from './model/operation.ts';
 import { nowhere, refuse } from './model/refusal.ts';
+import type { Excerpt, ReplicaView } from './model/replica-view.ts';
 import type { Digest } from './model/statement.ts';
 import type { NodeStatus } from './model/status.ts';
 import type {
@@ -210,6 +211,10 @@ export class PbftNode {
   /** For observers and monitoring: the node's state as if it were a replica of a Raft group. */
   replica(group: GroupId): PbftReplica | undefined {
     return group <= onlyPartition ? this.#status.replica(this.#facts) : undefined;
+  }
+
+  replicaView(query: ReplicaQuery): ReplicaView<Excerpt> {
+    return this.#status.replicaView(query, this.#facts);
   }
 
   /** For observers of this node: the number of commands that were applied, and the state. */

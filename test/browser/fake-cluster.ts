@@ -14,6 +14,7 @@ export const refusal = {
 
 export class FakeCluster implements ViewerSource {
   readonly commands: string[] = [];
+  readonly selected: string[] = [];
   #events: TimelineEvent[] = [];
   #wake: () => void = () => undefined;
   #isOver = false;
@@ -26,6 +27,8 @@ export class FakeCluster implements ViewerSource {
     this.#events.push(...events);
     this.#wake();
   }
+
+  readonly select = (key: string): void => void this.selected.push(key);
 
   readonly run = async (args: readonly string[]) => {
     this.commands.push(args.join(' '));

@@ -9,6 +9,7 @@ import { launch, openPage } from './chromium.ts';
 
 let browser: Browser;
 let lab: Lab;
+const patient = { timeout: 60_000 };
 
 beforeAll(async () => {
   [browser, lab] = await Promise.all([launch(), Lab.open()]);
@@ -39,6 +40,60 @@ it('a lesson is taken with its buttons, and its task is checked', async () => {
   const exited = new Promise((resolve) => learning.once('exit', resolve));
   learning.kill('SIGINT');
   expect([await exited, lab.pids()]).toEqual([0, []]);
+});
+
+it('shows both sides of a split, is solved without a terminal, and leads to the next lesson', async () => {
+  const learning = lab.start(['learn', 'two-sides', '--ui', '--json']);
+  const { value: line } = await learning.iterable()[Symbol.asyncIterator]().next();
+  const { page, errors } = await openPage(browser, JSON.parse(String(line)).url);
+  const button = (name: string) => page.getByRole('button', { name });
+  const open = (name: string) => page.getByRole('tab', { name }).click();
+  const values = () => page.locator('.replica .held code').allInnerTexts();
+  await button('Both sides').click();
+  await page.getByText('Not quite').waitFor();
+  expect(await page.locator('h1').innerText()).toBe('A split and its two sides');
+  expect(await button('your answer').innerText()).toContain('Both sides');
+  expect(await button('✓ right').innerText()).toContain('Only the side with two nodes');
+  const alone = /The single server is (node\d)/.exec(await page.locator('.story').innerText())?.[1];
+  const nodes = ['node1', 'node2', 'node3'];
+  await expect.poll(values, patient).toEqual(nodes.map((node) => (node === alone ? '100' : '40')));
+  await button('Go on').click();
+  await button('100, the balance').click();
+  await page.getByText('Right. 100').waitFor();
+  await button('Go on').click();
+  await page.getByText('Your task').waitFor();
+
+  await open('Keys');
+  await page.getByLabel('Via', { exact: true }).selectOption(String(alone));
+  await page.getByLabel('Consistency', { exact: true }).selectOption('one');
+  await button('Read').click();
+  await page.locator('.result').getByText('100', { exact: true }).waitFor();
+  await page.getByText(`via ${alone}: get balance at one: ok`).first().waitFor();
+  expect(await page.locator('.events').innerText()).not.toMatch(/dsys\/|[0-9a-f]{10}/);
+  await page
+    .getByLabel('Via', { exact: true })
+    .selectOption(String(nodes.find((node) => node !== alone)));
+  await page.getByLabel('Consistency', { exact: true }).selectOption('quorum');
+  await page.getByLabel('Value').fill('25');
+  await button('Write').click();
+  await expect.poll(values, patient).toContain('25');
+  await open('Faults');
+  await button('End all').click();
+  await open('Lesson');
+  await expect.poll(values, patient).toEqual(['25', '25', '25']);
+  await button('Check my solution').click();
+  await page.locator('.story').getByText('dsys put balance 25 --via node').waitFor();
+  await page.locator('.summary').getByText('0 of 3 nodes are up').waitFor();
+
+  await button('Next lesson').click();
+  await page.locator('.is-question button:enabled').first().waitFor();
+  const { json } = await lab.json(['learn']);
+  expect(await page.locator('h1').innerText()).toBe(json.at('lessons', 5, 'title'));
+  expect(errors).toEqual([]);
+  const exited = new Promise((resolve) => learning.once('exit', resolve));
+  learning.kill('SIGINT');
+  await exited;
+  expect(lab.pids()).toEqual([]);
 });
 
 it.each([

@@ -11,14 +11,17 @@ import {
   isOf,
   type Operation,
   type Refusal,
+  type ReplicaQuery,
   type Request,
   type Result,
   type WriteOperation,
 } from '../model/operation.ts';
 import { nowhere, type RefusalFacts, refuse } from '../model/refusal.ts';
+import type { Excerpt, ReplicaView } from '../model/replica-view.ts';
 import type { GroupStatus, NodeStatus } from '../model/status.ts';
 import type { PbftView } from '../pbft/contract.ts';
 import { readResult } from './reads.ts';
+import { viewOfRow } from './replica-query.ts';
 import { validateRequest } from './router.ts';
 import { refusalOf } from './writes.ts';
 
@@ -101,9 +104,15 @@ export class PbftStatusQueries {
         const { records = () => ({ until: 0, text: '' }) } = this.#options;
         return { kind: 'records', records: records(operation.since) };
       }
+      case 'replica':
+        return { kind: 'replica', view: this.replicaView(operation, facts) };
       default:
         return null;
     }
+  }
+
+  replicaView(query: ReplicaQuery, facts: PbftFacts): ReplicaView<Excerpt> {
+    return viewOfRow(facts.partition.read(query.ofKey), this.#groupStatus(facts), query);
   }
 
   replica(facts: PbftFacts): PbftReplica {

@@ -1,7 +1,7 @@
 // Decides who handles a request: this node, if it can answer with the consistency level that was asked
 // for, or else the leader of the group.
 //
-//   status, topology, hashes, control, records  this node, always
+//   status, topology and the other queries      this node, always
 //   get, put and delete at `one`, watch         any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 

@@ -1,4 +1,4 @@
-// Queries that a node answers from its own state: status, topology, hashes, control, records.
+// Queries that a node answers from its own state: status, topology, hashes, control, records, replica.
 
 import type { ClusterTime } from '../clocks/hlc.ts';
 import { assertNever } from '../model/assert.ts';
@@ -18,6 +18,7 @@ import { withKnownAddresses } from '../replicas/announcements.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Leases } from './administration.ts';
+import { viewOfReplica } from './replica-query.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
 
@@ -57,6 +58,10 @@ export class StatusQueries {
         return this.#control();
       case 'records':
         return { kind: 'records', records: this.#options.records(query.since) };
+      case 'replica': {
+        const replica = this.#options.replicas.get(query.group);
+        return { kind: 'replica', view: viewOfReplica(replica, query) };
+      }
       default:
         return assertNever(query);
     }

@@ -147,6 +147,11 @@ export class Journal {
     return pending;
   }
 
+  /** The unmerged writes of one key, in dot order. */
+  pendingOf(key: string): readonly TentativeWrite[] {
+    return [...(this.#byKey.get(key)?.writes ?? [])];
+  }
+
   /**
    * The key as this node sees it: the replica's row with the pending writes applied, resolved as
    * the merges will resolve them. A value that is not in the log yet has version.index 0.
@@ -213,7 +218,7 @@ export class Journal {
   ): Pick<TentativeWrite, 'context' | 'follows'> {
     if (context === null || context === undefined)
       return { context: this.read(key, replica)?.version.vector ?? emptyVector };
-    const pending = [...(this.#byKey.get(key)?.writes ?? [])].map(({ dot }) => dot);
+    const pending = this.pendingOf(key).map(({ dot }) => dot);
     if (replica.resolver.policyOf(key) !== 'siblings')
       return { context: pending.reduce(withDot, context) };
     const unseen = pending.filter((dot) => dot.origin === this.#origin && !covers(context, dot));

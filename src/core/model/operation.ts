@@ -13,6 +13,7 @@ import type {
   VersionVector,
 } from './ids.ts';
 import { limits, utf8Length } from './limits.ts';
+import type { Excerpt, ReplicaView } from './replica-view.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
 import {
   type AbortCause,
@@ -94,7 +95,18 @@ export type NodeQuery =
   /** The state of the control group, as far as this node has applied it. */
   | { readonly kind: 'control' }
   /** What the node has recorded about itself from this time on (database/timeline/recorder.ts). */
-  | { readonly kind: 'records'; readonly since: number };
+  | { readonly kind: 'records'; readonly since: number }
+  | ReplicaQuery;
+
+/** What the node's replica of the partition holds of the key. */
+export interface ReplicaQuery {
+  readonly kind: 'replica';
+  readonly group: GroupId;
+  /** Not `key`, which marks the operations that are routed by their key, and that faults may lose. */
+  readonly ofKey: string;
+  /** Of a longer value, only the beginning is returned. */
+  readonly valueBytesMax: number;
+}
 
 /**
  * A tentative write that only a removed node still has. Refused until it is merged, so that the
@@ -160,6 +172,7 @@ const families = {
   hashes: 'query',
   control: 'query',
   records: 'query',
+  replica: 'query',
   join: 'administration',
   leave: 'administration',
   configure: 'administration',
@@ -331,6 +344,8 @@ export type Result =
       readonly locks: readonly LockStatus[];
     }
   | { readonly kind: 'records'; readonly records: Records }
+  /** null: the node has no replica of the partition. */
+  | { readonly kind: 'replica'; readonly view: ReplicaView<Excerpt> | null }
   /** The change is committed. Moving data takes longer. */
   | { readonly kind: 'administered'; readonly index: LogIndex }
   | { readonly kind: 'refused'; readonly refusal: Refusal };

@@ -1,13 +1,65 @@
 // What one replica holds of one key: its value, its unmerged writes, and the end of its log. Nodes report
-// values as bytes; `dsys get --replicas` and the page show them as text.
+// values as bytes; the library, `dsys get --replicas` and the page have them as text.
 
-/** `Value`: the fields that hold a value, which are merged into each part that has one. */
+/** A value, or its beginning. */
+export interface Excerpt {
+  /** null: there is no value. */
+  readonly value: Uint8Array | null;
+  /** The size of the whole value. */
+  readonly bytes: number;
+}
+
+export interface TextValue {
+  /** null: there is no value. */
+  readonly value: string | null;
+  /** The size of the whole value. */
+  readonly bytes: number;
+  /** Set if the value is not UTF-8. */
+  readonly encoding?: 'base64';
+  /** Set if `value` is only the beginning. */
+  readonly truncated?: true;
+}
+
+/** What one replica holds of a key. */
+export type ReplicaState = ReplicaView<TextValue>;
+
+/** `Value`: the fields that describe a value, which are those of Excerpt or TextValue. */
 export type ReplicaView<Value> = Value & {
   /** The partition of the key. */
-  readonly group: number;
+  readonly partition: number;
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
   readonly term: number;
-  /** The log index of the last applied write of the key; null: there is none. */
-  readonly version: number | null;
+  /**
+   * Of the value that a read at consistency `one` returns. Index 0: it comes from an unmerged write.
+   * null: the replica has neither a value nor a tombstone.
+   */
+  readonly version: { readonly index: number; readonly term: number } | null;
+  /** Other values, which were written concurrently. */
+  readonly siblings: readonly Value[];
+  /** The latest writes at consistency `one` that this node has accepted and the log has not merged. */
+  readonly unmerged: readonly Write<Value>[];
+  readonly unmergedCount: number;
   readonly commitIndex: number;
+  readonly lastIndex: number;
+  /** The last entries of the partition's log, for any key. null: PBFT and etcd do not show a log. */
+  readonly log: readonly LoggedEntry<Value>[] | null;
 };
+
+export type Write<Value> = Value & {
+  /** `put`, `delete` or `increment`; in a log also `merge`, `noop`, `configuration` and others. */
+  readonly what: string;
+  /** What an increment adds. */
+  readonly delta: number | null;
+};
+
+export type LoggedEntry<Value> = Write<Value> & {
+  readonly index: number;
+  readonly term: number;
+  /** The key that it writes. Of the keys of a transaction, the one that was asked for, or the first. */
+  readonly key: string | null;
+};
+
+/** Of all values in a view, except the present one, whose limit the caller chooses. */
+export const excerptBytes = 64;
+/** Of log entries, unmerged writes and siblings. */
+export const listedMax = 8;

@@ -307,7 +307,7 @@ export class Raft {
     return this.#state.log.termAt(index);
   }
 
-  /** Entries in memory from `from` to `to`, both included. For tests. */
+  /** Entries in memory from `from` to `to`, both included. */
   entriesBetween(from: LogIndex, to: LogIndex): readonly Entry[] {
     const { log } = this.#state;
     return log.slice(Math.max(from, log.start.index + 1), Math.min(to, log.lastIndex));

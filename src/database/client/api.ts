@@ -5,6 +5,7 @@
 import type { ControlRow, Member } from '../../core/model/control-row.ts';
 import type { Version, VersionVector } from '../../core/model/ids.ts';
 import type { Consistency, Records, TentativeWrite, Topology } from '../../core/model/operation.ts';
+import type { ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 
@@ -271,6 +272,11 @@ export interface QueryOptions {
   readonly timeoutMs?: number;
 }
 
+export interface ReplicasOptions extends QueryOptions {
+  /** Return only the first 64 bytes of the present value. Other values are always truncated. */
+  readonly truncate?: boolean;
+}
+
 /** State of the control group at one applied index. */
 export interface ControlState {
   readonly index: number;
@@ -338,6 +344,8 @@ export interface Db extends AsyncDisposable {
   status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[]>;
   /** State hashes of every replica of every node. */
   hashes(options?: QueryOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
+  /** What every node holds of the key, without asking any other. null: the node has no replica of it. */
+  replicas(key: string, options?: ReplicasOptions): Promise<NodeAnswer<ReplicaState | null>[]>;
   /** What every node has recorded about itself since this time on the machine's monotonic clock. */
   records(since: number, options?: QueryOptions): Promise<NodeAnswer<Records>[]>;
   /** As one of the nodes knows it. */

@@ -18,6 +18,7 @@ import { checkedDb } from './validation/checked-client.ts';
 export type { ControlRow, Member } from '../../core/model/control-row.ts';
 export type { Timestamp, Version, VersionVector } from '../../core/model/ids.ts';
 export type { Consistency, Topology } from '../../core/model/operation.ts';
+export type { ReplicaState } from '../../core/model/replica-view.ts';
 export type { GroupStatus, NodeStatus, PeerStatus, ReplicaHash } from '../../core/model/status.ts';
 export type { ErrorCode, FailureOutcome } from '../../foundation/errors.ts';
 export { DsysError } from '../../foundation/errors.ts';
@@ -52,6 +53,7 @@ export type {
   QueryOptions,
   ReadOptions,
   ReadResult,
+  ReplicasOptions,
   ScanOptions,
   Transaction,
   TransactionOptions,

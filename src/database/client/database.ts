@@ -11,6 +11,7 @@ import {
   nodeId,
   storageId,
 } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
 import type {
   AdminOperation,
   ConflictingWrite,
@@ -22,6 +23,7 @@ import type {
   TentativeWrite,
   Topology,
 } from '../../core/model/operation.ts';
+import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type {
@@ -49,6 +51,7 @@ import type {
   QueryOptions,
   ReadOptions,
   ReadResult,
+  ReplicasOptions,
   ScanOptions,
   Transaction,
   TransactionOptions,
@@ -84,6 +87,7 @@ import {
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
+import { replicaStateOf } from './replica-text.ts';
 
 export const writeMs = 2000;
 const queryMs = 250;
@@ -221,6 +225,20 @@ export class Database implements Db {
       options,
       (result) => expectKind(result, 'hashes').hashes,
     );
+  }
+
+  async replicas(
+    key: string,
+    options: ReplicasOptions = {},
+  ): Promise<NodeAnswer<ReplicaState | null>[]> {
+    checkKey(key);
+    const valueBytesMax = options.truncate ? excerptBytes : limits.valueBytesMax;
+    const group = await this.#requests.partitionOf(key);
+    const query = { kind: 'replica', group, ofKey: key, valueBytesMax } as const;
+    return this.#askAll(query, options, (result) => {
+      const { view } = expectKind(result, 'replica');
+      return view === null ? null : replicaStateOf(view);
+    });
   }
 
   records(since: number, options: QueryOptions = {}): Promise<NodeAnswer<Records>[]> {

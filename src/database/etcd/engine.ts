@@ -119,6 +119,8 @@ class EtcdEngine implements Engine {
       case 'control':
       case 'records':
         return this.#statuses.response(call, operation);
+      case 'replica':
+        return this.#statuses.replica(call, operation);
       default:
         return assert(false, `etcd does not know ${operation.kind}`) as never;
     }

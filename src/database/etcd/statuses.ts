@@ -1,6 +1,7 @@
 // What commands ask about an etcd cluster. It is shown like a cluster with one partition, which has the same
 // leader as the control group.
 
+import { viewOfRow } from '../../core/calls/replica-query.ts';
 import {
   type ControlRow,
   featureLevelOfThisBuild,
@@ -16,7 +17,7 @@ import {
   storageId,
   term,
 } from '../../core/model/ids.ts';
-import type { NodeQuery } from '../../core/model/operation.ts';
+import type { NodeQuery, ReplicaQuery } from '../../core/model/operation.ts';
 import type { GroupStatus, NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Success } from '../client/dispatch/call.ts';
@@ -35,7 +36,7 @@ import {
 } from './rpc.ts';
 import { withoutPermission } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
-import { lockRange, revisionIn } from './values.ts';
+import { lockRange, revisionIn, versionOf } from './values.ts';
 
 const groups = [controlGroup, groupId(1)];
 const isLocal = { isLocal: true };
@@ -68,7 +69,7 @@ export class Statuses {
     this.#locks = locks;
   }
 
-  async response(call: EtcdCall, { kind }: NodeQuery): Promise<Success> {
+  async response(call: EtcdCall, { kind }: Exclude<NodeQuery, ReplicaQuery>): Promise<Success> {
     switch (kind) {
       case 'status':
         return { kind, status: await this.#status(call) };
@@ -94,6 +95,19 @@ export class Statuses {
       case 'records':
         return { kind, records: { until: 0, text: '' } };
     }
+  }
+
+  /** A server shows what it has applied, but not its log. */
+  async replica(call: EtcdCall, query: ReplicaQuery): Promise<Success> {
+    const range = RangeRequest.fromPartial({ key: Buffer.from(query.ofKey), serializable: true });
+    const [{ group, isPartial }, { response }] = await Promise.all([
+      this.#view(call),
+      this.#servers.ask(call, [KVService.range, range], isLocal),
+    ]);
+    if (isPartial) throw statusNeedsRoot();
+    const [found] = response.kvs;
+    const row = found === undefined ? null : { value: found.value, version: versionOf(found) };
+    return { kind: 'replica', view: viewOfRow(row, group, query) };
   }
 
   async #status(call: EtcdCall): Promise<EtcdStatus> {

@@ -115,6 +115,7 @@ function pbftBytes(message: PbftMessage): number {
 function resultBytes(result: Result): number {
   if (result.kind === 'read') return 96 + (result.value?.length ?? 0);
   if (result.kind === 'scanned') return limits.scanBytesMax;
+  if (result.kind === 'replica') return 4096 + (result.view?.value?.length ?? 0);
   if (result.kind === 'control') return rowBytes(result.row);
   if (result.kind === 'transacted') return 256 + valueBytes(result.values);
   if (result.kind === 'changes') return 128 + valueBytes(result.changes);

@@ -287,7 +287,7 @@ function count(sent: Sent[keyof Sent], { length }: Uint8Array): void {
 
 /** For clients that do not read their replies: refuses reads, and keeps the other results. */
 function withoutValues({ id, result }: Reply): Reply {
-  if (result.kind !== 'read' && result.kind !== 'scanned') return { id, result };
+  if (!['read', 'scanned', 'replica'].includes(result.kind)) return { id, result };
   const message = 'the client has not read its previous replies yet';
   return { id, result: refuse({ reason: 'overloaded', effect: 'none', message, reach: nowhere }) };
 }

@@ -18,6 +18,7 @@ import type {
   Topology,
   WriteOperation,
 } from '../../core/model/operation.ts';
+import type { Excerpt, LoggedEntry, ReplicaView, Write } from '../../core/model/replica-view.ts';
 import type {
   GroupStatus,
   NodeStatus,
@@ -128,6 +129,7 @@ export const operation = union<Operation>({
   'lock-ask': [20, { name: lockName, lease: index, value: lockValue, waits: flag }],
   observe: [21, { name: lockName, after: nullable(index) }],
   records: [22, { since: real }],
+  replica: [23, { group, ofKey: key, valueBytesMax: count }],
 });
 
 export const request = struct<Request>({
@@ -288,6 +290,26 @@ const lockStatus = struct<LockStatus>({
   waiting: count,
 });
 
+const excerpt = { value: nullable(value), bytes: count };
+const write = { ...excerpt, what: text(64), delta: nullable(integer) };
+const position = { index: count, term: count };
+
+const replicaView = struct<ReplicaView<Excerpt>>({
+  ...excerpt,
+  partition: count,
+  role: word({ leader: 1, follower: 2, candidate: 3, learner: 5 }),
+  term: count,
+  version: nullable(struct(position)),
+  siblings: list(struct<Excerpt>(excerpt), listMax),
+  unmerged: list(struct<Write<Excerpt>>(write), listMax),
+  unmergedCount: count,
+  commitIndex: count,
+  lastIndex: count,
+  log: nullable(
+    list(struct<LoggedEntry<Excerpt>>({ ...write, ...position, key: nullable(key) }), listMax),
+  ),
+});
+
 export const result = union<Result>({
   written: [1, { version, acks: nodes, number: nullable(integer), via: node }],
   read: [
@@ -318,6 +340,7 @@ export const result = union<Result>({
   lease: [14, { lease: index }],
   holder: [15, { holder: nullable(lockHolder) }],
   records: [16, { records: struct<Records>({ until: real, text: text(listMax) }) }],
+  replica: [17, { view: nullable(replicaView) }],
 });
 
 export const reply = struct<Reply>({ id: count, result });

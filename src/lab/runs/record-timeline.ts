@@ -1,10 +1,11 @@
 // Writes what happens to a cluster to the directory of a run, while a workload or a recording runs.
 
 import { appendFileSync } from 'node:fs';
-import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
+import { ClusterState } from '../../database/timeline/cluster-state.ts';
 import { formatEvents, type TimelineEvent } from '../../database/timeline/event.ts';
+import { ReplicaSampler } from '../../database/timeline/replica-sampler.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { followTimeline, monotonicMs } from '../cluster/status/timelines.ts';
+import { followTimeline, initialEvents, monotonicMs } from '../cluster/status/timelines.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
@@ -23,11 +24,12 @@ export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal):
 /** The times are relative to the beginning of the recording. */
 async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
   const began = monotonicMs();
-  let past: ClusterState | null = new ClusterState();
-  for await (const events of followTimeline(cluster, signal)) {
-    for (const event of past === null ? [] : events) past?.apply(event);
-    const news = past === null ? events : eventsOfState(past);
-    past = null;
+  // The values of keys that were used earlier do not belong in the run.
+  const sampler = new ReplicaSampler(began);
+  let isFirst = true;
+  for await (const events of followTimeline(cluster, signal, { sampler })) {
+    const news = isFirst ? fromMoment(began, events) : events;
+    isFirst = false;
     const kept = news.filter(({ kind }) => !leftOut.includes(kind));
     const moved = kept.map((event) => {
       const t = Math.max(0, event.t - began);
@@ -36,4 +38,16 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
     });
     if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
   }
+}
+
+/** The first batch arrives when the run has begun. Only what happened before that is its initial state. */
+export function fromMoment(t: number, events: readonly TimelineEvent[]): readonly TimelineEvent[] {
+  const before = new ClusterState();
+  const later: TimelineEvent[] = [];
+  for (const event of events) {
+    if (event.t < t || event.kind === 'opening') before.apply(event);
+    else later.push(event);
+  }
+  before.t = t;
+  return [...initialEvents(before), ...later];
 }

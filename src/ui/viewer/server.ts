@@ -4,11 +4,15 @@
 //   source ──► History ──► one stream for each browser, at its own pace
 //   source.run ◄── POST /run
 //   source.reply ◄── POST /reply
+//   source.select ◄── POST /select
 
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { consistencies } from '../../core/model/operation.ts';
+import { checkKey } from '../../database/client/dispatch/requests.ts';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { isNodeName } from '../../foundation/wire/schema.ts';
 import { type Chunk, History } from './history.ts';
 import { isLocal, isToken, listenLocally, newToken, readJson } from './local-server.ts';
 import { pageWith } from './offline-page.ts';
@@ -28,11 +32,15 @@ export interface ViewerSource {
     | null;
   /** Receives the buttons of a lesson that is taken in the page. */
   readonly reply?: (clicked: unknown) => Promise<void>;
+  /** Receives the key that the page shows, so that its replicas become part of the events. */
+  readonly select?: (key: string) => void;
 }
 
 export interface Viewer {
   /** Contains the token. */
   readonly address: string;
+  /** Pages that are loaded from now on show this source. */
+  replace(source: ViewerSource): void;
   close(): Promise<void>;
 }
 
@@ -40,7 +48,7 @@ interface Context {
   readonly source: ViewerSource;
   readonly history: History;
   readonly token: string;
-  /** Aborts when the viewer is closed. */
+  /** Aborts when the viewer is closed, or shows another source. */
   readonly signal: AbortSignal;
 }
 
@@ -52,9 +60,9 @@ export async function openViewer(options: {
   readonly port: number | null;
 }): Promise<Viewer> {
   const { source, port } = options;
-  const ending = new AbortController();
+  let ending = new AbortController();
   const token = newToken();
-  const context = { source, history: new History(), token, signal: ending.signal };
+  let context = { source, history: new History(), token, signal: ending.signal };
   const server = await listenLocally(port, (request, response) => {
     answer(request, response, context).catch((cause) => fail(response, cause));
   });
@@ -62,6 +70,12 @@ export async function openViewer(options: {
   return {
     // Browsers do not send what follows the #, so the token appears in no log.
     address: `${server.url}/#${token}`,
+    replace: (next) => {
+      ending.abort();
+      ending = new AbortController();
+      context = { source: next, history: new History(), token, signal: ending.signal };
+      void readSource(context);
+    },
     close: async () => {
       ending.abort();
       await server.close();
@@ -109,6 +123,11 @@ async function answer(
     return runAction(request, response, source);
   if (request.method === 'POST' && url.pathname === '/reply' && source.reply !== undefined) {
     await source.reply(await readJson(request, bodyBytesMax));
+    return sendResult(response, { exitCode: 0, json: {} });
+  }
+  if (request.method === 'POST' && url.pathname === '/select') {
+    const key = expectKey(await readJson(request, bodyBytesMax));
+    source.select?.(key);
     return sendResult(response, { exitCode: 0, json: {} });
   }
   refuse(response, 404, 'not found');
@@ -204,15 +223,22 @@ const allowed: Readonly<Record<string, readonly [number, number]>> = {
   get: [1, 1],
 };
 
+/** The flags that `put` and `get` may have after their arguments, in this order, and their values. */
+const routingFlags: readonly (readonly [string, (value: string) => boolean])[] = [
+  ['--via', (value) => isNodeName(value) && !value.startsWith('-')],
+  ['--consistency', (value) => consistencies.some((level) => level === value)],
+];
+
 const wordLengthMax = 4096;
 
 /**
- * Only commands without flags are allowed, so that a stolen token cannot do more than the buttons. Returns
- * the words, or throws.
+ * Only what the buttons send is allowed, so that a stolen token cannot do more than they do. Returns the
+ * words, or throws.
  */
 function expectAction(words: unknown): readonly string[] {
   if (!isTexts(words)) throw refused('expected a list of words');
-  const [verb = '', ...rest] = words;
+  const [verb = '', ...all] = words;
+  const rest = verb === 'put' || verb === 'get' ? withoutRouting(all) : all;
   const range = Object.hasOwn(allowed, verb) ? allowed[verb] : undefined;
   if (range === undefined) throw refused(`the page cannot run ${JSON.stringify(verb)}`);
   if (rest.length < range[0]) throw refused(`${verb}: an argument is missing`);
@@ -221,6 +247,19 @@ function expectAction(words: unknown): readonly string[] {
   if (flag !== undefined) throw refused(`${verb}: the page cannot use ${JSON.stringify(flag)}`);
   if (rest.some((word) => word.length > wordLengthMax)) throw refused(`${verb}: too long`);
   return words;
+}
+
+function withoutRouting(words: readonly string[]): readonly string[] {
+  return routingFlags.reduceRight((rest, [flag, isValid]) => {
+    const [name, value = ''] = rest.slice(-2);
+    return name === flag && isValid(value) ? rest.slice(0, -2) : rest;
+  }, words);
+}
+
+function expectKey(key: unknown): string {
+  if (typeof key !== 'string') throw refused('expected a key');
+  checkKey(key);
+  return key;
 }
 
 function isTexts(words: unknown): words is readonly string[] {

@@ -105,6 +105,30 @@ describe('commands', () => {
     expect(cluster.commands).toEqual(['kill node2', 'get x']);
   });
 
+  it('reads and writes through a node and at a consistency level', async () => {
+    const cluster = new FakeCluster([]);
+    const address = await view(cluster);
+    const commands = [
+      'put x 1 --via node2 --consistency one',
+      'put x 1 --consistency all',
+      'get x --via node3',
+    ];
+    for (const command of commands) await post(address, command.split(' '));
+    expect(cluster.commands).toEqual(commands);
+  });
+
+  it('passes on the key that a page shows, if it is a valid key', async () => {
+    const cluster = new FakeCluster([]);
+    const address = await view(cluster);
+    const select = async (key: unknown, at = address) =>
+      (await call(at, '/select', { method: 'POST', body: JSON.stringify(key) })).status;
+    for (const key of ['', 7, ['x'], 'x'.repeat(5000), '\ud800'])
+      expect(await select(key)).toBe(400);
+    expect(await select('x', address.replace(/#.*/, '#0123'))).toBe(403);
+    expect(await select('<b>')).toBe(200);
+    expect(cluster.selected).toEqual(['<b>']);
+  });
+
   it('runs nothing else', async () => {
     const cluster = new FakeCluster([]);
     const refused = [
@@ -112,6 +136,14 @@ describe('commands', () => {
       ['kill', '--signal=SIGTERM'],
       ['put', 'key'],
       ['get', '-'],
+      ['get', 'x', '--via'],
+      ['get', 'x', '--via', '--json'],
+      ['get', 'x', '--via', 'node 1'],
+      ['get', 'x', '--consistency', 'most'],
+      ['get', 'x', '--via', 'node1', '--via', 'node2'],
+      ['get', 'x', '--name', 'other'],
+      ['put', 'x', '--via', 'node1'],
+      ['kill', 'node1', '--via', 'node1'],
       ['constructor'],
       ['kill', 7],
       'kill node1',

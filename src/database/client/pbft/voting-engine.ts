@@ -5,7 +5,13 @@
 // Queries about a single node go through the usual dispatcher. No data depends on their responses.
 
 import { clientId, type NodeId } from '../../../core/model/ids.ts';
-import type { Operation, Refusal, Request, Result } from '../../../core/model/operation.ts';
+import {
+  isOf,
+  type Operation,
+  type Refusal,
+  type Request,
+  type Result,
+} from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import { type SigningKey, sealRequest, signingKeyOf } from '../../../foundation/wire/seals.ts';
 import { expectOperation } from '../capabilities.ts';
@@ -252,6 +258,6 @@ function wasSent({ unresolved }: Call, { attempts }: Poll): boolean {
   return unresolved > 0 || [...attempts.values()].some(({ sent }) => sent);
 }
 
-function isQuery({ kind }: Operation): boolean {
-  return ['status', 'topology', 'hashes', 'control', 'records'].includes(kind);
+function isQuery(operation: Operation): boolean {
+  return isOf(operation, 'query');
 }

@@ -1,11 +1,11 @@
 // The timeline of a running cluster. In short intervals, it asks the nodes for what they have recorded,
 // and compares the result with their status: a node that was restarted, or too busy to answer, may have
-// left a gap.
+// left a gap. For a page or a recording, it also samples the replicas of some keys.
 
 import { appendFileSync } from 'node:fs';
 import { nodeId } from '../../../core/model/ids.ts';
 import type { NodeStatus } from '../../../core/model/status.ts';
-import type { Db, NodeAnswer } from '../../../database/client/api.ts';
+import type { Db, NodeAnswer, QueryOptions } from '../../../database/client/api.ts';
 import type { LiveEffect } from '../../../database/faults/fault.ts';
 import {
   ClusterState,
@@ -23,6 +23,8 @@ import {
 } from '../../../database/timeline/event.ts';
 import type { Passage } from '../../../database/timeline/passage.ts';
 import { beliefs } from '../../../database/timeline/recorder.ts';
+import type { ReplicaEvent } from '../../../database/timeline/replica-event.ts';
+import { ReplicaSampler } from '../../../database/timeline/replica-sampler.ts';
 import { isMissing } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { ClusterPaths } from '../../../foundation/home/home.ts';
@@ -32,6 +34,7 @@ import { type Cluster, consensusOf, readCluster } from '../cluster.ts';
 import { connectIfStore } from '../connection.ts';
 import { type ClusterEvent, parseEvent } from '../events.ts';
 import { Tail } from '../processes/logs.ts';
+import { isRunning } from '../processes/node-process.ts';
 import { gatewayName } from '../processes/sidecar.ts';
 import { pause } from '../wait-until.ts';
 import { probeCluster, reportOfResponses } from './probe.ts';
@@ -41,24 +44,32 @@ const roundMs = 250;
 /** The status is larger than the records of a quiet node, and changes rarely. */
 const roundsPerStatus = 4;
 const silentMsMax = 5000;
+/** For running nodes that did not respond at once, on a busy machine. */
+const retryMs = 1500;
+
+interface FollowOptions {
+  /** Yields an empty batch when nothing has happened. */
+  readonly isPaced?: boolean;
+  /** Without one, the timeline does not say what the replicas hold. */
+  readonly sampler?: ReplicaSampler;
+}
 
 /**
  * Yields what is known of the past, then what happens, until `signal` aborts or the cluster is removed.
- * The events of a batch are in order, and none is earlier than those before. `isPaced`: yields an empty
- * batch when nothing has happened.
+ * The events of a batch are in order, and none is earlier than those before.
  */
 export async function* followTimeline(
   cluster: Cluster,
   signal: AbortSignal,
-  { isPaced = false }: { readonly isPaced?: boolean } = {},
+  { isPaced = false, sampler }: FollowOptions = {},
 ): AsyncGenerator<readonly TimelineEvent[], void> {
   const db = await connectIfStore(cluster);
   try {
-    const follower = new Follower(cluster, db);
+    const follower = new Follower(cluster, db, sampler);
     while (!signal.aborted) {
       const events = await follower.next();
       if (events === null) {
-        yield [{ t: monotonicMs(), kind: 'note', node: null, text: 'The cluster was removed' }];
+        yield follower.removal();
         return;
       }
       if (events.length > 0 || isPaced) yield events;
@@ -77,6 +88,12 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
     message: `cluster ${cluster.paths.name} was removed`,
     hint: advice`${dsys`ls`} shows the clusters`,
   });
+}
+
+/** The past, and what the replicas of the latest keys hold now. */
+export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+  await using db = await connectIfStore(cluster);
+  return await new Follower(cluster, db, new ReplicaSampler()).catchUp();
 }
 
 /** Adds what a lesson says to the timeline, for everybody who follows it. */
@@ -99,16 +116,16 @@ export class TimelineCollector {
   /** Of the past, only the state that it led to is kept. */
   async begin(cluster: Cluster): Promise<void> {
     this.#db = await connectIfStore(cluster);
-    this.#follower = new Follower(cluster, this.#db);
+    this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
     const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
     now.t = monotonicMs();
-    this.events.push(...eventsOfState(now));
+    this.events.push(...initialEvents(now));
   }
 
   /** Called after every step, because a node that is killed loses its records. */
   async catchUp(passage?: Passage): Promise<void> {
     if (this.#follower === null) return;
-    for (const event of (await this.#follower.next()) ?? []) this.events.push(event);
+    for (const event of await this.#follower.catchUp()) this.events.push(event);
     if (passage !== undefined) this.events.push({ t: monotonicMs(), kind: 'passage', passage });
   }
 
@@ -117,9 +134,22 @@ export class TimelineCollector {
   }
 }
 
+/** The state in which a recording begins. Nothing of it happens at that moment. */
+export function initialEvents(state: ClusterState): readonly TimelineEvent[] {
+  return eventsOfState(state).map(asInitial);
+}
+
+function asInitial(event: TimelineEvent): TimelineEvent {
+  return event.kind === 'opening' || event.kind === 'replica'
+    ? event
+    : { ...event, isInitial: true };
+}
+
 class Follower {
   #cluster: Cluster;
   readonly #db: Db | null;
+  readonly #sampler: ReplicaSampler | undefined;
+  readonly #began = monotonicMs();
   readonly #clusterState = new ClusterState();
   readonly #clusterEvents: ClusterEvents;
   readonly #file: Tail;
@@ -132,7 +162,8 @@ class Follower {
   #lastAt = Number.NEGATIVE_INFINITY;
   #round = 0;
 
-  constructor(cluster: Cluster, db: Db | null) {
+  constructor(cluster: Cluster, db: Db | null, sampler?: ReplicaSampler) {
+    this.#sampler = sampler;
     this.#cluster = cluster;
     this.#db = db;
     const { paths, nodes } = cluster;
@@ -147,19 +178,76 @@ class Follower {
     const needsStatus = this.#round % roundsPerStatus === 0;
     this.#round += 1;
     if (needsStatus && !this.#readAgain()) return null;
-    const [records, statuses] = await Promise.all([
-      this.#db?.records(this.#since) ?? [],
-      needsStatus ? (this.#db?.status() ?? []) : null,
-    ]);
+    // Samples come first, so that the records reach beyond them and can be sorted among them.
+    const samples = await this.#sampleReplicas();
+    const [records, statuses] = await this.#ask(needsStatus);
     const passages = [...this.#passages.newLines()].flatMap(({ line }) => parseEvents(line));
-    const happened = [...this.#recordsIn(records), ...this.#newClusterEvents(), ...passages]
+    const happened = [
+      ...this.#recordsIn(records),
+      ...this.#newClusterEvents(),
+      ...passages,
+      ...samples,
+    ]
       .map((event) => this.#inOrder(event))
       .sort((a, b) => a.t - b.t);
     const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? monotonicMs())] : [];
     const events = [...opening, ...happened].filter((event) => this.#isNews(event));
     if (statuses !== null) events.push(...(await this.#corrections(statuses, isFirst)));
     this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
+    for (const event of events) this.#sampler?.onEvent(event);
     return events;
+  }
+
+  /** One round, and a second one if it has found keys whose replicas are not known yet. */
+  async catchUp(): Promise<readonly TimelineEvent[]> {
+    const events = (await this.next()) ?? [];
+    return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
+  }
+
+  /** The directory of the cluster is gone, and with it the events that say how its nodes ended. */
+  removal(): readonly TimelineEvent[] {
+    const t = monotonicMs();
+    const stopped = this.#clusterState.sortedNodes
+      .filter(({ condition }) => !['stopped', 'killed', 'crashed'].includes(condition))
+      .map(({ name }) => conditionOf(t, name, 'stopped'));
+    return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
+  }
+
+  /**
+   * Rounds with a status decide how the timeline begins and which nodes are up. Like `dsys status`, they
+   * give running nodes a second chance.
+   */
+  async #ask(needsStatus: boolean) {
+    const [db, since] = [this.#db, this.#since];
+    if (db === null) return [[], needsStatus ? [] : null] as const;
+    if (!needsStatus) return [await db.records(since), null] as const;
+    return Promise.all([
+      this.#askPatiently((options) => db.records(since, options)),
+      this.#askPatiently((options) => db.status(options)),
+    ]);
+  }
+
+  async #askPatiently<What>(
+    ask: (options: QueryOptions) => Promise<NodeAnswer<What>[]>,
+  ): Promise<readonly NodeAnswer<What>[]> {
+    const first = await ask({});
+    if (!first.some(({ ok, node }) => !ok && isRunning(this.#cluster.paths, node))) return first;
+    const second = await ask({ timeoutMs: retryMs });
+    return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
+  }
+
+  /** A node that does not respond keeps its last sample. One of an older release never responds. */
+  async #sampleReplicas(): Promise<readonly ReplicaEvent[]> {
+    const [db, sampler] = [this.#db, this.#sampler];
+    if (db === null || sampler === undefined) return [];
+    const t = monotonicMs();
+    const ended = sampler.chooseKeys(t);
+    const samples = sampler.keys.map(async (key) =>
+      (await db.replicas(key, { truncate: true })).flatMap((each) =>
+        each.ok ? sampler.onSample(rounded(t + each.tookMs), each.node, key, each.answer) : [],
+      ),
+    );
+    return [...ended, ...(await Promise.all(samples)).flat()];
   }
 
   #openingAt(t: number): TimelineEvent {
@@ -189,8 +277,9 @@ class Follower {
     return t === event.t ? event : { ...event, t };
   }
 
+  /** After the first round, the past of a node is left out: it would appear to happen now. */
   #untilOf(node: string): number {
-    return this.#until.get(node) ?? 0;
+    return this.#until.get(node) ?? (this.#round > 1 ? this.#began : 0);
   }
 
   #recordsIn(answers: readonly NodeAnswer<{ until: number; text: string }>[]): TimelineEvent[] {
@@ -235,14 +324,7 @@ class Follower {
         : await reportOfResponses(this.#cluster, this.#db, answers);
     const t = Math.max(monotonicMs(), this.#lastAt);
     const events = [
-      ...nodes.map(
-        ({ name: node, state: condition }): TimelineEvent => ({
-          t,
-          kind: 'condition',
-          node,
-          condition,
-        }),
-      ),
+      ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
       ...answers.flatMap((status) => eventsOf(status, t)),
       ...serverRoles(nodes, t),
       this.#gatewayEvent(redis, t),
@@ -254,7 +336,8 @@ class Follower {
     const lasting = events.filter(
       (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
     );
-    return lasting.filter((event) => this.#isNews(event));
+    const news = lasting.filter((event) => this.#isNews(event));
+    return isFirst ? news.map(asInitial) : news;
   }
 
   #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {

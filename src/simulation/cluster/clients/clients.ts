@@ -377,8 +377,11 @@ interface OptionsOf {
   readonly handIn: AdministerOptions;
 }
 
-/** Every method of the library with options. The compiler finds what is missing. */
-type Method = Exclude<keyof Db, 'close' | symbol>;
+/**
+ * Every method of the library with options. The compiler finds what is missing. Simulated clients do not
+ * call `replicas`: another call would change what every existing seed does.
+ */
+type Method = Exclude<keyof Db, 'close' | 'replicas' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;
 
 const read: Names<ReadOptions> = {
@@ -443,7 +446,8 @@ class Usage {
       };
     }
     const close = () => db.close();
-    return { ...counted, close, [Symbol.asyncDispose]: close } as Db;
+    const replicas = db.replicas.bind(db);
+    return { ...counted, replicas, close, [Symbol.asyncDispose]: close } as Db;
   }
 
   toCoverage(): Coverage {

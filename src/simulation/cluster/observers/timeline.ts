@@ -1,8 +1,11 @@
 // A simulated run as a timeline. Its nodes record themselves as real ones do (database/timeline/recorder.ts).
 
+import { viewOfReplica } from '../../../core/calls/replica-query.ts';
 import type { Input, Ready } from '../../../core/contract.ts';
 import type { NodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
+import { excerptBytes, type ReplicaState } from '../../../core/model/replica-view.ts';
+import { replicaStateOf } from '../../../database/client/replica-text.ts';
 import {
   faultEvent,
   type NodeCondition,
@@ -10,13 +13,21 @@ import {
 } from '../../../database/timeline/event.ts';
 import type { Passage } from '../../../database/timeline/passage.ts';
 import { Recorder } from '../../../database/timeline/recorder.ts';
+import { ReplicaSampler } from '../../../database/timeline/replica-sampler.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import type { Plan, ScheduledFault } from '../plans/plan.ts';
 import type { EndReason, MachineView, Observer } from './observers.ts';
+
+/** Replicas are sampled this often, and also after elections and before faults and passages. */
+const sampleTicks = 10;
 
 export class TimelineObserver implements Observer {
   readonly events: TimelineEvent[] = [];
   readonly #recorders = new Map<NodeId, Recorder>();
-  readonly #names = new Set<NodeId>();
+  readonly #machines = new Map<NodeId, MachineView>();
+  readonly #sampler = new ReplicaSampler();
+  readonly #partitions: number;
+  #hasNewRoles = false;
   #tick = 1;
   /** Events of one tick keep their order: each is a little later than the one before. */
   #step = 0;
@@ -26,6 +37,7 @@ export class TimelineObserver implements Observer {
   /** `skippedMs`: time that has passed without ticks. */
   constructor({ seed, partitions, pbft }: Plan, skippedMs = () => 0) {
     this.#skippedMs = skippedMs;
+    this.#partitions = pbft === undefined ? partitions : 1;
     this.events.push({
       t: 0,
       kind: 'opening',
@@ -37,9 +49,14 @@ export class TimelineObserver implements Observer {
     });
   }
 
-  onStart({ name }: MachineView): void {
-    this.#names.add(name);
-    const emit = (event: TimelineEvent): void => void this.events.push(event);
+  onStart(machine: MachineView): void {
+    const { name } = machine;
+    this.#machines.set(name, machine);
+    const emit = (event: TimelineEvent): void => {
+      this.events.push(event);
+      this.#sampler.onEvent(event);
+      if (event.kind === 'role') this.#hasNewRoles = true;
+    };
     this.#recorders.set(name, new Recorder({ node: name, now: () => this.#now(), emit }));
     this.#onCondition(name, 'up');
   }
@@ -68,19 +85,42 @@ export class TimelineObserver implements Observer {
   }
 
   onFault({ id, fault }: ScheduledFault, phase: 'start' | 'end'): void {
+    this.#sampleReplicas();
     const t = this.#now();
-    const nodes = [...this.#names];
+    const nodes = [...this.#machines.keys()];
     this.events.push(faultEvent({ t, id: String(id), phase, effect: fault, nodes }));
     if (fault.kind === 'pause') this.#onCondition(fault.node, phase === 'start' ? 'paused' : 'up');
   }
 
   readonly emit = (passage: Passage): void => {
+    this.#sampleReplicas();
     this.events.push({ t: this.#now(), kind: 'passage', passage });
   };
 
   onTick(tick: number): void {
+    if (this.#hasNewRoles || tick % sampleTicks === 0) this.#sampleReplicas();
     this.#tick = tick + 1;
     this.#step = 0;
+  }
+
+  #sampleReplicas(): void {
+    this.#hasNewRoles = false;
+    const t = this.#now();
+    this.events.push(...this.#sampler.chooseKeys(t));
+    for (const key of this.#sampler.keys) {
+      for (const [name, machine] of this.#machines) {
+        if (machine.node === null && machine.pbft === null) continue;
+        this.events.push(...this.#sampler.onSample(t, name, key, this.#stateOf(machine, key)));
+      }
+    }
+  }
+
+  /** Read directly: a request would change the run. */
+  #stateOf({ node, pbft }: MachineView, key: string): ReplicaState | null {
+    const group = groupOfKey(key, this.#partitions);
+    const query = { kind: 'replica', group, ofKey: key, valueBytesMax: excerptBytes } as const;
+    const view = pbft?.replicaView(query) ?? viewOfReplica(node?.replica(group), query);
+    return view === null ? null : replicaStateOf(view);
   }
 
   #onCondition(node: NodeId, condition: NodeCondition): void {

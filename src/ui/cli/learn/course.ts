@@ -100,14 +100,30 @@ export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassa
   return { kind: 'checked', isSolved: true, text: `The cluster is removed. ${way}:`, command };
 }
 
+/** A check looks only at the state of the cluster, which a careless solution may also reach. */
+export function solutionPassages({ solution }: OpenTask): readonly Passage[] {
+  return [
+    { kind: 'prose', text: 'Only the result was checked. Compare with the intended solution:' },
+    ...solution.map(
+      (command): Passage => ({
+        kind: 'step',
+        verb: 'solution',
+        text: formatAdvice(command),
+        why: '',
+      }),
+    ),
+  ];
+}
+
 export async function presentCheck(word: string | undefined): Promise<CommandResult> {
   const task = await taskOf(word);
   const { id } = task.lesson;
   const missing = await checkTask(task);
   const json = { lesson: id, solved: missing === null, missing, ...attemptAt(id) };
   if (missing === null) {
-    const text = () => printed([solvedPassage(id)]);
-    return { json: { ...json, next: nextLesson(id) }, text, names: [id] };
+    const text = () => printed([solvedPassage(id), ...solutionPassages(task)]);
+    const solution = task.solution.map(formatAdviceForProgram);
+    return { json: { ...json, next: nextLesson(id), solution }, text, names: [id] };
   }
   const text = `${missing} If you are stuck:`;
   const command = formatAdvice(dsys`learn --solution`);

@@ -2,6 +2,7 @@
 
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
 import type { PassageListener, QuestionPassage } from '../../../database/timeline/passage.ts';
+import { ReplicaSampler } from '../../../database/timeline/replica-sampler.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import type { Cluster } from '../../../lab/cluster/cluster.ts';
@@ -14,7 +15,12 @@ import {
 } from '../../../lab/cluster/status/timelines.ts';
 import { assertNotInterrupted, waitUntil } from '../../../lab/cluster/wait-until.ts';
 import { type Lesson, readLesson } from '../../../lab/lessons/lesson.ts';
-import { closeLesson, openTask, runLiveLesson } from '../../../lab/lessons/live-lesson.ts';
+import {
+  closeLesson,
+  type OpenTask,
+  openTask,
+  runLiveLesson,
+} from '../../../lab/lessons/live-lesson.ts';
 import { attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
 import { type Learner, scriptedLearner } from '../../../lab/lessons/teach.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
@@ -24,7 +30,13 @@ import type { Viewer, ViewerSource } from '../../viewer/server.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { pageLines, showViewer, type ViewerFlags, writePage } from '../viewer.ts';
-import { presentCheck, solvedPassage, taskPassage } from './course.ts';
+import {
+  nextLesson,
+  presentCheck,
+  solutionPassages,
+  solvedPassage,
+  taskPassage,
+} from './course.ts';
 
 interface SittingFlags extends ViewerFlags {
   readonly again: boolean;
@@ -149,30 +161,38 @@ function person(emit: PassageListener, signal: AbortSignal): Learner {
   };
 }
 
-/** Serves the page until Ctrl-C, which also removes the cluster. */
+/** Serves the page until Ctrl-C, which also removes the cluster. The next lesson has the same address. */
 export async function learnInBrowser(
   word: string,
   flags: SittingFlags,
   output: Output,
 ): Promise<CommandResult> {
-  const lesson = await readLesson(word);
+  const first = await readLesson(word);
   const { seed = seedDefault, again } = flags;
   return interruptible(async (signal) => {
     let viewer = null as Viewer | null;
-    const learnerAt = async (cluster: Cluster): Promise<Learner> => {
-      const page = new LessonPage(lesson, cluster, signal);
-      viewer = await showViewer(page, flags, output);
-      return page;
-    };
-    const note = (text: string): void => output.note(text);
-    try {
+    let page = null as LessonPage | null;
+    const take = async (lesson: Lesson): Promise<string | null> => {
+      const learnerAt = async (cluster: Cluster): Promise<Learner> => {
+        const previous = page;
+        page = new LessonPage(lesson, cluster, signal);
+        viewer?.replace(page);
+        viewer ??= await showViewer(page, flags, output);
+        previous?.close();
+        return page;
+      };
+      const note = (text: string): void => output.note(text);
       await runLiveLesson(lesson, { seed, again, limit: { timeoutMs, signal }, learnerAt, note });
       const task = await openTask();
-      recordPassage(task.cluster.paths, taskPassage(task));
-      await untilAborted(signal);
+      const next = (await page?.showTask(task)) ?? null;
       if (readProgress().open?.cluster === task.cluster.paths.name) await closeLesson();
+      return next;
+    };
+    try {
+      for (let next = await take(first); next !== null; ) next = await take(await readLesson(next));
       return noOutput;
     } finally {
+      page?.close();
       await viewer?.close();
     }
   });
@@ -183,7 +203,14 @@ class LessonPage implements Learner, ViewerSource {
   readonly #lesson: Lesson;
   readonly #cluster: Cluster;
   readonly #signal: AbortSignal;
+  readonly #sampler = new ReplicaSampler();
+  readonly #closing = new AbortController();
+  /** Aborts when the learner asks for the next lesson. */
+  readonly #leaving = new AbortController();
   #clicked: unknown = null;
+  #task: OpenTask | null = null;
+  /** Set when the task is solved, unless this was the last lesson. */
+  #next: string | null = null;
 
   constructor(lesson: Lesson, cluster: Cluster, signal: AbortSignal) {
     this.#lesson = lesson;
@@ -194,19 +221,46 @@ class LessonPage implements Learner, ViewerSource {
   async *events(signal: AbortSignal): AsyncIterable<readonly TimelineEvent[]> {
     const { id } = this.#lesson;
     const before = attemptAt(id).finishedAt;
-    yield* followTimeline(this.#cluster, signal);
+    yield* followTimeline(this.#cluster, signal, { sampler: this.#sampler });
     // The timeline of the cluster cannot say it: solving the task removes the cluster.
-    if (attemptAt(id).finishedAt !== before)
-      yield [{ t: monotonicMs(), kind: 'passage', passage: solvedPassage(id, true) }];
+    if (attemptAt(id).finishedAt === before || this.#task === null) return;
+    this.#next = nextLesson(id);
+    const passages = [solvedPassage(id, true), ...solutionPassages(this.#task)];
+    yield passages.map((passage) => ({ t: monotonicMs(), kind: 'passage', passage }));
+    // The page offers the next lesson as long as the timeline is open.
+    if (this.#next !== null) await untilAborted(signal);
   }
+
+  /** Resolves to the lesson that the learner goes on with; null after Ctrl-C. */
+  async showTask(task: OpenTask): Promise<string | null> {
+    this.#task = task;
+    recordPassage(task.cluster.paths, taskPassage(task));
+    await untilAborted(this.#signal, this.#leaving.signal);
+    return this.#signal.aborted ? null : this.#next;
+  }
+
+  /** The viewer no longer shows this lesson. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  readonly select = (key: string): void => this.#sampler.select(key);
 
   readonly run = (words: readonly string[]) =>
     runDsys([...words, '--name', this.#cluster.paths.name]);
 
   readonly reply = async (clicked: unknown): Promise<void> => {
     if (clicked === 'check') await presentCheck(this.#lesson.id);
+    else if (clicked === 'next') await this.#leave();
     else this.#clicked = clicked;
   };
+
+  /** Resolves when the next lesson is served, so that the page can load it. */
+  async #leave(): Promise<void> {
+    if (this.#next === null) return;
+    this.#leaving.abort();
+    await untilAborted(this.#closing.signal);
+  }
 
   /** A click counts only for the latest passage. */
   readonly emit = (): void => {

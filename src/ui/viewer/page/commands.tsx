@@ -30,7 +30,11 @@ export function CommandRow(props: {
       <button type="button" disabled={!isReady} onClick={() => void run(words)}>
         {label}
       </button>
-      <code title={command}>{command}</code>
+      <code title={command}>
+        {command
+          .split(/(--\S+)/)
+          .map((part, at) => (at % 2 === 0 ? part : <span key={at}>{part}</span>))}
+      </code>
       <button
         type="button"
         class="copy"
@@ -75,6 +79,11 @@ export async function send(path: string, body: unknown, command: string): Promis
   }
 }
 
+/** Asks a live cluster for the replicas of this key. The header reports a server that has ended. */
+export async function selectKey(key: string): Promise<void> {
+  await send(`/select?token=${location.hash.slice(1)}`, key, '');
+}
+
 interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;
@@ -85,5 +94,11 @@ function textOf(json: unknown): string {
   const { error, found, value } = (json ?? {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
   if (found === false) return 'the key does not exist';
-  return value === undefined || value === null ? 'done' : value;
+  return value === undefined || value === null ? 'done' : beginningOf(value);
+}
+
+const valueLengthMax = 2000;
+
+function beginningOf(value: string): string {
+  return value.length > valueLengthMax ? `${value.slice(0, valueLengthMax)}…` : value;
 }

@@ -1,16 +1,20 @@
 // The panel for one key: where it is stored, and what was done with it.
 
+import { consistencies } from '../../../core/model/operation.ts';
 import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import type { EntryEvent, OperationEvent } from '../../../database/timeline/event.ts';
 import { activityOf } from '../../../database/timeline/format-event.ts';
+import { shortText } from '../../../database/timeline/replica-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
 import { partitionOfKey } from './key-partition.ts';
 import { useMemo, useState } from './preact.ts';
+import { shownKey } from './replicas.tsx';
 import type { State } from './shown-state.ts';
 
 const shownMax = 30;
+const keyLengthMax = 60;
 /** Enough for some minutes of a busy cluster. */
 const searchedMax = 200_000;
 
@@ -21,20 +25,23 @@ export function KeysPanel(props: {
   readonly run: Run | null;
 }) {
   const { state, clusterState, run } = props;
-  const { eventStore, key } = state;
+  const { eventStore } = state;
+  const key = shownKey(state);
   // Rounded, so that the search does not run in every frame.
   const t = Math.ceil(state.playhead.t / 500) * 500;
-  const [value, setValue] = useState('hello');
   const used = useMemo(() => keysBefore(eventStore, t), [eventStore, t]);
-  const found = useMemo(() => activityBefore(eventStore, t, key), [eventStore, t, key]);
+  const found = useMemo(
+    () => activityBefore(clusterState, eventStore, t, key),
+    [eventStore, t, key],
+  );
   return (
     <>
       <label class="field">
         <span>Key</span>
         <input
-          value={key}
+          value={state.key}
           list="keys"
-          placeholder="user:1001"
+          placeholder={key === '' ? 'user:1001' : shortText(key, keyLengthMax)}
           autocomplete="off"
           spellcheck={false}
           onInput={({ currentTarget }) => {
@@ -47,30 +54,79 @@ export function KeysPanel(props: {
           ))}
         </datalist>
       </label>
-      {run !== null && (
-        <label class="field">
-          <span>Value</span>
-          <input value={value} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
-        </label>
-      )}
-      <CommandRow label="Write" words={['put', key, value]} run={run} isReady={key !== ''} />
-      <CommandRow label="Read" words={['get', key]} run={run} isReady={key !== ''} />
+      {run !== null && <Requests clusterState={clusterState} keyText={key} run={run} />}
       {key === '' ? (
         <p class="hint">Enter a key to see where it is stored and what was done with it.</p>
       ) : (
         <Place clusterState={clusterState} keyText={key} />
       )}
       <ol class="events">
-        {found.map((event, index) => (
+        {found.map(({ event, text, times }, index) => (
           <li key={`${event.t} ${index}`}>
             <button type="button" onClick={() => state.seek(event.t)}>
               <time>{timeText(event.t, clusterState.opening)}</time>
               <i class={event.kind === 'operation' ? event.outcome : 'plain'} aria-hidden="true" />
-              <span>{activityOf(event, clusterState)}</span>
+              <span>{times === 1 ? text : `${text} (${times} times)`}</span>
             </button>
           </li>
         ))}
       </ol>
+    </>
+  );
+}
+
+/** Read and Write. A PBFT cluster has one level, and its clients ask all nodes. */
+function Requests(props: {
+  readonly clusterState: ClusterState;
+  readonly keyText: string;
+  readonly run: Run;
+}) {
+  const { clusterState, keyText: key, run } = props;
+  const [value, setValue] = useState('hello');
+  const [via, setVia] = useState('');
+  const [level, setLevel] = useState('quorum');
+  const flags = [
+    ...(clusterState.nodes.has(via) ? ['--via', via] : []),
+    ...(level === 'quorum' ? [] : ['--consistency', level]),
+  ];
+  return (
+    <>
+      <label class="field">
+        <span>Value</span>
+        <input value={value} onInput={({ currentTarget }) => setValue(currentTarget.value)} />
+      </label>
+      {!clusterState.isPbft && (
+        <div class="field routing">
+          <label for="via">Via</label>
+          <select
+            id="via"
+            value={via}
+            onChange={({ currentTarget }) => setVia(currentTarget.value)}
+          >
+            <option value="">any node</option>
+            {clusterState.sortedNodes.map(({ name }) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+          <label for="level">Consistency</label>
+          <select
+            id="level"
+            value={level}
+            onChange={({ currentTarget }) => setLevel(currentTarget.value)}
+          >
+            {consistencies.map((each) => (
+              <option key={each}>{each}</option>
+            ))}
+          </select>
+        </div>
+      )}
+      <CommandRow
+        label="Write"
+        words={['put', key, value, ...flags]}
+        run={run}
+        isReady={key !== ''}
+      />
+      <CommandRow label="Read" words={['get', key, ...flags]} run={run} isReady={key !== ''} />
     </>
   );
 }
@@ -90,7 +146,7 @@ function Place({
     <ol class="path">
       <li>
         <small>key</small>
-        {keyText}
+        {shortText(keyText, keyLengthMax)}
       </li>
       {!clusterState.isPbft && (
         <li>
@@ -123,14 +179,38 @@ function* recent(eventStore: EventStore, t: number): Generator<Activity> {
   }
 }
 
-function activityBefore(eventStore: EventStore, t: number, key: string): readonly Activity[] {
-  const found: Activity[] = [];
-  if (key === '') return found;
+interface Line {
+  /** The latest of the events with this text. */
+  readonly event: Activity;
+  readonly text: string;
+  times: number;
+}
+
+/** Newest first. Repetitions, such as the retries of a client, share a line. */
+function activityBefore(
+  clusterState: ClusterState,
+  eventStore: EventStore,
+  t: number,
+  key: string,
+): readonly Line[] {
+  const lines: Line[] = [];
+  if (key === '') return lines;
   for (const event of recent(eventStore, t)) {
-    if (event.keys.includes(key)) found.push(event);
-    if (found.length === shownMax) break;
+    if (!event.keys.includes(key)) continue;
+    const text = lineText(event, clusterState);
+    const last = lines.at(-1);
+    if (last?.text === text) last.times += 1;
+    else if (lines.push({ event, text, times: 1 }) === shownMax) break;
   }
-  return found;
+  return lines;
+}
+
+/** A node knows a client only by an id, so the line names the node. A history numbers its clients. */
+function lineText(event: Activity, clusterState: ClusterState): string {
+  const keys = event.keys.map((key) => shortText(key, keyLengthMax));
+  const client = event.kind === 'operation' &&
+    event.node !== null && { client: `via ${event.node}` };
+  return activityOf({ ...event, keys, ...client }, clusterState);
 }
 
 /** Suggestions for the input. */

@@ -2,10 +2,10 @@
 // with which a learner goes on.
 
 import { openingOf, type Passage } from '../../../database/timeline/passage.ts';
-import { useEffect, useRef } from './preact.ts';
+import { useEffect, useRef, useState } from './preact.ts';
 
 /** Sends the number of a choice, or another button. */
-export type Reply = (clicked: number | 'proceed' | 'check') => Promise<void>;
+export type Reply = (clicked: number | 'proceed' | 'check' | 'next') => Promise<void>;
 
 interface LessonProps {
   readonly passages: readonly Passage[];
@@ -20,11 +20,16 @@ export function LessonPanel({ passages, reply, hasMore }: LessonProps) {
   useEffect(() => showLatest(story.current, reply !== null), [passages.length]);
   const last = passages.at(-1);
   const isAtTask = last?.kind === 'task' || (last?.kind === 'checked' && !last.isSolved);
+  const isSolved = passages.some((passage) => passage.kind === 'checked' && passage.isSolved);
   return (
     <div class="story" ref={story} aria-live="polite">
       {passages.map((passage, at) => (
         <div key={at} class={`is-${passage.kind}`}>
-          <Content passage={passage} reply={passage === last ? reply : null} />
+          <Content
+            passage={passage}
+            reply={passage === last ? reply : null}
+            marks={marksOf(passages, at)}
+          />
         </div>
       ))}
       {reply !== null && (isAtTask || last?.kind === 'verdict') && (
@@ -32,9 +37,39 @@ export function LessonPanel({ passages, reply, hasMore }: LessonProps) {
           {isAtTask ? 'Check my solution' : 'Go on'}
         </button>
       )}
+      {reply !== null && isSolved && <NextLesson reply={reply} />}
       {hasMore && <p class="hint">The arrow keys ← and → go from event to event.</p>}
     </div>
   );
+}
+
+/** The server responds when it has the next lesson at the same address. */
+function NextLesson({ reply }: { readonly reply: Reply }) {
+  const [isStarting, setStarting] = useState(false);
+  const start = async (): Promise<void> => {
+    setStarting(true);
+    await reply('next');
+    location.reload();
+  };
+  return (
+    <button type="button" class="go" disabled={isStarting} onClick={() => void start()}>
+      {isStarting ? 'Starting its cluster…' : 'Next lesson'}
+    </button>
+  );
+}
+
+/** The texts of two choices, as far as the passages that are shown have told them. */
+interface Marks {
+  readonly chosen?: string | undefined;
+  readonly right?: string | undefined;
+}
+
+function marksOf(passages: readonly Passage[], at: number): Marks {
+  if (passages[at]?.kind !== 'question') return {};
+  const end = passages.findIndex(({ kind }, later) => later > at && kind === 'question');
+  const after = passages.slice(at, end === -1 ? undefined : end);
+  const textOf = (wanted: Passage['kind']) => after.find(({ kind }) => kind === wanted)?.text;
+  return { chosen: textOf('answer'), right: textOf('verdict') };
 }
 
 /** A learner reads on from the last click, so what came since then must not scroll away. */
@@ -48,7 +83,12 @@ function showLatest(story: HTMLElement | null, isLearning: boolean): void {
   frame.scrollTop = isLearning ? unread - 12 : frame.scrollHeight;
 }
 
-function Content({ passage, reply }: { readonly passage: Passage; readonly reply: Reply | null }) {
+function Content(props: {
+  readonly passage: Passage;
+  readonly reply: Reply | null;
+  readonly marks: Marks;
+}) {
+  const { passage, reply, marks } = props;
   const { text } = passage;
   switch (passage.kind) {
     case 'title':
@@ -71,7 +111,7 @@ function Content({ passage, reply }: { readonly passage: Passage; readonly reply
       return (
         <>
           <h3>{text}</h3>
-          <Choices choices={passage.choices} reply={reply} />
+          <Choices choices={passage.choices} reply={reply} marks={marks} />
         </>
       );
     case 'answer':
@@ -91,7 +131,11 @@ function Content({ passage, reply }: { readonly passage: Passage; readonly reply
         <>
           <h3>Your task</h3>
           <p>{text}</p>
-          <p class="hint">These commands help, in another terminal:</p>
+          <p class="hint">
+            {reply === null
+              ? 'These commands help, in another terminal:'
+              : 'These commands help. Run them in another terminal, or use the buttons in the other tabs.'}
+          </p>
           <pre>{[...passage.tools, passage.check].join('\n')}</pre>
         </>
       );
@@ -106,17 +150,36 @@ function Content({ passage, reply }: { readonly passage: Passage; readonly reply
   }
 }
 
-function Choices(props: { readonly choices: readonly string[]; readonly reply: Reply | null }) {
-  const { choices, reply } = props;
+function Choices(props: {
+  readonly choices: readonly string[];
+  readonly reply: Reply | null;
+  readonly marks: Marks;
+}) {
+  const { choices, reply, marks } = props;
   return (
     <ol>
       {choices.map((choice, at) => (
         <li key={choice}>
-          <button type="button" disabled={reply === null} onClick={() => void reply?.(at + 1)}>
+          <button
+            type="button"
+            class={classOf(choice, marks)}
+            disabled={reply === null}
+            onClick={() => void reply?.(at + 1)}
+          >
             <b>{at + 1}</b> {choice}
+            <small>
+              {choice === marks.chosen && <span>your answer</span>}
+              {choice === marks.right && <span>✓ right</span>}
+            </small>
           </button>
         </li>
       ))}
     </ol>
   );
+}
+
+function classOf(choice: string, { chosen, right }: Marks): string {
+  if (choice === right) return 'is-right';
+  if (choice !== chosen) return '';
+  return right === undefined ? 'is-chosen' : 'is-wrong';
 }

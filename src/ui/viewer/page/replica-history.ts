@@ -1,11 +1,121 @@
-// What the replicas held of each key, at any moment of the timeline.
+// What the replicas held of each key, at any moment of the timeline. It knows nothing of the browser, so
+// tests can use it.
 
+import { byNumber } from '../../../core/model/ids.ts';
+import type { ReplicaState } from '../../../core/model/replica-view.ts';
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
+import type { ReplicaEvent } from '../../../database/timeline/replica-event.ts';
+
+export interface Sample extends ReplicaEvent {
+  readonly state: ReplicaState;
+}
+
+interface KeyHistory {
+  /** Keys are numbered in the order in which they appear. */
+  readonly number: number;
+  /** In the order of time. */
+  readonly byNode: Map<string, ReplicaEvent[]>;
+}
+
+/** Some minutes of a busy cluster. */
+const samplesMaxDefault = 40_000;
+/** Keys that were written this close to each other are equally recent. */
+const togetherMs = 500;
 
 export class ReplicaHistory {
-  isEmpty = true;
+  readonly #samplesMax: number;
+  readonly #keys = new Map<string, KeyHistory>();
+  /** The samples in which a write of their key has appeared or disappeared, in the order of time. */
+  #writes: ReplicaEvent[] = [];
+  #count = 0;
+  #keysSeen = 0;
+
+  constructor(samplesMax = samplesMaxDefault) {
+    this.#samplesMax = samplesMax;
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.size === 0;
+  }
 
   add(event: TimelineEvent): void {
-    if (event.kind === 'replica') this.isEmpty = false;
+    if (event.kind !== 'replica') return;
+    const history = this.#keys.get(event.key) ?? { number: this.#keysSeen++, byNode: new Map() };
+    this.#keys.set(event.key, history);
+    const samples: ReplicaEvent[] = history.byNode.get(event.node) ?? [];
+    history.byNode.set(event.node, samples);
+    if (event.state !== null && writesIn(event) !== writesIn(samples.at(-1)))
+      this.#writes.push(event);
+    samples.push(event);
+    this.#count += 1;
+    if (this.#count > this.#samplesMax) this.#dropOlderHalf();
   }
+
+  /** The latest sample of each replica, sorted by node. */
+  at(key: string, t: number): readonly Sample[] {
+    return [...(this.#keys.get(key)?.byNode.values() ?? [])]
+      .map((samples) => samples[lastUpTo(samples, t)])
+      .filter((sample): sample is Sample => sample !== undefined && sample.state !== null)
+      .sort((a, b) => byNumber(a.node, b.node));
+  }
+
+  /**
+   * The key that was written last; null: none so far. Among equally recent keys it is always the same one,
+   * so that it does not change with every sample of a busy cluster.
+   */
+  latestKey(t: number): string | null {
+    const last = lastUpTo(this.#writes, t);
+    const until = this.#writes[last]?.t ?? t;
+    const recent = this.#writes.slice(lastUpTo(this.#writes, until - togetherMs) + 1, last + 1);
+    const numberOf = ({ key }: ReplicaEvent): number => this.#keys.get(key)?.number ?? -1;
+    return recent.sort((a, b) => numberOf(b) - numberOf(a))[0]?.key ?? null;
+  }
+
+  /** The last of the dropped samples of a replica stays, because it is valid until the next one. */
+  #dropOlderHalf(): void {
+    const all = [...this.#keys.values()].flatMap(({ byNode }) => [...byNode.values()].flat());
+    const until = all.map(({ t }) => t).sort((a, b) => a - b)[all.length >> 1] ?? 0;
+    for (const [key, { byNode }] of this.#keys) {
+      for (const [node, samples] of byNode) {
+        const last = lastUpTo(samples, until);
+        const isOver = samples[last]?.state === null;
+        this.#count -= samples.splice(0, isOver ? last + 1 : Math.max(0, last)).length;
+        if (samples.length === 0) byNode.delete(node);
+      }
+      if (byNode.size === 0) this.#keys.delete(key);
+    }
+    this.#writes = this.#writes.slice(Math.max(0, lastUpTo(this.#writes, until)));
+  }
+}
+
+/** Changes with every write of the key, but not with an election or the entries of other keys. */
+function writesIn(sample: ReplicaEvent | undefined): string {
+  if (!sample?.state) return '';
+  const { version, unmergedCount, log, commitIndex } = sample.state;
+  const open = log?.filter(({ key, index }) => key === sample.key && index > commitIndex) ?? [];
+  return `${version?.index} ${unmergedCount} ${open.length}`;
+}
+
+/** The position of the last event at or before `t`; -1: there is none. */
+function lastUpTo(events: readonly ReplicaEvent[], t: number): number {
+  let [low, high] = [0, events.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((events[middle]?.t ?? 0) <= t) low = middle + 1;
+    else high = middle;
+  }
+  return low - 1;
+}
+
+/**
+ * The log indexes to draw, ascending, so that equal indexes of all replicas are in one column. They include
+ * the last entry of each replica, even of one that is far behind, and as many before it as fit.
+ */
+export function logColumns(states: readonly ReplicaState[], columnsMax: number): readonly number[] {
+  const ends = (length: number): number[] => [
+    ...new Set(states.flatMap(({ log }) => (log ?? []).slice(-length).map(({ index }) => index))),
+  ];
+  let length = Math.max(1, columnsMax);
+  while (length > 1 && ends(length).length > columnsMax) length -= 1;
+  return ends(length).sort((a, b) => a - b);
 }
