@@ -4,8 +4,9 @@
 import { unknownChoice } from '../src/foundation/did-you-mean.ts';
 import { DsysError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
+import { timelineWithResult } from '../src/lab/runs/checked-timeline.ts';
 import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
-import { checkedTimeline, invalidHistory } from '../src/lab/runs/run-timeline.ts';
+import { invalidHistory } from '../src/lab/runs/run-timeline.ts';
 import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -73,7 +74,7 @@ export default class Check extends DsysCommand<typeof Check> {
     const checkedRun = withFindings(result, history);
     const title = `${history.name}: ${checkedRun.verdict}`;
     if (flags.html !== undefined)
-      await writePage(flags.html, title, checkedTimeline(history, checkedRun));
+      await writePage(flags.html, title, timelineWithResult(history, checkedRun));
     return shown(checkedRun, { history, html: flags.html, seconds });
   }
 }

@@ -1,5 +1,6 @@
 // `dsys explain KEY|OPERATION`: what happened to a key, or why an operation failed.
 
+import type { Explanation } from '../src/database/timeline/explain/explain.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
@@ -8,7 +9,7 @@ import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Explain extends DsysCommand<typeof Explain> {
-  static override summary = 'explain a key, a failed operation, or why a node leads';
+  static override summary = 'explain a key, a failed operation or run, or an election';
   static override description =
     'The error message of a failed operation ends with its id. Nodes remember only their latest steps.';
   static override group = 'look';
@@ -16,7 +17,7 @@ export default class Explain extends DsysCommand<typeof Explain> {
     subject: Args.string({
       required: true,
       ignoreStdin: true,
-      description: 'a key, the id of a failed operation, a node, leader, or RUN:LINE of dsys test',
+      description: 'a key, the id of a failed operation, a node, leader, a failed RUN, or RUN:LINE',
     }),
   };
   static override flags = {
@@ -28,12 +29,11 @@ export default class Explain extends DsysCommand<typeof Explain> {
     '<%= config.bin %> explain user:1001',
     '<%= config.bin %> explain put-402f02',
     '<%= config.bin %> explain leader',
+    '<%= config.bin %> explain 3-broadcast',
   ];
 
   async execute({ args, flags }: Input<typeof Explain>): Promise<CommandResult> {
-    const { explain, explainTested } = await import('../src/lab/cluster/status/explain.ts');
-    const found =
-      explainTested(args.subject) ?? (await explain(await openCluster(flags.name), args.subject));
+    const found = await explanationOf(args.subject, flags.name);
     const { steps, began } = found;
     const sentences = found.sentences.map(oneLine);
     return {
@@ -53,6 +53,12 @@ export default class Explain extends DsysCommand<typeof Explain> {
       names: sentences,
     };
   }
+}
+
+async function explanationOf(subject: string, name: string | undefined): Promise<Explanation> {
+  const { explainRun } = await import('../src/lab/runs/explain-run.ts');
+  const { explain } = await import('../src/lab/cluster/status/explain.ts');
+  return (await explainRun(subject, name)) ?? explain(await openCluster(name), subject);
 }
 
 /** Other programs get one sentence in each line. */

@@ -2,6 +2,7 @@
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
 import type { PassageListener } from '../src/database/timeline/passage.ts';
+import { type VerdictFacts, withVerdict } from '../src/database/timeline/verdict.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
@@ -73,10 +74,9 @@ function shown(
   { steps, evidence }: Played,
   { elapsedMs, html, next }: { elapsedMs: number; html: string | undefined; next: string },
 ): CommandResult {
-  const verdict = evidence.checked > 0 ? 'valid' : 'unknown';
+  const { verdict, why } = verdictOfEvidence(evidence);
   const passed = verdict === 'valid' || Object.keys(evidence.faults?.effective ?? {}).length > 0;
   const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
-  const why = verdict === 'valid' ? undefined : 'no step expects anything, so nothing was checked';
   return {
     json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
     text: () => [
@@ -113,22 +113,34 @@ async function play(
     const playOn = async (cluster: Cluster): Promise<Evidence> => {
       await expectPlayable(cluster, scenario.steps);
       if (flags.html !== undefined) await collector.begin(cluster);
-      try {
-        const options = { isFresh: flags.fresh };
-        return await withLiveSystem(
-          cluster,
-          (system) => playScenario(scenario, system, emit, options),
-          limit,
-        );
-      } finally {
-        if (flags.html !== undefined) await writePage(flags.html, scenario.name, collector.events);
-      }
+      const playing = withLiveSystem(
+        cluster,
+        (system) => playScenario(scenario, system, emit, { isFresh: flags.fresh }),
+        limit,
+      );
+      const verdict = await playing.then(verdictOfEvidence, verdictOfError);
+      if (flags.html !== undefined)
+        await writePage(flags.html, scenario.name, withVerdict(collector.events, verdict));
+      return playing;
     };
     if (!flags.fresh) return playOn(await openCluster(flags.name));
     const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
     return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });
   return { steps, evidence };
+}
+
+function verdictOfEvidence(evidence: Evidence): VerdictFacts {
+  const lines = evidenceLines(evidence);
+  if (evidence.checked > 0) return { verdict: 'valid', evidence: lines };
+  const why = 'no step expects anything, so nothing was checked';
+  return { verdict: 'unknown', why, evidence: lines };
+}
+
+/** Only an expectation that was not met says something about the cluster. */
+function verdictOfError(cause: unknown): VerdictFacts {
+  const isUnmet = cause instanceof DsysError && cause.code === 'not-as-expected';
+  return { verdict: isUnmet ? 'invalid' : 'unknown', why: String(Object(cause).message) };
 }
 
 /** The scenario after this one in the list. */

@@ -3,7 +3,6 @@
 
 import { adviceText } from '../src/foundation/errors.ts';
 import { expectDirectory } from '../src/lab/cluster/lifecycle/up-plan.ts';
-import { TimelineObserver } from '../src/simulation/cluster/observers/timeline.ts';
 import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
 import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
 import {
@@ -12,7 +11,6 @@ import {
   totalsOf,
   uncoveredEvents,
 } from '../src/simulation/cluster/run-totals.ts';
-import { planOf, simulateScript } from '../src/simulation/cluster/simulated-system.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
@@ -23,8 +21,13 @@ import {
   requestOf,
   type SimRequest,
 } from '../src/ui/cli/simulation/request.ts';
-import { runPlan, serveWorker, simulateSeeds } from '../src/ui/cli/simulation/run.ts';
+import { serveWorker, simulateSeeds } from '../src/ui/cli/simulation/run.ts';
 import { type GivenScript, presentScript, readScript } from '../src/ui/cli/simulation/script.ts';
+import {
+  outcomeText,
+  timelineOfPlan,
+  timelineOfScript,
+} from '../src/ui/cli/simulation/timeline.ts';
 import {
   finishedSource,
   pageFlag,
@@ -211,17 +214,12 @@ async function showRun(
   flags: FlagsOf<typeof Sim>,
   output: Output,
 ): Promise<CommandResult> {
-  const plan = script === null ? generateAnyPlan(seed, generator) : planOf(script, seed);
-  const timeline = new TimelineObserver(plan);
   output.note(`simulating seed ${seed}`);
-  const { failure, ticks, traceHash } = await (script === null
-    ? runPlan(plan, { observers: [timeline] })
-    : simulateScript(script, seed, timeline.emit, timeline));
-  const { events } = timeline;
-  const text =
-    failure === null ? 'all guarantees hold' : `${failure.invariant}: ${failure.message}`;
-  if (failure !== null)
-    events.push({ t: events.at(-1)?.t ?? 0, kind: 'violation', text, operations: [] });
+  const { outcome, events } = await (script === null
+    ? timelineOfPlan(generateAnyPlan(seed, generator))
+    : timelineOfScript(script, seed));
+  const { failure, ticks, traceHash } = outcome;
+  const text = outcomeText(outcome);
   const { html } = flags;
   if (html === undefined) return serveViewer(finishedSource(events), flags, output);
   await writePage(html, `${script?.name ?? 'dsys'}, seed ${seed}`, events);

@@ -7,6 +7,8 @@ import { runInNewContext } from 'node:vm';
 
 // Constants, because tests can replace the properties of the modules as well.
 export const clearTimeout = timers.clearTimeout;
+export const clearInterval = timers.clearInterval;
+export const setInterval = timers.setInterval;
 export const setImmediate = timers.setImmediate;
 export const setTimeout = timers.setTimeout;
 

@@ -86,7 +86,7 @@ it('shows a stale read when the report opens', async () => {
   writeFileSync(history, `${lines.join('\n')}\n`);
   expect((await lab.run(['check', history, '--html', report])).code).toBe(1);
   const { page, errors } = await openPage(browser, pathToFileURL(report).href);
-  const read = page.getByRole('button', { name: 'read x → old' });
+  const read = page.getByRole('button', { name: 'read → "old"', exact: true });
   await read.waitFor();
   expect((await read.boundingBox())?.y).toBeLessThan(400);
   expect(errors).toEqual([]);

@@ -28,7 +28,7 @@ it('shows a test while it runs', async () => {
   const { value: line } = await running.iterable()[Symbol.asyncIterator]().next();
   const { page, errors } = await openPage(browser, JSON.parse(String(line)).url);
   await page.getByText('All 2 nodes are up.', { exact: true }).waitFor();
-  await page.getByRole('tab', { name: 'Messages' }).click();
+  await page.getByRole('button', { name: 'Sequence' }).click();
   await page.getByText('echo_ok {"echo":"hello').first().waitFor();
   expect(errors).toEqual([]);
   const exited = new Promise((resolve) => running.once('exit', resolve));
@@ -41,13 +41,14 @@ it('steps through the messages of one node afterwards', async () => {
   expect((await lab.run([...test, '--time', '1s', ...program])).code).toBe(0);
   expect((await lab.run(['ui', '--html', file])).code).toBe(0);
   const { page, errors } = await openPage(browser, pathToFileURL(file).href);
-  await page.getByRole('tab', { name: 'Messages' }).click();
-  for (const message of ['c0 → n1 init', 'c0 → n2 init']) {
+  await page.getByRole('button', { name: 'Sequence' }).click();
+  const current = (name: string) => page.getByRole('option', { name, selected: true }).waitFor();
+  for (const message of ['clients → n1: c0: init', 'clients → n2: c0: init']) {
     await page.keyboard.press('ArrowRight');
-    await page.locator('[aria-current]').getByText(message).waitFor();
+    await current(message);
   }
-  await page.getByRole('button', { name: 'n2: ' }).click();
+  await page.getByRole('list', { name: 'Lanes' }).getByRole('button', { name: 'n2' }).click();
   await page.keyboard.press('ArrowRight');
-  await page.locator('[aria-current]').getByText('n2 → c0 init_ok').waitFor();
+  await current('n2 → clients: c0: init_ok');
   expect(errors).toEqual([]);
 });

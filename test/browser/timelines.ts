@@ -4,7 +4,9 @@
 import { nodeId, tick } from '../../src/core/model/ids.ts';
 import type { Fault } from '../../src/database/faults/fault.ts';
 import type { OperationEvent, TimelineEvent } from '../../src/database/timeline/event.ts';
+import { operationText } from '../../src/database/timeline/format-event.ts';
 import { Quota } from '../../src/database/timeline/operations.ts';
+import { verdictEvent } from '../../src/database/timeline/verdict.ts';
 import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
 import { generatePlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../src/simulation/cluster/simulator.ts';
@@ -120,10 +122,12 @@ export function withViolation(events: readonly TimelineEvent[]): readonly Timeli
     add('client3', 'get', ['2', 60, 25]),
     add('client3', 'get', ['1', 100, 20]),
   ];
-  const all = [...events, ...involved].sort((a, b) => a.t - b.t);
-  const operations = all.filter(({ kind }) => kind === 'operation');
-  const text = 'x is not linearizable: client3 read 2 and then 1, although 2 was written last';
-  const positions = involved.map((operation) => operations.indexOf(operation));
-  const t = all.at(-1)?.t ?? 0;
-  return [...all, { t, kind: 'violation', text, operations: positions }];
+  const witness = involved.map((operation, at) => {
+    const { what, value = null } = operation;
+    const [written, returned] = what === 'put' ? [value, null] : [null, value];
+    return { ...operation, text: operationText(operation), line: at + 1, written, returned };
+  });
+  const why = 'x is not linearizable: client3 read 2 and then 1, although 2 was written last';
+  const verdict = verdictEvent(began + 120, { verdict: 'invalid', why, witness });
+  return [...events, ...involved, verdict].sort((a, b) => a.t - b.t);
 }

@@ -196,10 +196,9 @@ it('a report shows the violation when it opens', async () => {
   const path = join(tmpdir(), `dsys-report-${process.pid}.html`);
   writeFileSync(path, offlinePage({ title: 'lab', events: withViolation(story) }));
   const { page, errors } = await openPage(browser, pathToFileURL(path).href);
-  const operation = page.getByRole('button', { name: 'get x → 1' });
+  const operation = page.getByRole('button', { name: 'get x → 1', exact: true });
   await operation.waitFor();
   expect((await operation.boundingBox())?.y).toBeLessThan(400);
-  await screenshot(page, 'report');
   expect(errors).toEqual([]);
 });
 

@@ -51,6 +51,8 @@ export interface RecordedCall {
   /** As the caller has given them. */
   readonly via?: string | undefined;
   readonly consistency?: ReadOptions['consistency'];
+  /** The node that has responded. */
+  readonly node?: string | undefined;
   /** For `advance`: how far the time has jumped. */
   readonly byMs?: number;
 }
@@ -140,6 +142,7 @@ export class CallRecord {
   readonly #number = ++lastId;
   #accesses: () => readonly KeyAccess[] = () => [];
   #call = nowMicros();
+  #node: string | undefined;
 
   constructor(given: CallFacts) {
     this.#given = given;
@@ -169,6 +172,7 @@ export class CallRecord {
   ): Promise<Result> {
     try {
       const result = await work();
+      this.#node = (result as Partial<ReadResult> | undefined)?.via;
       this.end('ok', accessesOf && (() => accessesOf(result)));
       return result;
     } catch (cause) {
@@ -189,7 +193,8 @@ export class CallRecord {
   ): void {
     const { write, isOn, options, ...fields } = this.#given;
     const [id, via, consistency] = [`${idPrefix}.${number}`, options?.via, options?.consistency];
-    write({ ...fields, id, via, consistency, accesses, call: this.#call, return: end, outcome });
+    const times = { call: this.#call, return: end };
+    write({ ...fields, id, via, consistency, accesses, ...times, outcome, node: this.#node });
   }
 }
 

@@ -14,6 +14,7 @@ import type {
   TimelineEvent,
   TimelineHeader,
 } from './event.ts';
+import { fieldOf, type PublishedState, type StateEvent, type Topology } from './program-events.ts';
 
 type Replica = Pick<RoleEvent, 'role' | 'term' | 'leader'>;
 
@@ -26,10 +27,14 @@ export interface ObservedNode {
   readonly beliefs: Map<string, BeliefEvent['belief']>;
   /** Peers that it has lost the connection to. */
   readonly lost: Set<string>;
+  /** What a node of `dsys test` has published about itself. */
+  published: PublishedState | null;
 }
 
 /** Conditions in which a node has forgotten its roles, beliefs and connections. */
 const ended: readonly NodeCondition[] = ['stopped', 'killed', 'crashed', 'removed'];
+
+const publishedRoles: readonly Role[] = ['leader', 'follower', 'candidate', 'learner'];
 
 export class ClusterState {
   opening: TimelineHeader | null = null;
@@ -38,6 +43,8 @@ export class ClusterState {
   readonly faults = new Map<string, FaultEvent>();
   /** For Redis clients; null: there is none, or it was stopped. */
   gateway: Pick<GatewayEvent, 'address' | 'condition'> | null = null;
+  /** null: all nodes talk to each other. */
+  topology: Topology | null = null;
   /** By group: who was elected last, even if it has ended since. */
   readonly elected = new Map<number, { readonly node: string; readonly term: number }>();
 
@@ -45,7 +52,7 @@ export class ClusterState {
     return this.opening?.consensus === 'pbft';
   }
 
-  /** The nodes are a user's program. At most their roles are known, without terms. */
+  /** The nodes are a user's program. dsys knows of them only what they or their adapter report. */
   get isForeign(): boolean {
     return this.opening?.partitions === 0;
   }
@@ -126,6 +133,12 @@ export class ClusterState {
       case 'belief':
         this.#nodeOf(event.node).beliefs.set(event.peer, event.belief);
         return;
+      case 'state':
+        this.#onState(event);
+        return;
+      case 'topology':
+        this.topology = event;
+        return;
       case 'fault':
         if (event.phase === 'start') this.faults.set(event.id, event);
         else this.faults.delete(event.id);
@@ -140,6 +153,7 @@ export class ClusterState {
     copy.opening = this.opening;
     copy.t = this.t;
     copy.gateway = this.gateway;
+    copy.topology = this.topology;
     for (const [id, fault] of this.faults) copy.faults.set(id, fault);
     for (const [group, leader] of this.elected) copy.elected.set(group, leader);
     for (const [name, node] of this.nodes) {
@@ -187,6 +201,15 @@ export class ClusterState {
     node.replicas.clear();
     node.beliefs.clear();
     node.lost.clear();
+    node.published = null;
+  }
+
+  #onState({ t, node, fields }: StateEvent): void {
+    this.#nodeOf(node).published = fields;
+    const named = fieldOf(fields, 'role')?.toLowerCase();
+    const role = publishedRoles.find((each) => each === named) ?? 'none';
+    const term = Number(fieldOf(fields, 'term')) || 0;
+    this.apply({ t, kind: 'role', node, group: 0, role, term, leader: null });
   }
 
   #nodeOf(name: string): ObservedNode {
@@ -198,6 +221,7 @@ export class ClusterState {
       replicas: new Map(),
       beliefs: new Map(),
       lost: new Set(),
+      published: null,
     };
     this.nodes.set(name, node);
     return node;
@@ -221,6 +245,7 @@ export function eventsOfState({
   nodes,
   faults,
   gateway,
+  topology,
 }: ClusterState): readonly TimelineEvent[] {
   if (opening === null) return [];
   return [
@@ -228,11 +253,12 @@ export function eventsOfState({
     ...[...nodes.values()].flatMap((node) => eventsOfNode(node, t)),
     ...[...faults.values()].map((fault) => ({ ...fault, t })),
     ...(gateway === null ? [] : [{ t, kind: 'gateway', ...gateway } as const]),
+    ...(topology === null ? [] : [{ ...topology, t, kind: 'topology' } as const]),
   ];
 }
 
 function eventsOfNode(node: ObservedNode, t: number): readonly TimelineEvent[] {
-  const { name, condition, replicas, beliefs, lost } = node;
+  const { name, condition, replicas, beliefs, lost, published } = node;
   const at = { t, node: name };
   return [
     { ...at, kind: 'condition', condition },
@@ -241,6 +267,7 @@ function eventsOfNode(node: ObservedNode, t: number): readonly TimelineEvent[] {
     ),
     ...[...beliefs].map(([peer, belief]) => ({ ...at, kind: 'belief', peer, belief }) as const),
     ...[...lost].map((peer) => ({ ...at, kind: 'link', peer, isConnected: false }) as const),
+    ...(published === null ? [] : [{ ...at, kind: 'state', fields: published } as const]),
   ];
 }
 

@@ -2,7 +2,7 @@
 // produce them; the page, `dsys top`, `dsys explain`, reports and traces only read them.
 //
 //   nodes (recorder.ts) ──┐
-//   processes, faults ────┼─► events, sorted by time ─► cluster-state.ts · format-event.ts · explain/
+//   processes, faults ────┼─► events, sorted by time ─► cluster-state.ts · format-event.ts · diagram.ts
 //   clients ──────────────┘
 //
 // In a file, each event is one line of JSON. Readers skip kinds that they do not know.
@@ -14,15 +14,10 @@ import type { ElectionDecision } from '../../core/raft/contract.ts';
 import { describeEffect } from '../faults/description.ts';
 import { type Effect, isNetworkEffect } from '../faults/fault.ts';
 import { healthyLink, linkState } from '../faults/links.ts';
+import type { Moment } from './moment.ts';
 import type { Passage } from './passage.ts';
+import type { ProgramActivity, Stack } from './program-events.ts';
 import type { ReplicaEvent } from './replica-event.ts';
-
-interface Moment {
-  /** Milliseconds, with decimals, on the clock of the timeline (see `TimelineHeader`). */
-  readonly t: number;
-  /** Part of the state in which a recording began. It happened earlier, at an unknown time. */
-  readonly isInitial?: true;
-}
 
 interface AtNode extends Moment {
   readonly node: string;
@@ -39,6 +34,8 @@ export interface TimelineHeader extends Moment {
   readonly partitions: number;
   /** Default: raft. */
   readonly consensus?: ConsensusName;
+  /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
+  readonly programs?: readonly string[];
 }
 
 export type NodeCondition =
@@ -111,6 +108,8 @@ export interface MessageEvent extends AtNode {
     readonly fields: string;
     /** The same for the request of a client and its response. */
     readonly request?: number;
+    /** Where it was sent. */
+    readonly stack?: Stack;
   };
 }
 
@@ -157,6 +156,8 @@ export interface OperationEvent extends Moment {
   readonly index: number | null;
   /** Text that was written or read, if the source knows it. */
   readonly value?: string | null;
+  /** As a checker prints it, without its key: `cas 1 to 2`. */
+  readonly text?: string;
 }
 
 /** How many operations ended in the last `ms`, at one node or (null) in the whole cluster. */
@@ -216,12 +217,27 @@ export interface PassageEvent extends Moment {
   readonly passage: Passage;
 }
 
-/** A checker found that these operations contradict each other. */
-export interface ViolationEvent extends Moment {
-  readonly kind: 'violation';
+/** The verdict on a run. A violation is at the moment when it became visible, any other at the end. */
+export interface VerdictEvent extends Moment {
+  readonly kind: 'verdict';
+  readonly verdict: 'valid' | 'invalid' | 'unknown';
+  /** What is violated, or why there is no verdict; empty for a valid run. */
+  readonly why: string;
+  /** Further explanation by the checker, one step in each line. */
+  readonly story: readonly string[];
+  /** What was checked, what was left out, and which faults took effect. */
+  readonly evidence: readonly string[];
+  /** The operations that contradict each other. */
+  readonly witness: readonly WitnessOperation[];
+}
+
+export interface WitnessOperation extends OperationEvent {
   readonly text: string;
-  /** Positions of the operations among all operations of the timeline. */
-  readonly operations: readonly number[];
+  /** In the history. */
+  readonly line: number;
+  /** The JSON of the value that it wrote, and of the value that it returned. */
+  readonly written: string | null;
+  readonly returned: string | null;
 }
 
 /** The node was busy, and did not record this many events of the kinds above. */
@@ -253,7 +269,8 @@ export type TimelineEvent =
   | FaultEvent
   | PassageEvent
   | ReplicaEvent
-  | ViolationEvent;
+  | ProgramActivity
+  | VerdictEvent;
 
 const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   opening: true,
@@ -273,7 +290,12 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   note: true,
   passage: true,
   replica: true,
-  violation: true,
+  log: true,
+  source: true,
+  state: true,
+  topology: true,
+  step: true,
+  verdict: true,
   skipped: true,
 };
 

@@ -16,6 +16,7 @@ import type {
   RoleEvent,
   TimelineEvent,
 } from './event.ts';
+import { fieldOf, type StateEvent } from './program-events.ts';
 
 /** Events with the same topic become one sentence: `node1 and node3 believe that node2 is dead`. */
 interface Statement {
@@ -108,8 +109,14 @@ function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
     case 'passage':
       // A step that is repeated is told each time.
       return { ...single(event.passage.text), topic: `passage ${event.t}` };
-    case 'violation':
-      return single(event.text);
+    case 'state':
+      return ofState(event, before);
+    case 'step':
+      return event.role === 'fault' || event.role === 'failure'
+        ? single(event.from === null ? event.text : `${event.from}: ${event.text}`)
+        : null;
+    case 'verdict':
+      return event.verdict === 'invalid' ? single(event.why) : null;
     default:
       return null;
   }
@@ -145,6 +152,12 @@ function ofCondition({ node, condition }: ConditionEvent, before: ClusterState):
     return `${listOf(nodes)} ${nodes.length === 1 ? one : many}`;
   };
   return { topic: `condition ${words[0]}`, state: 'condition', item: node, compose };
+}
+
+/** For example `was killed`. null: not worth telling. */
+export function conditionText(condition: NodeCondition, previous?: NodeCondition): string | null {
+  if (previous === condition) return null;
+  return (condition === 'up' ? upWords(previous) : conditionWords[condition])?.[0] ?? null;
 }
 
 type Words = readonly [one: string, many: string];
@@ -185,6 +198,15 @@ function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): S
   const compose = (nodes: readonly string[]): string =>
     `${listOf(nodes)} ${nodes.length === 1 ? 'asks' : 'ask'} the others for their votes`;
   return { topic: 'candidate', state: 'candidate', item: node, compose };
+}
+
+/** Of all that a node publishes, only the beginning and the end of its leadership. */
+function ofState({ node, fields }: StateEvent, before: ClusterState): Statement | null {
+  const leads = fieldOf(fields, 'role')?.toLowerCase() === 'leader';
+  if (leads === (before.nodes.get(node)?.replicas.get(0)?.role === 'leader')) return null;
+  const term = fieldOf(fields, 'term');
+  if (!leads) return single(`${node} is no longer the leader`);
+  return single(`${node} became the leader${term === null ? '' : ` in term ${term}`}`);
 }
 
 /** An adapter says only who leads, not why. */
@@ -255,6 +277,11 @@ export function isImpliedByCondition({ effect }: FaultEvent): boolean {
 /** Without details that only matter to a simulated network. */
 export function faultText({ effect, text }: FaultEvent): string {
   if (effect === undefined) return text;
+  if (effect.kind === 'partition') {
+    const groups = effect.groups.map((nodes) => nodes.toSorted(byNumber));
+    const named = describeEffect({ ...effect, groups, breaks: false });
+    return groups.length === 1 ? named.replace(/(, one way)?$/, ' | the others$1') : named;
+  }
   return describeEffect('breaks' in effect ? { ...effect, breaks: false } : effect);
 }
 
@@ -295,7 +322,17 @@ function effectSentence(effect: Effect): string {
 /** For example `read_ok {"value":3}`. */
 export function messageText({ what, program }: MessageEvent): string {
   const fields = program === undefined || program.fields === '{}' ? '' : ` ${program.fields}`;
-  return `${program?.isLost ? 'lost: ' : ''}${what}${fields}`;
+  return `${what}${fields}`;
+}
+
+/** For example `get x → 2`. */
+export function operationText({ text, what, keys, value, outcome }: OperationEvent): string {
+  const isTold = outcome === 'ok' || /→ (unknown|refused)$/.test(text ?? '');
+  const end = isTold ? '' : ` (${outcome === 'failed' ? outcome : 'outcome unknown'})`;
+  if (text !== undefined) return `${text}${end}`;
+  const isRead = /^(get|read|scan)/.test(what);
+  const data = value === undefined ? '' : `${isRead ? ' → ' : ' = '}${value ?? 'nothing'}`;
+  return `${[what, ...keys].join(' ')}${data}${end}`;
 }
 
 /** What a client or a log did with a key. */

@@ -1,10 +1,11 @@
 // One process of a user's program, with everything that it starts: lines go in and come out, and its standard
-// error is appended to a log.
+// error is appended to a log. The log is read before each message, so its lines keep their place among those.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, openSync } from 'node:fs';
-import { setImmediate } from '../../foundation/real-time.ts';
+import { closeSync, fstatSync, openSync } from 'node:fs';
+import { clearInterval, setImmediate, setInterval } from '../../foundation/real-time.ts';
 import { gated, type Reaper } from '../cluster/processes/child-process.ts';
+import { Tail } from '../cluster/processes/logs.ts';
 import { signalIfAlive } from '../cluster/processes/processes.ts';
 
 export interface ProgramLaunch {
@@ -16,6 +17,8 @@ export interface ProgramLaunch {
 
 export interface ProcessListener {
   readonly onLine: (line: string) => void;
+  /** A line of its standard error. */
+  readonly onLog: (line: string) => void;
   /** Not after `kill`. For example `exit code 1`. */
   readonly onEnd: (how: string) => void;
 }
@@ -48,15 +51,26 @@ export class LineSplitter {
   }
 }
 
+/** For a node that logs but sends nothing. */
+const logEveryMs = 20;
+
 export class ProgramProcess implements NodeProcess {
   readonly stdoutLines: LineSplitter;
   readonly #child: ChildProcess;
   readonly #ended: Promise<void>;
+  readonly #readLog: () => void;
+  readonly #logTimer: NodeJS.Timeout;
   #unsent = '';
   #isOver = false;
 
-  constructor({ command, env, log, reaper }: ProgramLaunch, { onLine, onEnd }: ProcessListener) {
+  constructor({ command, env, log, reaper }: ProgramLaunch, listener: ProcessListener) {
+    const { onLine, onLog, onEnd } = listener;
     const file = openSync(log, 'a', 0o600);
+    const tail = new Tail({ name: '', path: log }, fstatSync(file).size);
+    this.#readLog = () => {
+      for (const { line } of this.#isOver ? [] : tail.newLines()) onLog(line);
+    };
+    this.#logTimer = setInterval(this.#readLog, logEveryMs);
     // It begins only after the reaper knows of it, so it cannot outlive dsys, whenever that dies.
     const [shell = '', ...args] = gated(command);
     // In a process group of its own: `go run` and shell scripts start the real program as their child.
@@ -71,11 +85,15 @@ export class ProgramProcess implements NodeProcess {
     // Its end says more than a broken pipe.
     child.stdin?.on('error', () => undefined).write('\n');
     this.stdoutLines = new LineSplitter((line) => this.#isOver || onLine(line));
-    child.stdout?.setEncoding('utf8').on('data', (text: string) => this.stdoutLines.add(text));
+    child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+      this.#readLog();
+      this.stdoutLines.add(text);
+    });
     this.#ended = new Promise<string>((resolve) => {
       child.on('error', ({ message }) => resolve(message));
       child.on('exit', (code, signal) => resolve(signal ?? `exit code ${code}`));
     }).then((how) => {
+      this.#readLog();
       if (!this.#isOver) onEnd(how);
       this.#end();
       forget?.();
@@ -108,6 +126,8 @@ export class ProgramProcess implements NodeProcess {
 
   #end(): void {
     this.signal('SIGKILL');
+    this.#readLog();
+    clearInterval(this.#logTimer);
     this.#isOver = true;
     this.#child.stdin?.destroy();
     this.#child.stdout?.destroy();

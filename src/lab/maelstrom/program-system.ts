@@ -182,6 +182,7 @@ export class ProgramSystem implements SystemUnderTest {
     if (this.#processes.has(node) || this.signal.aborted) return;
     const started = host.start(node, {
       onLine: (line) => this.#onLine(node, line),
+      onLog: (line) => this.#options.timeline?.addLogLine(this.nowMs(), node, line),
       onEnd: (how) => {
         this.#report(node, 'crashed');
         this.blame(ended(node, how, this.nodes));
@@ -202,8 +203,9 @@ export class ProgramSystem implements SystemUnderTest {
     const killed = this.#processes.get(node);
     this.#processes.delete(node);
     this.#ready.delete(node);
+    const ended = killed?.kill();
     this.#report(node, 'killed');
-    await killed?.kill();
+    await ended;
   }
 
   #report(node: string, condition: NodeCondition): void {

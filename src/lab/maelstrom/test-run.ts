@@ -6,10 +6,10 @@
 //                 history          timeline ─► dsys ui, dsys explain
 //                    └─► checker ─► verdict
 
-import { appendFileSync, mkdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { seededRandom } from '../../core/model/random.ts';
-import { formatEvents, rounded } from '../../database/timeline/event.ts';
+import { rounded } from '../../database/timeline/event.ts';
 import { percentile } from '../../database/timeline/operations.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
@@ -30,12 +30,8 @@ import { newReaper } from '../cluster/lifecycle/temporary-cluster.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
 import { lastLines } from '../cluster/processes/logs.ts';
 import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
-import {
-  invalidHistory,
-  recordedTimeline,
-  timelineFile,
-  violationOf,
-} from '../runs/run-timeline.ts';
+import { saveVerdict } from '../runs/checked-timeline.ts';
+import { invalidHistory, timelineFile } from '../runs/run-timeline.ts';
 import { createRun, programTests, type Run, saveHistory, saveSummary } from '../runs/runs.ts';
 import type { Latency } from './network.ts';
 import { ProgramClient, type RequestStats } from './program-client.ts';
@@ -47,6 +43,7 @@ import {
   type MaelstromWorkload,
   type MaelstromWorkloadName,
   maelstromWorkloads,
+  neighborsOf,
   type WorkloadContext,
 } from './workloads.ts';
 
@@ -92,6 +89,8 @@ export interface CheckedRun {
   /** True if a latency is the time until all reads have an element. */
   readonly isSpread: boolean;
   readonly faults: Readonly<Record<string, number>>;
+  /** On the clock of the timeline. */
+  readonly endMs: number;
 }
 
 export interface TestResult extends Omit<CheckedRun, 'history'> {
@@ -152,18 +151,10 @@ export function testResult(checkedRun: Omit<CheckedRun, 'history'>, run: Run): T
   return { ...checkedRun, run, checked: withFindings(checkedRun.checked, { run: run.name }) };
 }
 
-/** The node to which the client with this number in the history has talked. */
-export function nodeOfClient(client: number, { clients, nodes, firstNode = 1 }: TestPlan): string {
-  return `n${(((client - 1) % Math.max(clients, nodes)) % nodes) + firstNode}`;
-}
-
 export function recordTestRun({ isolation }: TestPlan, run: Run, checkedRun: CheckedRun): void {
-  const { history, checked, findings, model } = checkedRun;
+  const { history, checked, findings, model, endMs } = checkedRun;
   saveHistory(run, history);
-  if (checked.verdict === 'invalid') {
-    const violation = violationOf(checked, recordedTimeline({ ...run, text: history }));
-    appendFileSync(timelineFile(run), formatEvents([violation]));
-  }
+  saveVerdict(run, { text: history, endMs }, checked);
   saveSummary(run, { model, isolation, ...findings });
 }
 
@@ -187,6 +178,11 @@ export class TestRun {
     });
     const greetings = this.#definition.greetings ?? [];
     const random = seededRandom(plan.seed);
+    if (plan.workload === 'broadcast' && plan.topology !== 'total') {
+      const shape = plan.topology === 'grid' || plan.topology === 'line' ? plan.topology : 'tree';
+      const neighbors = neighborsOf({ ...plan, nodes });
+      context.timeline?.add({ t: 0, kind: 'topology', shape, neighbors });
+    }
     this.system = new ProgramSystem({ ...plan, ...context, nodes, greetings, random });
   }
 
@@ -196,6 +192,7 @@ export class TestRun {
       this.#context.timeline?.close();
     });
     assertNotInterrupted(this.#context);
+    const endMs = this.system.nowMs();
     progress.begin('checking the history');
     const { protocolViolation } = this.system;
     const { model, format } = this.#definition;
@@ -212,7 +209,7 @@ export class TestRun {
     const { verdict, operations, evidence } = result;
     const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
     const checked = withFindings(kept, findings);
-    return { ...figures, history, model, checked, protocolViolation, findings };
+    return { ...figures, history, model, checked, protocolViolation, findings, endMs };
   }
 
   /** In simulated time, many things happen in the same instant. The history keeps their order. */
@@ -277,13 +274,16 @@ export class TestRun {
   #connect(): readonly ProgramClient[] {
     const plan = this.#plan;
     const clients = Math.max(plan.clients, plan.nodes);
+    const { nodes } = this.system;
+    const nodeOf = (at: number): string => nodes[at % nodes.length] ?? '';
     return Array.from(
       { length: clients },
       (_, at) =>
         new ProgramClient({
           number: at + 1,
           clients,
-          node: nodeOfClient(at + 1, plan),
+          node: nodeOf(at),
+          lastNode: () => nodeOf(at),
           random: seededRandom(`${plan.seed}/client/${at}`),
           timeoutMs: plan.timeoutMs,
           system: this.system,

@@ -11,6 +11,7 @@ import { decodeText, jsonLinePieces } from '../../foundation/input/text-file.ts'
 import type { HistoryText } from '../../verification/checkers/history/history.ts';
 import { type Cluster, openCluster } from '../cluster/cluster.ts';
 import { historyOfRecording, lastRecordedMs, readRecording } from './recording.ts';
+import { timelineFile } from './run-timeline.ts';
 import { findRun, programTests, type Run, type RunSummary, readSummary } from './runs.ts';
 
 export interface FoundHistory extends Partial<RunSummary> {
@@ -23,12 +24,15 @@ export interface FoundHistory extends Partial<RunSummary> {
   readonly directory: string | null;
   /** Set for a recording that is still on. */
   readonly isOpen?: true;
+  /** Set for a run that has a timeline but no history. */
+  readonly isCutOff?: true;
 }
 
 /** `word` is null for the newest run, which may be a recording that is still on. */
 export async function findHistory(
   word: string | null,
   clusterName: string | undefined,
+  { acceptsCutOff = false } = {},
 ): Promise<FoundHistory> {
   const file = { run: null, directory: null };
   if (word === '-')
@@ -41,7 +45,10 @@ export async function findHistory(
   // A number alone could be that of any run.
   const run = await findAnyRun(word, /^\d+$/.test(word) ? name : clusterName);
   if (run === null) throw noRun(word);
-  return historyOf(run);
+  const { name: runName, directory, history } = run;
+  if (!acceptsCutOff || existsSync(history) || !existsSync(timelineFile(run)))
+    return historyOf(run);
+  return { text: '', name: runName, run: runName, directory, isCutOff: true };
 }
 
 function changedMs(path: string): number {
@@ -85,7 +92,10 @@ function openRecording(cluster: Cluster): FoundHistory {
 }
 
 /** A run of the cluster or, unless a cluster is named, of `dsys test`: the newer one if there are both. */
-async function findAnyRun(word: string, clusterName: string | undefined): Promise<Run | null> {
+export async function findAnyRun(
+  word: string,
+  clusterName: string | undefined,
+): Promise<Run | null> {
   const test = clusterName === undefined ? findRun(programTests(), word) : null;
   if (test !== null && (test.name === word || !(await hasCluster()))) return test;
   if (clusterName === undefined && clusterNames().length === 0) return null;

@@ -7,9 +7,9 @@ import {
   type OperationEvent,
   parseEvents,
   type TimelineEvent,
-  type ViolationEvent,
 } from '../../database/timeline/event.ts';
 import { percentile } from '../../database/timeline/operations.ts';
+import { shortened } from '../../database/timeline/program-events.ts';
 import { jsonObjectIn, readTextIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -19,9 +19,8 @@ import {
   type Operation,
   wholeText,
 } from '../../verification/checkers/history/history.ts';
-import { type Json, show } from '../../verification/checkers/history/json.ts';
 import { readHistory } from '../../verification/checkers/history/read-history.ts';
-import type { CheckerResult } from '../../verification/checkers/result.ts';
+import { showOperation } from '../../verification/checkers/report.ts';
 import { Tail } from '../cluster/processes/logs.ts';
 import { ClusterEvents } from '../cluster/status/timelines.ts';
 import { pause } from '../cluster/wait-until.ts';
@@ -56,75 +55,53 @@ export async function* followRun(
   }
 }
 
-/** With the violation that this check has found. That of the run itself may be for another model. */
-export function checkedTimeline(
-  history: Parameters<typeof recordedTimeline>[0],
-  result: CheckerResult,
-): readonly TimelineEvent[] {
-  const timeline = recordedTimeline(history);
-  const events = timeline.events.filter(({ kind }) => kind !== 'violation');
-  const violations = result.verdict === 'invalid' ? [violationOf(result, timeline)] : [];
-  return [...events, ...violations].sort((a, b) => a.t - b.t);
-}
-
-/** At the end of the last operation that proves it. */
-export function violationOf(
-  { why: text = 'the history is invalid', witness = [] }: CheckerResult,
-  { events, positionsOf }: RecordedTimeline,
-): ViolationEvent {
-  const operations = positionsOf(witness);
-  const last = events.filter(({ kind }) => kind === 'operation')[Math.max(...operations)];
-  return { t: (last ?? events.at(-1))?.t ?? 0, kind: 'violation', text, operations };
-}
-
-interface RecordedTimeline {
+export interface RecordedTimeline {
   readonly events: readonly TimelineEvent[];
   /** Those of a run have their times in microseconds. */
   readonly operations: readonly Operation[];
-  /** The positions of these operations among the operation events. */
-  positionsOf(operations: readonly Operation[]): readonly number[];
+}
+
+export interface TimelineInput {
+  readonly name: string;
+  readonly text: HistoryText;
+  /** Of the run; null: the history comes from elsewhere. */
+  readonly directory: string | null;
+  /** Set for a run that has a timeline but no history. */
+  readonly isCutOff?: true;
 }
 
 const partitionsDefault = 64;
 
-/** `directory`: of the run; null: the history comes from elsewhere. */
-export function recordedTimeline(options: {
-  readonly name: string;
-  readonly text: HistoryText;
-  readonly directory: string | null;
-}): RecordedTimeline {
-  const { name, directory } = options;
-  const text = wholeText(options.text);
-  const history = readHistory(text);
-  if (history.kind === 'malformed') throw invalidHistory(name, history);
-  const read = history.kind === 'operations' ? history.operations : [];
-  const isRanked = directory !== null && history.kind === 'operations' && history.format !== 'dsys';
-  const operations = isRanked ? withTimes(read, text) : read;
+export function recordedTimeline(input: TimelineInput): RecordedTimeline {
+  const { name, directory, isCutOff } = input;
+  const text = wholeText(input.text);
   const recorded = directory === null ? null : readTextIfAny(timelineFile({ directory }));
   const found = recorded === null ? clusterEventsIn(text) : parseEvents(recorded);
+  const operations = isCutOff ? [] : withNodes(timedOperations({ ...input, text }), found);
   // The history has them, too, and in more detail.
-  const cluster = found.filter(({ kind }) => kind !== 'operation');
+  const cluster = isCutOff ? found : found.filter(({ kind }) => kind !== 'operation');
   const opening = cluster.find((event) => event.kind === 'opening');
-  const done = operations.map((operation) => ({ operation, event: eventOf(operation) }));
-  done.sort((a, b) => a.event.t - b.event.t);
-  const events = [...cluster, ...done.map(({ event }) => event)]
+  const events = [...cluster, ...operations.map(operationEventOf)]
     .filter((event) => event !== opening)
     .sort((a, b) => a.t - b.t);
   const start: TimelineEvent = {
     t: Math.min(0, events[0]?.t ?? 0),
     kind: 'opening',
-    source: 'recorded',
+    source: opening?.source === 'simulated' ? 'simulated' : 'recorded',
     cluster: name,
     epochMs: opening?.epochMs ?? null,
     partitions: opening?.partitions ?? partitionsDefault,
     consensus: opening?.consensus ?? 'raft',
   };
-  const positions = new Map(done.map(({ operation }, position) => [operation.id, position]));
-  return {
-    events: withRates([start, ...events]),
-    operations,
-    positionsOf: (wanted) => wanted.flatMap(({ id }) => positions.get(id) ?? []),
-  };
+  return { events: withRates([start, ...events]), operations };
+}
+
+export function timedOperations({ name, text, directory }: TimelineInput): readonly Operation[] {
+  const history = readHistory(text);
+  if (history.kind === 'malformed') throw invalidHistory(name, history);
+  if (history.kind !== 'operations') return [];
+  const isRanked = directory !== null && history.format !== 'dsys';
+  return isRanked ? withTimes(history.operations, wholeText(text)) : history.operations;
 }
 
 /** In a history of events, the checkers only count the lines. Those that dsys writes have a time. */
@@ -139,29 +116,42 @@ function withTimes(operations: readonly Operation[], text: string): readonly Ope
   });
 }
 
+/** The histories of earlier versions name no nodes, but the messages of a test do. */
+function withNodes(
+  operations: readonly Operation[],
+  events: readonly TimelineEvent[],
+): readonly Operation[] {
+  if (operations.some(({ node }) => node !== undefined)) return operations;
+  const nodes = new Map<string, string>();
+  for (const event of events) if (event.kind === 'message') nodes.set(event.from, event.node);
+  return operations.map((operation) => {
+    const node = nodes.get(`c${operation.client}`);
+    return node === undefined ? operation : { ...operation, node };
+  });
+}
+
+const textLengthMax = 200;
+/** Longer than any key of the store. */
+const keyLengthMax = 2000;
+
 /** Times are in microseconds. An operation without a result is shown for a moment. */
-function eventOf(operation: Operation): OperationEvent {
-  const { client, f, key, input, output, outcome, times } = operation;
+export function operationEventOf(operation: Operation): OperationEvent & { readonly text: string } {
+  const { client, f, request = f, key, node = null, outcome, times } = operation;
   const [call, end] = times;
   return {
     t: (end ?? call) / 1000,
     kind: 'operation',
-    node: null,
-    client: `client ${client ?? '?'}`,
-    what: f,
-    keys: key === null ? [] : [key],
+    node: node && shortened(node, textLengthMax),
+    client: shortened(`client ${client ?? '?'}`, textLengthMax),
+    what: shortened(request, textLengthMax),
+    keys: key === null ? [] : [shortened(key, keyLengthMax)],
     level: null,
     ms: end === null ? 0 : (end - call) / 1000,
     outcome: outcome === 'fail' ? 'failed' : outcome,
     why: null,
     index: null,
-    value: valueWords(input ?? output),
+    text: shortened(showOperation(operation), textLengthMax),
   };
-}
-
-function valueWords(value: Json): string | null {
-  if (value === null) return null;
-  return typeof value === 'string' ? value : show(value);
 }
 
 /** The lines of the history that are about the cluster. */

@@ -39,8 +39,6 @@ export interface ServerRun {
   readonly warnings: readonly string[];
   /** The most frequent ones. */
   readonly errors: readonly ClientError[];
-  /** The node of each client. */
-  readonly clientNodes: readonly string[];
 }
 
 export interface ServerPlan extends LoadPlan {
@@ -115,7 +113,7 @@ export async function playOnServers(work: ServerWork): Promise<ServerRun> {
     ...system.warnings(),
     ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
   ];
-  return { faults, doubt: doubts.find(Boolean) || null, warnings, errors, clientNodes: nodes };
+  return { faults, doubt: doubts.find(Boolean) || null, warnings, errors };
 }
 
 export function requestedFaults({ faults, lose }: ServerPlan): readonly string[] {
@@ -247,7 +245,8 @@ class ServerClients {
         }),
     );
     const random = seededRandom(plan.seed).stream(`client/${number}`);
-    return new WorkloadClient({ number, clients: plan.clients, recorder, random }, operations);
+    const options = { number, clients: plan.clients, recorder, random };
+    return new WorkloadClient({ ...options, lastNode: () => node }, operations);
   }
 
   #count({ message: exact, outcome }: DsysError): void {

@@ -42,6 +42,7 @@ import { withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/sites.ts';
 import { withLiveStore } from './live-system.ts';
+import { recordLogs } from './record-logs.ts';
 import { recordTimeline } from './record-timeline.ts';
 import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from './runs.ts';
 import {
@@ -61,7 +62,7 @@ export interface NamedPlan extends WorkloadPlan, ServerPlan {
   readonly isolation?: string | undefined;
 }
 
-export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors' | 'clientNodes'>> {
+export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors'>> {
   readonly run: Run;
   readonly model: string;
   /** By outcome. */
@@ -84,8 +85,7 @@ interface WorkloadOptions {
   readonly keeper?: RunKeeper;
 }
 
-type Played = Omit<ServerRun, 'errors' | 'clientNodes'> &
-  Pick<WorkloadResult, 'settled' | 'errors' | 'clientNodes'>;
+type Played = Omit<ServerRun, 'errors'> & Pick<WorkloadResult, 'settled' | 'errors'>;
 
 export async function runWorkload(
   cluster: Cluster,
@@ -99,7 +99,10 @@ export async function runWorkload(
   const began = monotonicMs();
   const recorder = new Recorder(() => Math.round((monotonicMs() - began) * 1000));
   const over = new AbortController();
-  const recording = recordTimeline(cluster, run, over.signal);
+  const recording = Promise.all([
+    recordTimeline(cluster, run, over.signal),
+    cluster.file.servers && recordLogs(cluster, run, over.signal),
+  ]);
   try {
     const work = { cluster, workload, plan, recorder, ...options };
     options.progress.begin(`${plan.workload}: ${plan.clients} clients`);

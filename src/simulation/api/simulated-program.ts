@@ -12,7 +12,7 @@ import type { Network } from '../network/network.ts';
 import { ProcessSockets } from '../network/process-sockets.ts';
 import { type Guest, outside } from '../runtime/guest.ts';
 import type { UseLog } from '../runtime/leftover-state.ts';
-import { trackOrigins, waitingAt } from '../runtime/origins.ts';
+import { originHere, trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
@@ -120,7 +120,7 @@ export class SimulatedProgram {
         typeof this.#program === 'function' &&
         !this.#isGateway && { uses: context.uses }),
       wallMs: () => context.wallMs() + this.#clockOffMs,
-      log: (line) => this.#record({ kind: 'log', line }),
+      log: (line) => this.#record({ kind: 'log', line }, originHere()),
       onError: (error) => context.onError(this, error),
       onRefusal: (error) => context.onRefusal(error),
       onTimerSet: (ms) => site.noteDuration(ms),

@@ -7,7 +7,10 @@ import { limits } from '../../core/model/limits.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { withVerdict } from '../../database/timeline/verdict.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { type Evidence, evidenceLines } from '../../verification/checkers/evidence.ts';
 import { type CallFault, isClusterEffect } from '../../verification/faults/planned-fault.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
 import { memberNames } from '../cluster/machines/initial-cluster.ts';
@@ -19,7 +22,8 @@ import { locationIn } from '../runtime/source-locations.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
 import { baselineSeed, type RunResult, withoutNumbers } from '../search/search.ts';
 import type { FaultPlan } from '../search/stored-plan.ts';
-import { counterexampleOf, passagesOf, traceOf } from '../trace/counterexample.ts';
+import { counterexampleOf, traceOf } from '../trace/counterexample.ts';
+import { eventsOfSteps } from '../trace/step-events.ts';
 import { roleOf, type Step } from '../trace/steps.ts';
 import { comesFromFaults } from './faults/fault-errors.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
@@ -68,6 +72,12 @@ export async function play(
 ): Promise<ProgramRunResult> {
   const result = await new SimulationRun(plan, settings, options).play();
   return result ?? play({ ...plan, withoutCluster: false }, settings, options);
+}
+
+/** Of a run without a cluster. */
+function openingOf(seed: string): TimelineEvent {
+  const cluster = `seed ${seed}`;
+  return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
 }
 
 class SimulationRun implements RunContext {
@@ -131,9 +141,8 @@ class SimulationRun implements RunContext {
     const ending = await this.scheduler.run(over);
     if (ending === null) return null;
     const steps = this.#steps;
-    const isRecorded = this.#options.detail === 'recorded';
-    const passages = isRecorded ? passagesOf(steps, `Seed ${this.seed}`, this.#startMs) : [];
     const requested = this.seed === baselineSeed ? [] : this.#faults.requested;
+    const evidence = this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {});
     return {
       ...ending,
       ...this.#faults.observations,
@@ -144,8 +153,8 @@ class SimulationRun implements RunContext {
       situations: this.#tally.situations,
       story: this.isExplained ? counterexampleOf(steps) : [],
       trace: traceOf(steps),
-      evidence: this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {}),
-      events: [...(this.#cluster?.timeline?.events ?? []), ...passages].sort((a, b) => a.t - b.t),
+      evidence,
+      events: this.#options.detail === 'recorded' ? this.#timeline(ending, evidence) : [],
     };
   }
 
@@ -268,6 +277,14 @@ class SimulationRun implements RunContext {
   get #all(): readonly SimulatedProgram[] {
     const gateway = this.#gateway === null ? [] : [this.#gateway];
     return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
+  }
+
+  #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
+    const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
+    const [opening = openingOf(this.seed), ...ofCluster] = this.#cluster?.timeline?.events ?? [];
+    const steps = eventsOfSteps(this.#steps, { programs, startMs: this.#startMs });
+    const events = [{ ...opening, programs }, ...ofCluster, ...steps].sort((a, b) => a.t - b.t);
+    return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });
   }
 
   #createCluster(): SimulatedCluster {

@@ -36,6 +36,19 @@ export function usersLocationIn(stack: string, which: 'any' | 'innermost'): stri
   return place === undefined ? null : nearby(place);
 }
 
+const usersFramesMax = 4;
+/** By the text of the stack, because a program has only a few. */
+const usersStacks = new Map<string, readonly string[]>();
+
+/** The innermost places in the user's code. The first one is often in a helper, such as `send`. */
+export function usersStackHere(): readonly string[] {
+  const stack = stackHere();
+  const places =
+    usersStacks.get(stack) ?? placesIn(stack).filter(isUsers).slice(0, usersFramesMax).map(nearby);
+  usersStacks.set(stack, places);
+  return places;
+}
+
 function isUsers(place: string): boolean {
   return !place.includes(`${sep}node_modules${sep}`);
 }

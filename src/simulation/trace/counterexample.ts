@@ -1,14 +1,11 @@
-// Three views of the steps of a run: the counterexample, which fits on a screen; the trace, whose hash shows
-// whether two runs were the same; and the events for the page.
+// Two views of the steps of a run: the counterexample, which fits on a screen, and the trace, whose hash
+// shows whether two runs were the same.
 
-import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { handshake, type Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { type ProgramEvent, roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
-/** Finding the lines of more steps would make a long run slow to open. */
-const locatedMax = 2000;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 /** A read must be nearer to a fault than a write to be shown. */
 const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
@@ -34,36 +31,21 @@ export function traceOf(steps: readonly Step[]): string {
   return lines.join('\n');
 }
 
-/** For the page, which shows them beside the cluster. */
-export function passagesOf(
-  steps: readonly Step[],
-  title: string,
-  startMs: number,
-): readonly TimelineEvent[] {
-  const opening = { kind: 'title', of: 'scenario', text: title, about: '' } as const;
-  return [
-    { t: startMs, kind: 'passage', passage: opening },
-    ...steps.map((step, at): TimelineEvent => {
-      const verb = roleOf(step.event);
-      const isLocated = verb === 'fault' || at >= steps.length - locatedMax;
-      const text =
-        `${marks[verb]} ${step.who} ${textOf(isLocated ? step : { ...step, location: null })}`.trim();
-      // Steps of the same millisecond can be visited one by one.
-      const t = startMs + step.t + (at + 1) / (steps.length + 1);
-      return { t, kind: 'passage', passage: { kind: 'step', verb, text, why: '' } };
-    }),
-  ];
+/** A request needs no line of its own if its fault names it. Neither does a handshake. */
+export function isRedundant(steps: readonly Step[], at: number): boolean {
+  const { event, location } = steps[at] as Step;
+  if (event.kind === 'waiting') return !location;
+  if (event.kind !== 'message' && event.kind !== 'late-message') return false;
+  const isHit = event.kind === 'message' && messageHitIn(steps[at - 1]?.event) === event.message;
+  return isHit || event.message.name === handshake;
 }
 
-/** A request needs no line of its own if its fault or its response names it. Neither does a handshake. */
+/** In a list, a response also stands for its request. */
 function isImplied(steps: readonly Step[], at: number): boolean {
-  const { who, event, location } = steps[at] as Step;
-  if (event.kind === 'waiting') return !location;
-  if (event.kind === 'late-message') return event.message.name === handshake;
-  if (event.kind !== 'message') return false;
+  const { who, event } = steps[at] as Step;
+  if (isRedundant(steps, at)) return true;
+  if (event.kind !== 'message' || event.message.role !== 'request') return false;
   const { message } = event;
-  if (message.name === handshake || messageHitIn(steps[at - 1]?.event) === message) return true;
-  if (message.role !== 'request') return false;
   for (const next of steps.slice(at + 1, at + stepsMax)) {
     if (next.who !== who || next.event.kind !== 'message') return false;
     const { role, text } = next.event.message;
@@ -79,16 +61,24 @@ function messageHitIn(event: ProgramEvent | undefined): Message | undefined {
 
 const textLengthMax = 200;
 
-function textOf({ event, location }: Step): string {
+/** Calls and log lines are easy to find in the code, so their places would only make the lines longer. */
+function textOf(step: Step): string {
+  const place = step.event.kind === 'call' || step.event.kind === 'log' ? null : placeOf(step);
+  return place ? `${sentenceOf(step)} (${place})` : sentenceOf(step);
+}
+
+export function sentenceOf({ event }: Step): string {
   const line = formatProgramEvent(event)
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')
     .trim();
-  const short = line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
-  const place = typeof location === 'function' ? location() : location;
-  return place ? `${short} (${place})` : short;
+  return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
 }
 
-function mostRelevant(
+export function placeOf({ location = null }: Step): string | null {
+  return typeof location === 'function' ? location() : location;
+}
+
+export function mostRelevant(
   steps: readonly Step[],
 ): readonly { readonly step: Step; readonly at: number }[] {
   const anchors = [...steps.entries()]

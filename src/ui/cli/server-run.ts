@@ -7,8 +7,9 @@ import { formatAdvice } from '../../foundation/invocation.ts';
 import type { Cluster } from '../../lab/cluster/cluster.ts';
 import { faultWarnings } from '../../lab/cluster/faults/fault-warnings.ts';
 import { assertNotInterrupted, type WaitProgress } from '../../lab/cluster/wait-until.ts';
+import { timelineWithResult } from '../../lab/runs/checked-timeline.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
-import { checkedTimeline, invalidHistory } from '../../lab/runs/run-timeline.ts';
+import { invalidHistory } from '../../lab/runs/run-timeline.ts';
 import { programTests } from '../../lab/runs/runs.ts';
 import { type NamedPlan, runWorkload, type WorkloadResult } from '../../lab/runs/workload.ts';
 import { askRoles } from '../../lab/servers/adapters/roles.ts';
@@ -105,7 +106,7 @@ export async function presentVerdict(
   const { verdict } = checked;
   const html = verdict === 'valid' ? undefined : join(run.directory, 'report.html');
   if (html !== undefined)
-    await writePage(html, `${run.name}: ${verdict}`, checkedTimeline(history, checked));
+    await writePage(html, `${run.name}: ${verdict}`, timelineWithResult(history, checked));
   const { workload, seed } = plan;
   const place = { run: run.name, directory: run.directory, history: run.history, html };
   return {
@@ -121,19 +122,15 @@ export async function presentVerdict(
   };
 }
 
-function verdictLines(
-  checked: HistoryResult,
-  { run, clientNodes = [] }: WorkloadResult,
-): readonly string[] {
-  const witness = (checked.witness ?? []).map((each) => ({
-    ...each,
-    client: `${each.client} at ${clientNodes[Number(each.client) % clientNodes.length]}`,
-  }));
+function verdictLines(checked: HistoryResult, { run }: WorkloadResult): readonly string[] {
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   return [
     `${verdictText(checked.verdict)}  run ${run.name}`,
-    ...resultLines({ ...checked, witness }).map(wrapped),
+    ...resultLines(checked).map(wrapped),
     formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
+    ...(checked.verdict === 'invalid'
+      ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]
+      : []),
   ];
 }

@@ -7,11 +7,11 @@ import { nodeNames } from '../../lab/maelstrom/program-system.ts';
 import {
   failureOf,
   logOf,
-  nodeOfClient,
   runTest,
   type TestPlan,
   type TestResult,
 } from '../../lab/maelstrom/test-run.ts';
+import { writtenBy } from '../../lab/runs/checked-timeline.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
 import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
 import type { Run } from '../../lab/runs/runs.ts';
@@ -96,7 +96,7 @@ export function presentResult(
     ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),
     `LOGS      ${run.directory}`,
     '',
-    ...verdictLines(plan, result),
+    ...verdictLines(result),
     ...pageLines(html),
   ];
   return {
@@ -116,21 +116,19 @@ export function presentResult(
   };
 }
 
-function verdictLines(plan: TestPlan, { checked, run }: TestResult): readonly string[] {
+function verdictLines({ checked, run }: TestResult): readonly string[] {
   const { verdict, witness = [] } = checked;
-  const withNodes = witness.map((each) => ({
-    ...each,
-    client: `${each.client} at ${nodeOfClient(Number(each.client), plan)}`,
-  }));
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
-  const last = witness.at(-1);
+  // A write that was lost tells more than the read that misses it.
+  const line = (witness.findLast((each) => writtenBy(each) !== null) ?? witness.at(-1))?.line;
+  const next = [
+    advice`  every message  ${dsys`ui ${run.name} --open`}`,
+    ...(line === undefined ? [] : [advice`  the cause      ${dsys`explain ${run.name}:${line}`}`]),
+  ];
   return [
     `${verdictText(verdict)}  run ${run.name}`,
-    ...resultLines({ ...checked, witness: withNodes }).map(wrapped),
-    formatAdvice(advice`  every message  ${dsys`ui ${run.name} --open`}`),
-    ...(last === undefined
-      ? []
-      : [formatAdvice(advice`  one request    ${dsys`explain ${run.name}:${last.line}`}`)]),
+    ...resultLines(checked).map(wrapped),
+    ...next.map(formatAdvice),
   ];
 }

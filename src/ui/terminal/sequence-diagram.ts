@@ -5,7 +5,7 @@
 //    0.4 ms      │      ●       │     logs 118
 
 import type { Explanation } from '../../database/timeline/explain/explain.ts';
-import { clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
+import { allLanes, clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
 
 const timeColumns = 11;
 const laneColumnsMin = 6;
@@ -25,16 +25,22 @@ export function sequenceLines(
   return [
     `${' '.repeat(timeColumns)}${header}`.trimEnd(),
     ...steps.map((step) => {
-      const time = `${(step.t - began).toFixed(1)} ms`.padStart(timeColumns - 1);
-      return `${time} ${drawn(step, lanes, width)} ${shortened(step.text, textMax)}`;
+      const time = timeText(step.t, began).padStart(timeColumns - 1);
+      const text = step.isLost ? `lost: ${step.text}` : step.text;
+      return `${time} ${drawn(step, lanes, width)} ${shortened(text, textMax)}`;
     }),
   ];
+}
+
+/** Steps that begin at 0 are those of a whole run, whose times are told in seconds everywhere. */
+function timeText(t: number, began: number): string {
+  return began === 0 ? `${(t / 1000).toFixed(3)} s` : `${(t - began).toFixed(1)} ms`;
 }
 
 /** The client first, then the nodes in the order in which they take part. */
 function lanesOf(steps: readonly DiagramStep[]): readonly string[] {
   const named = steps.flatMap(({ from, to }) => (to === null ? [from] : [from, to]));
-  const nodes = [...new Set(named)].filter((lane) => lane !== clientLane);
+  const nodes = [...new Set(named)].filter((lane) => lane !== clientLane && lane !== allLanes);
   return named.includes(clientLane) ? [clientLane, ...nodes] : nodes;
 }
 
@@ -47,11 +53,12 @@ function centered(text: string, width: number): string {
   return `${' '.repeat(left)}${text}`.padEnd(width);
 }
 
-function drawn({ from, to }: DiagramStep, lanes: readonly string[], width: number): string {
+function drawn({ from, to, isLost }: DiagramStep, lanes: readonly string[], width: number): string {
   const positionOf = (lane: string): number =>
     lanes.indexOf(lane) * width + Math.floor((width - 1) / 2);
   const line = Array.from({ length: lanes.length * width }, () => ' ');
   for (const lane of lanes) line[positionOf(lane)] = '│';
+  if (from === allLanes) return line.map((each) => (each === '│' ? '╪' : '═')).join('');
   const start = positionOf(from);
   if (to === null) {
     line[start] = '●';
@@ -61,7 +68,7 @@ function drawn({ from, to }: DiagramStep, lanes: readonly string[], width: numbe
   const [left, right] = [Math.min(start, end), Math.max(start, end)];
   for (let at = left + 1; at < right; at++) line[at] = line[at] === '│' ? '┼' : '─';
   line[start] = start < end ? '├' : '┤';
-  line[start < end ? end - 1 : end + 1] = start < end ? '►' : '◄';
+  line[start < end ? end - 1 : end + 1] = isLost ? '✕' : start < end ? '►' : '◄';
   return line.join('');
 }
 
@@ -71,13 +78,14 @@ function shortened(text: string, max: number): string {
 
 /** The same as a Mermaid diagram, for documents. */
 export function mermaidLines({ steps }: Pick<Explanation, 'steps'>): readonly string[] {
+  const lanes = lanesOf(steps).map(nameOf);
+  const all = [...new Set([lanes[0], lanes.at(-1)])].join(',');
   return [
     'sequenceDiagram',
-    ...steps.map(({ from, to, text }) => {
+    ...steps.map(({ from, to, text, isLost }) => {
       const words = text.replaceAll(/[#;:\n]/g, ' ');
-      return to === null
-        ? `  Note over ${nameOf(from)}: ${words}`
-        : `  ${nameOf(from)}->>${nameOf(to)}: ${words}`;
+      if (to === null) return `  Note over ${from === allLanes ? all : nameOf(from)}: ${words}`;
+      return `  ${nameOf(from)}${isLost ? '-x' : '->>'}${nameOf(to)}: ${words}`;
     }),
   ];
 }

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateRawSync } from 'node:zlib';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { startOf } from '../../database/timeline/verdict.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { type PageFacts, packEvents } from './packed-events.ts';
 
@@ -20,7 +21,7 @@ export function offlinePage(options: {
   const events = options.events.map(asPast);
   let packed = pack(events);
   for (const ms of nearMs) {
-    if (packed.length > bytesMax) packed = pack(nearViolations(events, ms));
+    if (packed.length > bytesMax) packed = pack(nearViolation(events, ms));
   }
   return pageWith({ title, canRun: false, canReply: false, packed });
 }
@@ -36,41 +37,27 @@ function pack(events: readonly TimelineEvent[]): string {
   return deflateRawSync(packEvents(events), { level: 6 }).toString('base64');
 }
 
-const frequent: readonly TimelineEvent['kind'][] = [
-  ...(['message', 'entry', 'applied', 'operation', 'replica'] as const),
-];
+function isFrequent(event: TimelineEvent): boolean {
+  if (event.kind === 'step') return !event.isRelevant;
+  return ['message', 'entry', 'applied', 'operation', 'replica', 'log'].includes(event.kind);
+}
 
-/** Leaves out frequent events that are far from every violation, and says so. */
-function nearViolations(events: readonly TimelineEvent[], ms: number): readonly TimelineEvent[] {
-  const operations = events.filter(({ kind }) => kind === 'operation');
-  const violations = events.filter((event) => event.kind === 'violation');
-  const involved = new Set(
-    violations.flatMap((violation) => violation.operations.map((at) => operations[at])),
-  );
-  const found = [...violations, ...involved].flatMap((event) => event?.t ?? []);
+/** Leaves out frequent events that are far from the operations of the violation, and says so. */
+function nearViolation(events: readonly TimelineEvent[], ms: number): readonly TimelineEvent[] {
+  const verdict = events.findLast((event) => event.kind === 'verdict');
+  const isViolation = verdict?.verdict === 'invalid';
   // Without a violation, the end is kept.
-  const times = found.length === 0 ? [events.at(-1)?.t ?? 0] : found;
-  const [from, to] = [Math.min(...times) - ms, Math.max(...times) + ms];
+  const times = isViolation
+    ? [verdict.t, ...verdict.witness.flatMap((each) => [startOf(each), each.t])]
+    : [events.at(-1)?.t ?? 0];
   const kept = events.filter(
-    (event) =>
-      !frequent.includes(event.kind) ||
-      (event.t >= from && event.t <= to) ||
-      (event.kind === 'operation' && involved.has(event)),
-  );
-  const positions = new Map(
-    kept.filter(({ kind }) => kind === 'operation').map((operation, at) => [operation, at]),
+    (event) => !isFrequent(event) || times.some((t) => Math.abs(event.t - t) <= ms),
   );
   const left = (events.length - kept.length).toLocaleString('en');
-  const where = found.length === 0 ? 'before the end' : 'far from the violation';
-  const text = `This report leaves out ${left} operations and messages ${where}`;
+  const where = isViolation ? 'far from the violation' : 'before the end';
+  const text = `This report leaves out ${left} operations, messages and log lines ${where}`;
   const note: TimelineEvent = { t: events[0]?.t ?? 0, kind: 'note', node: null, text };
-  const moved = kept.map((event) => {
-    if (event.kind !== 'violation') return event;
-    const { operations: before } = event;
-    const after = before.flatMap((at) => positions.get(operations[at] ?? event) ?? []);
-    return { ...event, operations: after };
-  });
-  return [...moved.slice(0, 1), note, ...moved.slice(1)];
+  return [...kept.slice(0, 1), note, ...kept.slice(1)];
 }
 
 const placeholder = '{"facts":null}';

@@ -32,7 +32,7 @@ const shownMax = 40;
 function operationLines(operations: readonly Operation[]): readonly string[] {
   const shown = operations.slice(0, shownMax).map((each) => ({
     line: `line ${each.line}`,
-    who: each.client === null ? '' : `client ${each.client}`,
+    who: each.client === null ? '' : `client ${each.client}${each.node ? ` at ${each.node}` : ''}`,
     what: showOperation(each),
     when: interval(each),
   }));
@@ -100,6 +100,7 @@ function operationJson(operation: Operation): Readonly<Record<string, unknown>> 
     call: times[0],
     return: times[1],
     out: outcome === 'unknown' ? null : { ok: outcome === 'ok', value: output },
+    ...(operation.node && { node: operation.node }),
     line,
   };
 }

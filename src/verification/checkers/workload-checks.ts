@@ -84,8 +84,11 @@ function findLost(add: Operation, reads: readonly SetRead[]): readonly Anomaly[]
     ({ read, set }) => !set.has(element) && read.call > known && read.call > lastSeen,
   );
   if (missing === undefined) return [];
-  const where = `is missing from the read on line ${missing.read.line}`;
-  const why = `${element}, added on line ${add.line}, ${where} and all later reads`;
+  const { isFinal, line, node } = missing.read;
+  const read = `${isFinal ? 'final ' : ''}read${node === undefined ? '' : ` at ${node}`}`;
+  // The final reads of other nodes may have it.
+  const others = isFinal || missing === reads.at(-1) ? '' : ' and all later reads';
+  const why = `${element}, added on line ${add.line}, is missing from the ${read} on line ${line}${others}`;
   return [{ name: 'lost-element', why, story: [], witness: [add, missing.read] }];
 }
 

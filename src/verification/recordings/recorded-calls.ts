@@ -81,6 +81,7 @@ export function operationsOf(
       call: since(call.call),
       return: call.return === null ? null : since(call.return),
       outcome,
+      ...(typeof call.node === 'string' && { node: call.node }),
       ...(call.f !== 'txn' && version !== undefined && { version }),
       ...(expires.length > 0 && { expires: Object.fromEntries(expires) }),
     });

@@ -19,6 +19,8 @@ export interface Recorded {
   return: number | null;
   outcome: Outcome;
   output: Json;
+  /** The node that was asked, or that has responded. */
+  node?: string;
 }
 
 /** What is known when the client begins. */

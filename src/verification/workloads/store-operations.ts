@@ -12,6 +12,8 @@ interface StoreClient {
   readonly random: Random;
   /** Those that may be asked alone. */
   readonly nodes: readonly string[];
+  /** Is told which node has responded to a read or a write of one key. */
+  readonly onResponse?: (node: string) => void;
 }
 
 const viaShare = 0.25;
@@ -24,12 +26,12 @@ export function storeOperations(client: StoreClient): Operations {
     bank: bank(db),
     lock: { increment: (key, lock) => incrementWithLock(db, key, lock) },
     counter: {
-      add: (key, delta) => db.incr(key, delta),
-      read: async (key) => Number((await db.get(key, { consistency })).text ?? 0),
+      add: (key, delta) => noted(client, db.incr(key, delta)),
+      read: async (key) => Number((await noted(client, db.get(key, { consistency }))).text ?? 0),
     },
     // Every element has a key of its own.
     set: {
-      add: (key, element) => db.put(`${key}${element}`, '', { consistency }),
+      add: (key, element) => noted(client, db.put(`${key}${element}`, '', { consistency })),
       async read(prefix) {
         const elements: number[] = [];
         for await (const { key } of db.scan({ prefix, timeoutMs: 30_000 }))
@@ -40,25 +42,38 @@ export function storeOperations(client: StoreClient): Operations {
   };
 }
 
-function register({ db, consistency, random, nodes }: StoreClient): Register {
+/** Returns the same promise, so that the order of events in a simulation does not depend on it. */
+function noted<Result extends { readonly via: string }>(
+  { onResponse }: StoreClient,
+  response: Promise<Result>,
+): Promise<Result> {
+  response.then(
+    ({ via }) => onResponse?.(via),
+    () => undefined,
+  );
+  return response;
+}
+
+function register(client: StoreClient): Register {
+  const { db, consistency, random, nodes } = client;
   // It stands for the value, because every value is written once.
   let ifVersion = 0;
   const cas = {
     async read(key: string) {
-      const { text, version } = await db.get(key, { consistency });
+      const { text, version } = await noted(client, db.get(key, { consistency }));
       ifVersion = text === null ? 0 : (version?.index ?? 0);
       return text;
     },
     swap: (key: string, _: unknown, value: string) =>
-      db.put(key, value, { consistency, ifVersion }),
+      noted(client, db.put(key, value, { consistency, ifVersion })),
   };
   return {
     async read(key) {
       // Some reads go through a random node, because it may not know what the others know.
       const via = nodes.length > 0 && random.chance(viaShare) ? { via: pick(random, nodes) } : {};
-      return (await db.get(key, { consistency, ...via })).text;
+      return (await noted(client, db.get(key, { consistency, ...via }))).text;
     },
-    write: (key, value) => db.put(key, value, { consistency }),
+    write: (key, value) => noted(client, db.put(key, value, { consistency })),
     cas: consistency === 'one' ? undefined : cas,
   };
 }

@@ -19,6 +19,8 @@ export interface BaseClientOptions {
   /** Of the whole workload. */
   readonly clients: number;
   readonly recorder: Recorder;
+  /** The node of the operation that has just ended, if it is known. */
+  readonly lastNode?: () => string | undefined;
 }
 
 /** A client of a workload. It executes one operation after the other, and records each. */
@@ -48,7 +50,7 @@ export class BaseClient {
     asked: Pick<Invocation, 'f' | 'input' | 'isFinal'> & { readonly key?: string },
     work: () => Promise<Output>,
   ): Promise<{ readonly output: Output } | null> {
-    const { recorder, clients } = this.#options;
+    const { recorder, clients, lastNode } = this.#options;
     const recorded = recorder.begin({ key: null, ...asked, client: this.#process });
     try {
       const output = await work();
@@ -63,6 +65,9 @@ export class BaseClient {
       // A failed cas says that the comparison was false, so other failures of a cas are left out.
       else recorder.forget(recorded);
       return null;
+    } finally {
+      const node = lastNode?.();
+      if (node !== undefined) recorded.node = node;
     }
   }
 }
@@ -275,9 +280,12 @@ export async function connectClients(
   for (let number = 0; number < clients; number++) {
     const db = await system.connect();
     const stream = random.stream(`client/${number}`);
-    const options = { number, clients, recorder, random: stream };
+    const responders: string[] = [];
+    const lastNode = () => responders.splice(0).at(-1);
+    const onResponse = (node: string) => responders.push(node);
+    const operations = storeOperations({ db, consistency, nodes, random: stream, onResponse });
     connected.push(
-      new WorkloadClient(options, storeOperations({ db, consistency, nodes, random: stream })),
+      new WorkloadClient({ number, clients, recorder, random: stream, lastNode }, operations),
     );
   }
   return connected;

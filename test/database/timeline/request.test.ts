@@ -28,7 +28,9 @@ const messages = [
 });
 
 const pathIn = (events: readonly MessageEvent[]) =>
-  explainRequest({ client: 'c1', from: 10, until: 20 }, events).steps.map(({ text }) => text);
+  explainRequest({ client: 'c1', from: 10, until: 20 }, events).steps.map(({ text, isLost }) =>
+    isLost ? `lost: ${text}` : text,
+  );
 
 it('shows the messages that follow from the request and lead to its response', () => {
   expect(pathIn(messages)).toEqual(['write', 'append', 'stored', 'write_ok']);

@@ -6,6 +6,7 @@ import { seededRandom } from '../../../src/core/model/random.ts';
 import type { OperationEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
 import { offlinePage } from '../../../src/ui/viewer/offline-page.ts';
 import { packEvents, unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
+import { operationAt, violationOf } from '../../database/timeline/script.ts';
 
 const bytesMax = 2_000_000;
 
@@ -58,15 +59,19 @@ describe('offlinePage', () => {
 
   it('leaves out what is far from the violation if it would be too large, and says so', () => {
     const events = history(100_000, 30);
-    const operations = [70_000, 70_003];
-    events.push({ t: 20_001, kind: 'violation', text: 'k1 is not linearizable', operations });
+    const witness = [
+      operationAt('n1', 'write 1', [200, 201]),
+      operationAt('n2', 'read → 0', [14_000, 14_001]),
+    ];
+    events.push(violationOf(...witness));
     const page = offlinePage({ title: 'lab', events });
     expect(page.length).toBeLessThan(bytesMax);
     const left = eventsIn(page);
     expect(left[1]).toMatchObject({ kind: 'note', text: expect.stringContaining('leaves out') });
     const kept = left.filter((event): event is OperationEvent => event.kind === 'operation');
-    const violation = left.find((event) => event.kind === 'violation');
-    expect(violation?.operations.map((at) => kept[at]?.index)).toEqual([70_001, 70_004]);
+    const isKept = (t: number) => kept.some((event) => Math.abs(event.t - t) < 1);
+    expect([200, 7000, 14_000, 19_900].map(isKept)).toEqual([true, false, true, false]);
+    expect(left.at(-1)).toMatchObject({ kind: 'verdict', witness });
   });
 
   it('cannot be ended by the text of an event', () => {

@@ -52,6 +52,7 @@ export function explainRequest(
       from: each.from,
       to: each.node,
       text: messageText(each),
+      ...(each.program?.isLost && { isLost: true }),
     })),
     began: request.t,
   };

@@ -10,12 +10,15 @@ export interface DiagramStep {
   readonly from: string;
   readonly to: string | null;
   readonly text: string;
+  readonly isLost?: true;
   /** What the node has done with the entry or batch. */
   readonly did?: 'stored' | 'applied' | 'prepare' | 'commit';
 }
 
 /** The lane of the client. No node can have this name, because of the space. */
 export const clientLane = 'the client';
+/** In place of a lane, for what concerns all of them. */
+export const allLanes = 'all lanes';
 
 /** A position in the log of a partition. */
 interface Position {

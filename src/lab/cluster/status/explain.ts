@@ -9,13 +9,9 @@ import {
   explainFailure,
   explainKey,
 } from '../../../database/timeline/explain/explain.ts';
-import { explainRequest } from '../../../database/timeline/explain/request.ts';
 import type { FailedOperation, KeyFacts } from '../../../database/timeline/explain/steps.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { DsysError } from '../../../foundation/errors.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
-import { historyOf } from '../../runs/history-file.ts';
-import { recordedTimeline } from '../../runs/run-timeline.ts';
-import { findRun, programTests } from '../../runs/runs.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { readFailures } from './failed-operations.ts';
@@ -47,28 +43,6 @@ export async function explain(cluster: Cluster, subject: string): Promise<Explan
   } finally {
     await db.close();
   }
-}
-
-/** `subject`: a run of `dsys test` and a line of its history, such as `3-lin-kv:57`. null: it is not. */
-export function explainTested(subject: string): Explanation | null {
-  const [, name, line] = /^(\d+-[a-z-]+)(?::(\d+))?$/.exec(subject) ?? [];
-  const run = name === undefined ? null : findRun(programTests(), name);
-  if (run === null || run.name !== name) return null;
-  const { operations, events } = recordedTimeline(historyOf(run));
-  const operation = operations.findLast((each) => each.line <= Number(line));
-  if (operation === undefined || operation.line !== Number(line))
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: `name a line of ${run.history} on which a request begins`,
-      hint: advice`for example: ${dsys`explain ${name}:${operation?.line ?? 1}`}`,
-    });
-  const [call, end] = operation.times;
-  const request = {
-    client: `c${operation.client}`,
-    from: call / 1000,
-    until: (end ?? Infinity) / 1000,
-  };
-  return explainRequest(request, events);
 }
 
 async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts> {

@@ -2,6 +2,7 @@
 // databases do. It then starts again when the fault ends.
 
 import type { Random } from '../../../core/model/random.ts';
+import type { TimelineEvent } from '../../../database/timeline/event.ts';
 import type { Disk } from '../../../simulation/files/disk.ts';
 import {
   type FileObserver,
@@ -9,6 +10,8 @@ import {
   injectableErrors,
   type Loss,
 } from '../../../simulation/files/operation.ts';
+import { formatProgramEvent } from '../../../simulation/trace/format-step.ts';
+import type { Step } from '../../../simulation/trace/steps.ts';
 import type { EndFault } from '../../../verification/faults/inject-fault.ts';
 import type { DiskInjector } from '../../../verification/faults/nemesis.ts';
 import type { DiskEffect } from '../../../verification/faults/planned-fault.ts';
@@ -87,4 +90,23 @@ export class DiskFaults implements DiskInjector {
       await failing.stopped?.then(() => system.act('start', node));
     };
   }
+}
+
+/** For the timeline, which knows of all other faults from the system. null: the step is not about a disk. */
+export function diskEventOf({ t, who, event }: Step): TimelineEvent | null {
+  if (event.kind === 'data-loss' || event.kind === 'exit')
+    return { t, kind: 'note', node: who, text: formatProgramEvent(event) };
+  if (event.kind !== 'fault-start' && event.kind !== 'fault-end') return null;
+  const { effect } = event;
+  if (effect.kind !== 'disk') return null;
+  return {
+    t,
+    kind: 'fault',
+    id: `disk of ${effect.node}`,
+    phase: event.kind === 'fault-start' ? 'start' : 'end',
+    text: formatProgramEvent({ kind: 'fault-start', effect }),
+    nodes: [effect.node],
+    cuts: [],
+    disturbed: [],
+  };
 }

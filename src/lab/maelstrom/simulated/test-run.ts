@@ -8,6 +8,7 @@ import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
 import { Disk } from '../../../simulation/files/disk.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
+import { usersStackHere } from '../../../simulation/runtime/source-locations.ts';
 import type { RunResult } from '../../../simulation/search/search.ts';
 import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
 import type { Step } from '../../../simulation/trace/steps.ts';
@@ -20,16 +21,9 @@ import type { Run } from '../../runs/runs.ts';
 import { LineSplitter, type NodeProcess, type ProcessListener } from '../program-process.ts';
 import { type ProgramHost, usher } from '../program-system.ts';
 import { isClient, type Message } from '../protocol.ts';
-import {
-  type CheckedRun,
-  commandOf,
-  logOf,
-  nodeOfClient,
-  recordTestRun,
-  TestRun,
-} from '../test-run.ts';
+import { type CheckedRun, commandOf, logOf, recordTestRun, TestRun } from '../test-run.ts';
 import { TimelineWriter } from '../timeline-writer.ts';
-import { DiskFaults } from './disk-faults.ts';
+import { DiskFaults, diskEventOf } from './disk-faults.ts';
 import type { SimulatedTestPlan } from './generate-faults.ts';
 import { type Observations, Observer } from './observations.ts';
 
@@ -71,6 +65,7 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #scheduler = new Scheduler();
   readonly #refused = new AbortController();
   readonly #test: TestRun;
+  readonly #timeline: TimelineWriter | null;
   readonly #nemesis: Nemesis;
   readonly #diskFaults: DiskFaults;
   readonly #observer = new Observer();
@@ -92,6 +87,7 @@ export class SimulatedTestRun implements ProgramHost {
       });
     this.#plan = plan;
     this.#context = context;
+    this.#timeline = timeline;
     this.#test = new TestRun(plan.test, {
       host: this,
       timeline,
@@ -154,6 +150,7 @@ export class SimulatedTestRun implements ProgramHost {
     const type = String(message.body.type);
     this.#types.set(type, (this.#types.get(type) ?? 0) + 1);
     this.#context.onMessage();
+    if (this.#timeline?.isRecordingMessages) this.#timeline.noteStack(message, usersStackHere());
     if (typeof message.body.type !== 'string') return;
     const { silenceMs = releasedSilenceMs } = this.#plan.test;
     if (!isClient(message.dest)) {
@@ -169,6 +166,9 @@ export class SimulatedTestRun implements ProgramHost {
     const state = this.#stateOf(node);
     const { command, env } = commandOf(node, this.#plan.test, state.disk.directory);
     const stdoutLines = new LineSplitter(onLine);
+    const stderrLines = new LineSplitter((line) =>
+      this.#timeline?.addLogLine(this.monotonicMs(), node, line, usersStackHere),
+    );
     const script = new ScriptProcess({
       scheduler: this.#scheduler,
       random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
@@ -184,6 +184,7 @@ export class SimulatedTestRun implements ProgramHost {
       onStderr: (text) => {
         state.log =
           (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
+        if (this.#timeline !== null) stderrLines.add(text);
       },
       onExit: (code) => {
         if (this.#diskFaults.onExit(node)) this.#record(node, { kind: 'exit', code });
@@ -212,7 +213,10 @@ export class SimulatedTestRun implements ProgramHost {
   }
 
   #record(who: string, event: Step['event']): void {
-    this.#steps.push({ t: this.monotonicMs(), who, event });
+    const step = { t: this.monotonicMs(), who, event };
+    this.#steps.push(step);
+    const shown = this.#timeline && diskEventOf(step);
+    if (shown) this.#timeline?.add(shown);
   }
 
   /** Resolves when the time of the workload is over, and everything is healed. */
@@ -248,7 +252,7 @@ export class SimulatedTestRun implements ProgramHost {
     const lines = checked.witness === undefined ? [] : history.split('\n');
     const steps = (checked.witness ?? []).map((operation): Step => {
       const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
-      const who = nodeOfClient(Number(operation.client), this.#plan.test);
+      const who = operation.node ?? '';
       return {
         t: Math.floor(time / 1000),
         who,

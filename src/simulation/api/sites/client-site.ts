@@ -90,7 +90,7 @@ export class ClientSite {
     if (!guest.isAlive) await refuseOldClient();
     guest.noteUse('call');
     const faults = this.#faultsOf(call(), lockMs);
-    const location = faults.length === 0 ? null : originHere();
+    const location = originHere();
     const ofLink = faults.filter(({ effect }) => effect.kind === 'lose' || effect.kind === 'delay');
     const inject = (some: readonly CallFault[]): void => {
       for (const fault of some) outside(() => this.#inject(fault, call(), location));
@@ -106,13 +106,13 @@ export class ClientSite {
     this.#open.add(call);
     try {
       const result = await execute(() => inject(unsent.splice(0)));
-      context.record({ kind: 'call', call: call(), result: resultOf(result) });
+      context.record({ kind: 'call', call: call(), result: resultOf(result) }, location);
       context.onOperation(null);
       return result;
     } catch (error) {
       context.onOperation(error);
       const code = error instanceof DsysError ? error.code : null;
-      context.record({ kind: 'call', call: call(), result: { kind: 'error', code } });
+      context.record({ kind: 'call', call: call(), result: { kind: 'error', code } }, location);
       throw error;
     } finally {
       release();

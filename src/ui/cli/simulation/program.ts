@@ -69,7 +69,10 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     verdict === 'invalid'
       ? [{ seed: plan.seed, story, replay: saveProgramReplay(found, null) }]
       : [];
-  const repeat = failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`);
+  const next = failures.flatMap(({ replay }) => [
+    advice`  repeat it      ${dsys`replay ${replay}`}`,
+    advice`  the cause      ${dsys`explain ${run.name}`}`,
+  ]);
   const { nodes, clients, latency, rate } = plan.test;
   const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
   const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
@@ -84,7 +87,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
     ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
-    ...[...repeat, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
+    ...[...next, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
   ];
   return {
     ...live,

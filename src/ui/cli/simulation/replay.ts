@@ -2,7 +2,6 @@
 
 import { writeGivenFile } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { TimelineObserver } from '../../../simulation/cluster/observers/timeline.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import type { ExpectedFailure } from '../../../simulation/cluster/plans/plan-file.ts';
 import { isAlike } from '../../../simulation/cluster/plans/shrink-plan.ts';
@@ -16,8 +15,8 @@ import type { CommandResult, Output } from '../output.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { type ExplainedRun, runWithEventLog } from './explain.ts';
 import { presentProgramReplay, replayProgram } from './program.ts';
-import { runPlan } from './run.ts';
 import { replayScenario } from './script.ts';
+import { timelineOfPlan } from './timeline.ts';
 
 interface ReplayOptions {
   /** Replaces the command in the file of a program. */
@@ -48,7 +47,7 @@ export async function replay(
   const run = await runWithEventLog(plan, { trace: flags.trace ?? null });
   const elapsedMs = performance.now() - startedAt;
   const shown = presentReplay({ file, about, before, plan, run, elapsedMs });
-  return withPage(shown, () => eventsOf(plan), flags, output);
+  return withPage(shown, async () => (await timelineOfPlan(plan)).events, flags, output);
 }
 
 function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['flags']): void {
@@ -59,12 +58,6 @@ function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['f
     message: '--ui, --html and --trace do not work with the replay of a scenario',
     hint: advice`watch it on nodes without a deliberate bug: ${watch}`,
   });
-}
-
-async function eventsOf(plan: Plan): Promise<TimelineObserver['events']> {
-  const timeline = new TimelineObserver(plan);
-  await runPlan(plan, { observers: [timeline] });
-  return timeline.events;
 }
 
 interface ReplayResult {

@@ -1,16 +1,20 @@
 // The whole page. `frame` changes while something moves; everything that is expensive depends on less.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import type { PageFacts } from '../packed-events.ts';
+import { CausePanel } from './cause.tsx';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type Run } from './commands.tsx';
-import { summaryOf, timeText } from './descriptions.ts';
+import { timeText } from './descriptions.ts';
+import { DetailsPanel } from './details.tsx';
+import { Header } from './header.tsx';
 import { KeysPanel } from './keys.tsx';
 import { LessonPanel, type Reply } from './lesson.tsx';
 import { EventsPanel, FaultsPanel, NodesPanel } from './panels.tsx';
+import type { Range } from './playhead.ts';
 import { useMemo } from './preact.ts';
 import { Replicas } from './replicas.tsx';
-import type { Range, State, Tab } from './shown-state.ts';
+import { Sequence } from './sequence.tsx';
+import type { State, Tab } from './shown-state.ts';
 import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
 import { Violation } from './violation.tsx';
 
@@ -26,45 +30,62 @@ interface AppProps {
 }
 
 export function App(props: AppProps) {
-  const { state, cluster, run } = props;
-  const { selected, violations } = state;
-  const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
-  const onSelect = (name: string): void => {
-    state.selected = selected === name ? null : name;
-    if (state.selected === null) return;
-    state.tab = state.hasMessages ? 'messages' : 'nodes';
-    showPanel();
-  };
-  // Histories of other databases have operations only.
-  const hasNodes = state.connection !== 'complete' || state.eventStore.latest.nodes.size > 0;
-  const layouts = [violations.length > 0 && 'with-violation', state.story !== null && 'with-story'];
+  const { state, cluster } = props;
+  const { verdict, cause, view } = state;
+  const { clusterState } = cluster;
+  const hasWitness = verdict !== null && cause !== null && verdict.witness.length > 0;
+  const layouts = [cause !== null && 'with-cause', state.story !== null && 'with-story'];
   return (
     <>
-      <Header state={state} clusterState={cluster.clusterState} />
+      <Header state={state} clusterState={clusterState} />
       <main class={layouts.filter(Boolean).join(' ')}>
-        {violations.length > 0 && <Violations {...props} />}
-        <section class="cluster" hidden={!hasNodes} aria-label="Cluster">
-          <div class="picture">
-            <Cluster {...cluster} selected={selected} onSelect={onSelect} />
-            {opening === null && <p class="empty">Waiting for the first events…</p>}
-          </div>
-          <ul class="legend">
-            {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
-            <li>{isForeign ? 'node' : words.follower}</li>
-            {!isPbft && !isForeign && <li class="ring">partitions it leads</li>}
-            <li class="message">message</li>
-            {selected === null && (
-              <li class="tip">
-                {run === null ? 'Select a node to see more' : 'Select a node to break it'}
-              </li>
-            )}
-          </ul>
-          <Replicas state={state} clusterState={cluster.clusterState} />
-        </section>
-        <Panel {...props} />
+        <div class="column">
+          {hasWitness && <Violation state={state} verdict={verdict} cause={cause} />}
+          <ClusterView {...props} />
+          {view === 'sequence' && <Sequence state={state} clusterState={clusterState} />}
+        </div>
+        <div class="column">
+          {cause !== null && <CausePanel state={state} cause={cause} />}
+          <Panel {...props} />
+        </div>
         <Timeline {...props} />
       </main>
     </>
+  );
+}
+
+function ClusterView({ state, cluster, run }: AppProps) {
+  const { selected } = state;
+  const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
+  const isShown = state.view === 'cluster';
+  const onSelect = (name: string): void => {
+    state.selected = selected === name ? null : name;
+    if (state.selected === null) return;
+    state.tab = 'nodes';
+    showPanel();
+  };
+  return (
+    <section class="cluster" hidden={!isShown} aria-label="Cluster">
+      <div class="picture">
+        {isShown && <Cluster {...cluster} selected={selected} onSelect={onSelect} />}
+        {opening === null && <p class="empty">Waiting for the first events…</p>}
+      </div>
+      <ul class="legend">
+        {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
+        <li>{isForeign ? 'node' : words.follower}</li>
+        {(!isForeign || state.diagram.kinds.has('state')) && (
+          <li class="candidate">{words.candidate}</li>
+        )}
+        {!isPbft && !isForeign && <li class="ring">partitions it leads</li>}
+        <li class="message">message</li>
+        {selected === null && (
+          <li class="tip">
+            {run === null ? 'Select a node to see more' : 'Select a node to break it'}
+          </li>
+        )}
+      </ul>
+      <Replicas state={state} clusterState={cluster.clusterState} />
+    </section>
   );
 }
 
@@ -73,33 +94,15 @@ export function showPanel(): void {
   document.querySelector('.panel')?.scrollIntoView({ block: 'nearest' });
 }
 
-/** The others are in the list of events. */
-const violationsMax = 5;
-
-function Violations({ state, slow }: AppProps) {
-  const { opening } = state.eventStore.latest;
-  const onSeek = (t: number): void => state.seek(t);
-  return useMemo(
-    () => (
-      <div class="violations">
-        {state.violations.slice(0, violationsMax).map((violation) => {
-          const shown = { violation, operations: state.operationsOf(violation), opening, onSeek };
-          return <Violation key={violation.text} {...shown} />;
-        })}
-      </div>
-    ),
-    [slow.version],
-  );
-}
-
 /** Those that have something to show. */
-function tabsOf({ story, hasMessages, eventStore }: State): readonly (readonly [Tab, string])[] {
+function tabsOf({ story, view, hasNodes, eventStore }: State): readonly (readonly [Tab, string])[] {
   const tabs: readonly (readonly [Tab, string] | false)[] = [
     story !== null && ['story', story === 'lesson' ? 'Lesson' : 'Scenario'],
+    view === 'sequence' && ['details', 'Details'],
     ['events', 'Events'],
-    hasMessages ? ['messages', 'Messages'] : ['nodes', 'Nodes'],
+    hasNodes && ['nodes', 'Nodes'],
     !eventStore.latest.isForeign && ['keys', 'Keys'],
-    ['faults', 'Faults'],
+    hasNodes && ['faults', 'Faults'],
   ];
   return tabs.filter((tab) => tab !== false);
 }
@@ -163,15 +166,7 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
     [slow.version, current, lines.length],
   );
   if (tab === 'events') return events;
-  if (tab === 'messages')
-    return (
-      <EventsPanel
-        lines={state.messages}
-        opening={clusterState.opening}
-        t={playhead.t}
-        onSeek={onSeek}
-      />
-    );
+  if (tab === 'details') return <DetailsPanel state={state} clusterState={clusterState} />;
   if (tab === 'story') {
     const { told } = state;
     const hasMore = told.length < state.passages.length;
@@ -187,23 +182,37 @@ function Timeline({ state, slow }: AppProps) {
   const { eventStore, rates, bands, playhead } = state;
   const { opening } = eventStore.latest;
   const { window } = slow;
-  const series = useMemo(() => rates.series(), [slow.version]);
+  const all = useMemo(() => rates.series(), [slow.version]);
+  // The diagram needs the room, and a chart without operations says nothing.
+  const series = state.view === 'cluster' && !rates.isEmpty ? all : null;
   const tracks = useMemo(
     () => <Tracks window={window} bands={bands.all} series={series} />,
-    [slow],
+    [slow, series],
   );
-  const share = (playhead.t - window.start) / Math.max(1, window.end - window.start);
+  const leftOf = (t: number): string => {
+    const share = (t - window.start) / Math.max(1, window.end - window.start);
+    return `${100 * Math.min(1, Math.max(0, share))}%`;
+  };
+  const digits = window.end - window.start < 5000 ? 2 : 0;
+  const bandRows = state.isLive ? 3 : 1 + Math.max(0, ...bands.all.map(({ row }) => row));
   const seekTo = (event: PointerEvent): void => {
     const box = (event.currentTarget as HTMLElement).getBoundingClientRect();
     const at = (event.clientX - box.left) / box.width;
     if (event.buttons === 1) state.seek(window.start + at * (window.end - window.start));
   };
   return (
-    <section class="timeline" aria-label="Timeline">
+    <section class="timeline" aria-label="Timeline" style={{ '--band-rows': bandRows }}>
       <ChartReadings series={series} t={playhead.t} />
       <div class="tracks" onPointerDown={seekTo} onPointerMove={seekTo}>
         {tracks}
-        <div class="playhead" style={{ left: `${100 * Math.min(1, Math.max(0, share))}%` }} />
+        {state.verdict?.verdict === 'invalid' && (
+          <div
+            class="failure-mark"
+            title="The violation"
+            style={{ left: leftOf(state.verdict.t) }}
+          />
+        )}
+        <div class="playhead" style={{ left: leftOf(playhead.t) }} />
       </div>
       <div class="time">
         <PlayButtons state={state} />
@@ -211,8 +220,8 @@ function Timeline({ state, slow }: AppProps) {
       </div>
       <div class="slider">
         <Slider state={state} window={window} />
-        <span>{timeText(window.start, opening, 0)}</span>
-        <span>{timeText(window.end, opening, 0)}</span>
+        <span>{timeText(window.start, opening, digits)}</span>
+        <span>{timeText(window.end, opening, digits)}</span>
       </div>
       {eventStore.thinUntil !== null && (
         <p class="hint">
@@ -222,45 +231,3 @@ function Timeline({ state, slow }: AppProps) {
     </section>
   );
 }
-
-/** The name of the cluster, its state in one sentence, and whether the page is connected. */
-function Header({
-  state,
-  clusterState,
-}: {
-  readonly state: State;
-  readonly clusterState: ClusterState;
-}) {
-  const { opening } = state.eventStore.latest;
-  const source = opening?.source ?? '';
-  return (
-    <header>
-      <h1>{state.title}</h1>
-      {clusterState.isPbft && <span class="source">PBFT</span>}
-      {source !== '' && source !== 'live' && <span class="source">{source}</span>}
-      <p class="summary">{summaryOf(clusterState)}</p>
-      <p class={`connection ${state.connection}`} role="status">
-        {connectionWords[state.connection]}
-      </p>
-      {state.isLive && (
-        <button
-          type="button"
-          class="live"
-          aria-pressed={state.playhead.isFollowing}
-          title="Show what happens now (L)"
-          onClick={() => state.playhead.follow()}
-        >
-          Live
-        </button>
-      )}
-    </header>
-  );
-}
-
-const connectionWords: Readonly<Record<State['connection'], string>> = {
-  connecting: 'Connecting…',
-  open: '',
-  complete: '',
-  lost: 'The server of this page has ended. Trying again…',
-  refused: 'This address is no longer valid. Open the one that dsys has printed last.',
-};

@@ -2,7 +2,7 @@
 
 import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
 import type { MessageEvent } from '../../../database/timeline/event.ts';
-import { describeNode, sideWords, standingOf } from './descriptions.ts';
+import { describeNode, sideWords, standingOf, visible } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
 import {
   crowd,
@@ -42,7 +42,11 @@ export function Cluster(props: ClusterProps) {
       >
         {layout.sides.length > 1 &&
           layout.sides.map(({ nodes, box }) => <SideArea key={nodes[0]} {...box} />)}
-        <Links stateOf={stateOf} layout={{ ...layout, places }} traffic={traffic} />
+        <Links
+          {...{ stateOf, traffic }}
+          layout={{ ...layout, places }}
+          topology={clusterState.topology}
+        />
         <Dots
           dots={traffic.dots.filter(({ from, to }) => stateOf(from, to) !== 'cut')}
           places={places}
@@ -154,8 +158,9 @@ function Links(props: {
   /** With the present places of the nodes. */
   readonly layout: Layout;
   readonly traffic: Traffic;
+  readonly topology: ClusterState['topology'];
 }) {
-  const { stateOf, layout, traffic } = props;
+  const { stateOf, layout, traffic, topology } = props;
   const { places } = layout;
   const names = [...places.keys()];
   return (
@@ -165,7 +170,8 @@ function Links(props: {
           const [a, b, key] = [places.get(from), places.get(to), linkKey(from, to)];
           if (a === undefined || b === undefined) return null;
           const messages = traffic.counts.get(key) ?? 0;
-          if (messages === 0 && names.length > crowd) return null;
+          const isGiven = topology?.neighbors[from]?.includes(to) ?? names.length <= crowd;
+          if (messages === 0 && !isGiven) return null;
           const shown = { a, b, state: stateOf(from, to), messages };
           return <LinkLine key={key} {...shown} signAt={signShare([from, to], layout)} />;
         }),
@@ -222,6 +228,8 @@ function NodeMark(props: {
     leads === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
   ].filter(Boolean);
   const isSelected = selected === name;
+  const isEmpty = clusterState.isForeign && term === null && !isDown && condition !== 'paused';
+  const isNamedInside = isEmpty && name.length <= 4;
   return (
     <g transform={`translate(${place.x} ${place.y})`} class={`node ${role} ${condition}`}>
       {isSelected && <circle class="selection" r={ring + 7} />}
@@ -234,11 +242,11 @@ function NodeMark(props: {
       />
       <circle class="disc" r={25} />
       <NodeFace condition={condition} isDown={isDown} unit={clusterState.words.term} term={term} />
-      <text class="name" y={ring + 19}>
+      <text class={isNamedInside ? 'name inside' : 'name'} y={isNamedInside ? 6 : ring + 19}>
         {name}
       </text>
-      <text class="role" y={ring + 34}>
-        {texts.join(' · ')}
+      <text class="role" y={isNamedInside ? ring + 19 : ring + 34}>
+        {visible(texts.join(' · '))}
       </text>
       <Belief observer={selected} peer={name} clusterState={clusterState} />
     </g>

@@ -2,7 +2,9 @@
 
 import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
 import type { NodeCondition, TimelineHeader } from '../../../database/timeline/event.ts';
+import { clientLane } from '../../../database/timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../database/timeline/format-event.ts';
+import { clusterLane, fieldOf, shortened } from '../../../database/timeline/program-events.ts';
 import { linkStates } from './layout.ts';
 
 /** A suspected node answers us, but not the other nodes. */
@@ -62,12 +64,13 @@ const down = ['stopped', 'killed', 'crashed'];
 
 /** What a node is in the control group, in words. */
 export function standingOf(
-  { name, condition, replicas }: ObservedNode,
+  { condition, replicas, published }: ObservedNode,
   clusterState: ClusterState,
 ): Standing {
   const control = replicas.get(0);
   const leader = clusterState.leaderOf(0);
-  const isFormer = control?.role === 'leader' && leader?.node !== name && !clusterState.isForeign;
+  const hasTerm = !clusterState.isForeign || /^\d+$/.test(fieldOf(published, 'term') ?? '');
+  const isFormer = control?.role === 'leader' && hasTerm && control.term < (leader?.term ?? 0);
   const role = isFormer ? 'former' : (control?.role ?? 'none');
   const leads = [...replicas].filter(
     ([group, { role: each }]) => group > 0 && each === 'leader',
@@ -75,9 +78,15 @@ export function standingOf(
   const isDown = down.includes(condition);
   const named =
     role === 'former' ? `former ${clusterState.words.leader}` : clusterState.words[role];
-  const roleWords = role === 'none' ? '' : named;
-  const words = condition === 'up' ? roleWords : isDown ? condition : `${condition} ${roleWords}`;
-  const term = clusterState.isForeign ? null : (control?.term ?? null);
+  const roleWords = role === 'none' ? shortened(fieldOf(published, 'role') ?? '', 20) : named;
+  const words =
+    condition === 'up'
+      ? roleWords
+      : isDown
+        ? condition
+        : [condition, roleWords].filter(Boolean).join(', ');
+  const known = clusterState.isForeign ? Number(fieldOf(published, 'term')) : control?.term;
+  const term = hasTerm ? (known ?? null) : null;
   return { role, term, leads, words, isDown };
 }
 
@@ -118,5 +127,17 @@ export function timeText(t: number, opening: TimelineHeader | null, digits = 2):
   const date = new Date(opening.epochMs + t);
   const time = [date.getHours(), date.getMinutes(), date.getSeconds()];
   const text = time.map((part) => String(part).padStart(2, '0')).join(':');
-  return digits === 0 ? text : `${text}.${Math.floor(date.getMilliseconds() / 100)}`;
+  const fraction = String(date.getMilliseconds()).padStart(3, '0');
+  return digits === 0 ? text : `${text}.${digits === 3 ? fraction : fraction[0]}`;
+}
+
+export function laneName(lane: string): string {
+  return visible(lane === clientLane ? 'clients' : lane === clusterLane ? 'cluster' : lane);
+}
+
+/** Control characters would be invisible, or change the direction of the text around them. */
+export function visible(text: string): string {
+  return text.replace(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (character) =>
+    character === '\t' ? ' ' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }

@@ -26,6 +26,7 @@ const defaults: EventStoreLimits = { segmentEvents: 2000, eventsMax: 300_000, se
 const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'message',
   'entry',
+  'log',
   'applied',
   'operation',
   'rate',

@@ -1,6 +1,9 @@
-// Where the nodes stand: on a circle, or, while a split separates them, on one circle for each side.
+// Where the nodes stand: on a circle, or, while a split separates them, on one circle for each side. Nodes
+// that were given a topology keep their places in it.
 
 import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
+import type { Topology } from '../../../database/timeline/program-events.ts';
+import { placesIn } from './topology.ts';
 
 export interface Point {
   readonly x: number;
@@ -34,7 +37,13 @@ const margin = { x: 84, top: 60, bottom: 80 };
 /** Above each side of a split. */
 const titleHeight = 34;
 
-export function layoutOf(nodes: readonly string[], cuts: readonly Link[], size: Size): Layout {
+export function layoutOf(
+  nodes: readonly string[],
+  cuts: readonly Link[],
+  size: Size,
+  topology: Topology | null = null,
+): Layout {
+  if (topology !== null) return { places: scaled(placesIn(topology), size), sides: [] };
   const groups = sidesOf(nodes, cuts);
   const isWide = size.width >= size.height * 1.1;
   const length = isWide ? size.width : size.height;
@@ -56,6 +65,16 @@ export function layoutOf(nodes: readonly string[], cuts: readonly Link[], size: 
     return { nodes: group, box };
   });
   return { places, sides };
+}
+
+function scaled(shares: Layout['places'], { width, height }: Size): Layout['places'] {
+  const inner = { width: width - 2 * margin.x, height: height - margin.top - margin.bottom };
+  return new Map(
+    [...shares].map(([node, { x, y }]) => [
+      node,
+      { x: margin.x + x * inner.width, y: margin.top + y * inner.height },
+    ]),
+  );
 }
 
 /**

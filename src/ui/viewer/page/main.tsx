@@ -70,7 +70,7 @@ function draw(now: number, elapsed: number): void {
   const cuts = [...clusterState.faults.values()].flatMap((fault) => fault.cuts);
   const scale = Math.min(1, (crowd / Math.max(1, names.length)) ** 0.7);
   const room = { width: size.width / scale, height: size.height / scale };
-  const layout = layoutOf(names, cuts, room);
+  const layout = layoutOf(names, cuts, room, clusterState.topology);
   if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
   const traffic = trafficAt(eventStore, playhead.t, playhead.speed);
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
@@ -88,15 +88,22 @@ function draw(now: number, elapsed: number): void {
 }
 
 const resized = new ResizeObserver(([entry]) => {
-  if (entry !== undefined) size = entry.contentRect;
+  // It has no size while the sequence diagram is shown.
+  if (entry !== undefined && entry.contentRect.width > 0) size = entry.contentRect;
   wake();
 });
 
 function onKey(event: KeyboardEvent): void {
   const { target, key } = event;
   if (event.ctrlKey || event.metaKey || event.altKey) return;
-  const isTyping = target instanceof HTMLInputElement && target.type !== 'range';
-  const isControl = target instanceof HTMLButtonElement || target instanceof HTMLSelectElement;
+  const type = target instanceof HTMLInputElement ? target.type : null;
+  // Enter and the down arrow lead from the search to its results.
+  if (type === 'search' && (key === 'Enter' || key === 'ArrowDown')) focus('.rows');
+  const isTyping = type !== null && type !== 'range' && type !== 'checkbox';
+  const isControl =
+    type === 'checkbox' ||
+    target instanceof HTMLButtonElement ||
+    target instanceof HTMLSelectElement;
   if (isTyping || (isControl && key === ' ')) return;
   // The arrow keys of tabs and lists are their own.
   if (event.defaultPrevented || target instanceof HTMLSelectElement) return;
@@ -106,11 +113,21 @@ function onKey(event: KeyboardEvent): void {
     '.': () => state.step(1),
     ArrowLeft: () => state.step(-1),
     ArrowRight: () => state.step(1),
+    v: () => state.hasNodes && state.show(state.view === 'cluster' ? 'sequence' : 'cluster'),
+    '/': () => {
+      state.show('sequence');
+      draw(before, 0);
+      focus('#search');
+    },
     l: () => state.isLive && state.playhead.follow(),
   }[key];
   if (action === undefined) return;
   event.preventDefault();
   action();
+}
+
+function focus(selector: string): void {
+  document.querySelector<HTMLElement>(selector)?.focus({ preventScroll: true });
 }
 
 document.title = facts.title;
@@ -128,8 +145,7 @@ async function readEvents(state: State, { packed }: PageFacts, token: string): P
   const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
   const inflated = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate-raw'));
   state.add(unpackEvents(await new Response(inflated).text()));
-  state.connection = 'complete';
-  state.version += 1;
+  state.complete();
 }
 
 /** The browser connects again by itself, and says which events it has. */
@@ -149,6 +165,6 @@ function follow(state: State, token: string): void {
   stream.addEventListener('events', ({ data }) => state.add(parseEvents(data)));
   stream.addEventListener('end', () => {
     stream.close();
-    become('complete');
+    state.complete();
   });
 }

@@ -5,7 +5,8 @@ import type { ClusterState, ObservedNode } from '../../../database/timeline/clus
 import type { TimelineEvent, TimelineHeader } from '../../../database/timeline/event.ts';
 import type { EventLine } from '../../../database/timeline/format-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
-import { standingOf, timeText } from './descriptions.ts';
+import { standingOf, timeText, visible } from './descriptions.ts';
+import { PublishedStates } from './details.tsx';
 import { useEffect, useRef, useState } from './preact.ts';
 
 const linesShown = 300;
@@ -34,7 +35,7 @@ export function EventsPanel(props: {
           >
             <time>{timeText(line.t, opening)}</time>
             <i class={toneOf(line.event, opening)} aria-hidden="true" />
-            <span>{line.text}</span>
+            <span>{visible(line.text)}</span>
           </button>
         </li>
       ))}
@@ -53,8 +54,8 @@ function keepInView(list: HTMLElement | null): void {
 function toneOf(event: TimelineEvent, opening: TimelineHeader | null): string {
   if (event.kind === 'fault') return event.phase === 'start' ? 'bad' : 'good';
   if (event.kind === 'condition') return event.condition === 'up' ? 'good' : 'bad';
-  if (event.kind === 'message' && event.program?.isLost) return 'bad';
-  if (event.kind === 'violation') return 'bad';
+  if (event.kind === 'verdict' || event.kind === 'step') return 'bad';
+  if (event.kind === 'state') return 'leader';
   if (event.kind !== 'role') return 'plain';
   // In a PBFT cluster, the first node that knows a new primary reports it.
   const isNews = opening?.consensus === 'pbft' && event.role === 'follower';
@@ -76,6 +77,7 @@ export function NodesPanel(props: {
       ) : (
         <NodeFacts node={node} clusterState={clusterState} run={run} />
       )}
+      <PublishedStates clusterState={clusterState} />
       {!clusterState.isForeign && (
         <>
           <h3>Who believes what</h3>

@@ -32,6 +32,8 @@ export class Rates {
   #first = Number.POSITIVE_INFINITY;
   /** 0: counted from operations, 1: from rates of nodes, 2: from rates of the cluster. */
   #source = 0;
+  /** True until an operation has ended. */
+  isEmpty = true;
 
   add(event: RateEvent | OperationEvent): void {
     const isRate = event.kind === 'rate';
@@ -43,6 +45,7 @@ export class Rates {
     }
     this.#source = source;
     const rate = isRate ? event : rateOf(event);
+    this.isEmpty &&= rate.done + rate.failed === 0;
     // The periods of the nodes begin at different times, so each counts partly for two intervals.
     for (let from = rate.t - rate.ms; from < rate.t; ) {
       const interval = this.#at(from);

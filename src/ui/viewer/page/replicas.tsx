@@ -33,8 +33,7 @@ const termColors = 5;
 /** The key that the user has entered, or else that of the violation, or else the one written last. */
 export function shownKey(state: State): string {
   if (state.key !== '') return state.key;
-  const [violation] = state.violations;
-  const violated = violation && state.operationsOf(violation).at(-1)?.keys[0];
+  const violated = state.verdict?.witness.at(-1)?.keys[0];
   return violated ?? state.replicas.latestKey(state.playhead.t) ?? '';
 }
 

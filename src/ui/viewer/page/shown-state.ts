@@ -2,35 +2,34 @@
 // knows nothing of the browser, so tests can use it.
 
 import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
+import { Diagram, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
 import type {
-  NodeCondition,
-  OperationEvent,
   PassageEvent,
   RateEvent,
   TimelineEvent,
-  ViolationEvent,
+  VerdictEvent,
 } from '../../../database/timeline/event.ts';
-import {
-  EventFormatter,
-  type EventLine,
-  faultText,
-  isImpliedByCondition,
-  messageText,
-} from '../../../database/timeline/format-event.ts';
+import { type Cause, causeOf } from '../../../database/timeline/explain/cause.ts';
+import { EventFormatter, type EventLine } from '../../../database/timeline/format-event.ts';
 import type { Passage, TitlePassage } from '../../../database/timeline/passage.ts';
+import { Bands } from './bands.ts';
 import { EventStore } from './event-store.ts';
+import { partitionOfKey } from './key-partition.ts';
+import { Playhead, type Range } from './playhead.ts';
 import { Rates } from './rates.ts';
 import { ReplicaHistory } from './replica-history.ts';
+import { RowList } from './row-list.ts';
 
 type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
-export type Tab = 'story' | 'events' | 'messages' | 'nodes' | 'keys' | 'faults';
+export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
+export type View = 'cluster' | 'sequence';
 
 const liveWindowMs = 120_000;
 const liveWindowMsMin = 20_000;
-const messagesAround = 30;
 const linesMax = 5000;
-/** Only needed to find the operations of a violation. */
-const operationsMax = 300_000;
+const lanesMax = 7;
+/** Of the diagram. The page of a live cluster may stay open for days. */
+const rowsMax = { store: 50_000, other: 600_000 };
 
 interface StateOptions {
   /** Milliseconds since the epoch. */
@@ -47,17 +46,24 @@ export class State {
   playhead = new Playhead();
   lines: EventLine[] = [];
   passages: PassageEvent[] = [];
-  violations: ViolationEvent[] = [];
-  operations: OperationEvent[] = [];
+  diagram = new Diagram();
+  /** The user's code, by its place. */
+  readonly sources = new Map<string, string>();
+  verdict: VerdictEvent | null = null;
+  /** Of a violation, once the timeline is complete. */
+  cause: Cause | null = null;
   connection: Connection = 'connecting';
   /** Changes with every batch of events. */
   version = 0;
-  /** True if the timeline has the content of its messages. */
-  hasMessages = false;
+  view: View = 'cluster';
+  showsCauseOnly = false;
+  query = '';
+  hiddenKinds: readonly RowKind[] = [];
   tab: Tab = 'events';
   selected: string | null = null;
   key = '';
   readonly #options: StateOptions;
+  readonly #rowList = new RowList();
   #liveEnd = 0;
   #formatter = new EventFormatter();
   #windowEnd = 0;
@@ -74,21 +80,38 @@ export class State {
     this.replicas = new ReplicaHistory();
     this.lines = [];
     this.passages = [];
-    this.violations = [];
-    this.operations = [];
+    this.diagram = new Diagram();
+    this.verdict = null;
     this.#formatter = new EventFormatter();
     this.version += 1;
   }
 
   add(events: readonly TimelineEvent[]): void {
     const isFirst = this.eventStore.latest.opening === null;
-    const known = this.violations.length;
     const { story } = this;
     for (const event of events) this.#add(event);
     this.version += 1;
     if (isFirst && events.length > 0) this.#begin();
     if (this.story !== story) this.#beginLesson();
-    if (known === 0 && !this.isLive) this.#showViolation();
+  }
+
+  /** No more events will come. A run that has failed opens at its violation. */
+  complete(): void {
+    const { verdict, diagram, eventStore } = this;
+    this.connection = 'complete';
+    this.version += 1;
+    if (!this.hasNodes || eventStore.latest.opening?.programs !== undefined) this.show('sequence');
+    if (verdict?.verdict !== 'invalid') return;
+    const stateAt = (t: number) => eventStore.clusterStateAt(t);
+    this.cause = causeOf(verdict, { rows: diagram.rows, stateAt, groupOf: partitionOfKey });
+    this.showsCauseOnly = true;
+    if (this.story === null) this.show('sequence');
+    this.#goTo([...this.cause.failing].at(-1) ?? null, verdict.t);
+  }
+
+  /** Histories of other databases have only operations, and many simulated programs need no cluster. */
+  get hasNodes(): boolean {
+    return this.connection !== 'complete' || this.eventStore.latest.nodes.size > 0;
   }
 
   /** The cluster at the moment of the playhead. */
@@ -96,23 +119,54 @@ export class State {
     return this.eventStore.clusterStateAt(this.playhead.t);
   }
 
-  /** The messages around the playhead; only those of the selected node, if there is one. */
-  get messages(): readonly EventLine[] {
-    const { eventStore, playhead, selected } = this;
-    const nearest = (events: Iterable<TimelineEvent>): EventLine[] => {
-      const lines: EventLine[] = [];
-      for (const event of events) {
-        if (event.kind !== 'message' || ![null, event.from, event.node].includes(selected))
-          continue;
-        const text = `${event.from} → ${event.node}  ${messageText(event)}`;
-        if (lines.push({ t: event.t, text, event }) === messagesAround) break;
-      }
-      return lines;
-    };
-    return [
-      ...nearest(eventStore.before(playhead.t)).reverse(),
-      ...nearest(eventStore.between(playhead.t, eventStore.end)),
-    ];
+  /** Those of the sequence diagram that pass the filter. */
+  get rows(): readonly Row[] {
+    const { cause, diagram, query, hiddenKinds: hidden, selected: lane } = this;
+    const source = cause !== null && this.showsCauseOnly ? cause.rows : diagram.rows;
+    return this.#rowList.filter(source, { query, hidden, lane });
+  }
+
+  /** The position of the current row among `rows`; -1: the playhead is before all of them. */
+  get rowIndex(): number {
+    return this.rows.length === 0 ? -1 : this.#rowList.indexAt(this.playhead.t);
+  }
+
+  /** In a large cluster, the cause is shown without the lanes that have no part in it. */
+  get lanes(): readonly string[] {
+    const all = this.diagram.lanesOf(this.eventStore.latest);
+    if (this.cause === null || !this.showsCauseOnly || all.length <= lanesMax) return all;
+    const used = new Set(this.cause.rows.flatMap(({ from, to }) => [from, to]));
+    return all.filter((lane) => used.has(lane));
+  }
+
+  show(view: View): void {
+    this.view = view;
+    if (view === 'sequence' && this.tab !== 'story') this.tab = 'details';
+    if (view === 'cluster' && this.tab === 'details') this.tab = 'events';
+  }
+
+  /** A search looks through the whole run. */
+  search(query: string): void {
+    this.query = query;
+    this.showsCauseOnly &&= query === '';
+  }
+
+  toggleKind(kind: RowKind): void {
+    const others = this.hiddenKinds.filter((each) => each !== kind);
+    this.hiddenKinds = others.length < this.hiddenKinds.length ? others : [...others, kind];
+  }
+
+  chooseRow(at: number): void {
+    const { rows } = this;
+    const row = rows[Math.max(0, Math.min(rows.length - 1, at))];
+    if (row !== undefined) this.#goTo(row, row.t);
+  }
+
+  /** Ends the filters that hide it. Without a row, it goes to the time. */
+  showRow(row: Row | null, t: number): void {
+    if (row !== null && !this.rows.includes(row))
+      [this.query, this.hiddenKinds, this.selected] = ['', [], null];
+    this.#goTo(row, t);
   }
 
   /** What is played on the cluster; null: nothing. */
@@ -168,18 +222,24 @@ export class State {
     this.playhead.seek(t, this.range);
   }
 
-  /** To the next or previous line of the events, or of the messages if they are shown. */
+  /** To the next or previous row of the diagram if that is shown, otherwise line of the events. */
   step(direction: 1 | -1): void {
-    const { t } = this.playhead;
-    const lines = this.tab === 'messages' ? this.messages : this.lines;
+    const { lines, playhead } = this;
+    const { t } = playhead;
+    playhead.isPlaying = false;
+    if (this.view === 'sequence') {
+      this.chooseRow(this.rowIndex + direction);
+      return;
+    }
     const next =
       direction === 1 ? lines.find((line) => line.t > t) : lines.findLast((line) => line.t < t);
-    this.playhead.isPlaying = false;
     if (next !== undefined) this.seek(next.t);
   }
 
-  operationsOf({ operations }: ViolationEvent): readonly OperationEvent[] {
-    return operations.flatMap((at) => this.operations[at] ?? []);
+  #goTo(row: Row | null, t: number): void {
+    this.#rowList.chosen = row;
+    this.playhead.isPlaying = false;
+    this.seek(row?.t ?? t);
   }
 
   /** A live cluster is followed. A finished run begins when it has a leader. */
@@ -200,15 +260,6 @@ export class State {
     this.seek(this.passages[0]?.t ?? 0);
   }
 
-  /** Goes to the last of the operations, because it made the contradiction visible. */
-  #showViolation(): void {
-    const [violation] = this.violations;
-    if (violation === undefined) return;
-    const times = this.operationsOf(violation).map(({ t }) => t);
-    this.playhead.isPlaying = false;
-    this.seek(Math.max(...times, this.range.start));
-  }
-
   /** In a PBFT cluster, every running node answers every operation, so each counts for a part of them. */
   #shared(rate: RateEvent): RateEvent {
     const { isPbft, nodes } = this.eventStore.latest;
@@ -226,127 +277,24 @@ export class State {
     if (line !== null) this.lines.push(line);
     if (this.lines.length > linesMax * 1.2) this.lines = this.lines.slice(-linesMax);
     this.bands.add(event);
+    this.#addRow(event);
     this.replicas.add(event);
     this.eventStore.add(event);
-    if (event.kind === 'message' && event.program !== undefined) this.hasMessages = true;
+    if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
-    if (event.kind === 'violation') this.violations.push(event);
+    if (given.kind === 'verdict') this.verdict = given;
     if (event.kind === 'rate') this.rates.add(this.#shared(event));
     if (event.kind === 'operation') this.rates.add(event);
-    if (event.kind !== 'operation' || latest.opening?.source === 'live') return;
-    if (this.operations.length < operationsMax) this.operations.push(event);
+  }
+
+  #addRow(event: TimelineEvent): void {
+    const { diagram, eventStore, isLive } = this;
+    diagram.add(event, eventStore.latest);
+    const max = isLive && !eventStore.latest.isForeign ? rowsMax.store : rowsMax.other;
+    if (diagram.rows.length > max * 1.2) diagram.rows = diagram.rows.slice(-max);
   }
 }
 
 function isElection(event: TimelineEvent): boolean {
   return event.kind === 'role' && event.group === 0 && event.role === 'leader';
-}
-
-export interface Range {
-  readonly start: number;
-  readonly end: number;
-}
-
-/** Events of different nodes arrive a little later than they happen. */
-const liveDelayMs = 600;
-/** If the page is further behind, for example because it was in the background, it jumps. */
-const behindMsMax = 2500;
-
-/** The moment that the page shows: it plays, stands still, or follows a live cluster. */
-class Playhead {
-  t = 0;
-  speed = 1;
-  isPlaying = false;
-  isFollowing = false;
-
-  /** Time passes. Returns true if the playhead has moved. */
-  advance(elapsedMs: number, { start, end }: Range): boolean {
-    const before = this.t;
-    if (this.isFollowing) {
-      const goal = Math.max(start, end - liveDelayMs);
-      const isFar = goal - this.t > behindMsMax || this.t > goal + liveDelayMs;
-      // Goes a little faster or slower instead of jumping.
-      const pace = 1 + Math.max(-0.5, Math.min(0.5, (goal - this.t) / 1000));
-      this.t = isFar ? goal : Math.min(end, this.t + elapsedMs * pace);
-    } else if (this.isPlaying) {
-      this.t = Math.min(end, this.t + elapsedMs * this.speed);
-      if (this.t >= end) this.isPlaying = false;
-    }
-    this.t = Math.max(start, this.t);
-    return this.t !== before;
-  }
-
-  follow(): void {
-    this.isFollowing = true;
-    this.isPlaying = false;
-  }
-
-  /** Stops to follow, but continues to play. */
-  seek(t: number, { start, end }: Range): void {
-    this.t = Math.max(start, Math.min(end, t));
-    this.isFollowing = false;
-  }
-
-  /** At the end, it plays again from the start. */
-  toggle(range: Range): void {
-    const isMoving = this.isPlaying || this.isFollowing;
-    this.isFollowing = false;
-    this.isPlaying = !isMoving;
-    if (this.isPlaying && this.t >= range.end) this.t = range.start;
-  }
-}
-
-export interface Band {
-  readonly label: string;
-  readonly start: number;
-  /** null: it has not ended. */
-  end: number | null;
-  /** From 0. */
-  readonly row: number;
-  /** All rows were in use, so it covers another band. */
-  readonly isStacked: boolean;
-}
-
-const bandsMax = 400;
-const rowsMax = 3;
-const wellConditions: readonly NodeCondition[] = ['up', 'starting', 'removed'];
-
-/** Faults and failed nodes as intervals of time, in rows that do not overlap. */
-class Bands {
-  all: Band[] = [];
-  readonly #open = new Map<string, Band>();
-
-  add(event: TimelineEvent): void {
-    if (event.kind === 'condition') {
-      const { t, node, condition } = event;
-      this.#end(node, t);
-      if (!wellConditions.includes(condition)) this.#start(node, t, `${node} ${condition}`);
-    }
-    // The bands of the nodes show the others.
-    if (event.kind === 'fault' && !isImpliedByCondition(event) && event.effect?.kind !== 'wipe') {
-      const { t, id, phase } = event;
-      if (phase === 'end') this.#end(`fault ${id}`, t);
-      else this.#start(`fault ${id}`, t, faultText(event));
-    }
-  }
-
-  #start(key: string, start: number, label: string): void {
-    const used = new Set([...this.#open.values()].map(({ row }) => row));
-    const free = [0, 1, 2].find((row) => !used.has(row));
-    const band = {
-      label,
-      start,
-      end: null,
-      row: free ?? rowsMax - 1,
-      isStacked: free === undefined,
-    };
-    this.#open.set(key, band);
-    this.all = [...this.all.slice(1 - bandsMax), band];
-  }
-
-  #end(key: string, t: number): void {
-    const band = this.#open.get(key);
-    if (band !== undefined) band.end = t;
-    this.#open.delete(key);
-  }
 }

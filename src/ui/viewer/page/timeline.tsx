@@ -5,21 +5,37 @@
 //   Throughput   ╱╲__╱╲╱╲
 //   Latency      __╱╲____
 
+import type { Band } from './bands.ts';
 import { Chart, type Curve } from './chart.tsx';
 import { timeText } from './descriptions.ts';
+import type { Range } from './playhead.ts';
 import type { Series } from './rates.ts';
-import type { Band, Range, State } from './shown-state.ts';
+import type { State } from './shown-state.ts';
 
 interface TracksProps {
   readonly window: Range;
   readonly bands: readonly Band[];
-  readonly series: Series;
+  /** null: no charts. */
+  readonly series: Series | null;
 }
 
 export function Tracks({ window, bands, series }: TracksProps) {
   const visible = bands.filter(
     ({ start, end }) => start < window.end && (end ?? window.end) > window.start,
   );
+  return (
+    <>
+      <ul class="bands" aria-label="Faults">
+        {visible.map((band) => (
+          <BandMark key={`${band.start} ${band.label}`} band={band} window={window} />
+        ))}
+      </ul>
+      {series !== null && <Charts window={window} series={series} />}
+    </>
+  );
+}
+
+function Charts({ window, series }: { readonly window: Range; readonly series: Series }) {
   const throughput = [
     { values: series.done, color: '--accent', width: 1.5, isFilled: true },
     { values: series.failed, color: '--bad', width: 1.5 },
@@ -30,13 +46,8 @@ export function Tracks({ window, bands, series }: TracksProps) {
   ];
   return (
     <>
-      <ul class="bands" aria-label="Faults">
-        {visible.map((band) => (
-          <BandMark key={`${band.start} ${band.label}`} band={band} window={window} />
-        ))}
-      </ul>
-      <Track window={window} times={series.t} curves={throughput} unit="/s" />
-      <Track window={window} times={series.t} curves={latency} unit=" ms" />
+      <Track title="Operations" window={window} times={series.t} curves={throughput} unit="/s" />
+      <Track title="Latency" window={window} times={series.t} curves={latency} unit=" ms" />
     </>
   );
 }
@@ -61,18 +72,20 @@ function BandMark({ band, window }: { readonly band: Band; readonly window: Rang
 }
 
 function Track(props: {
+  readonly title: string;
   readonly window: Range;
   readonly times: readonly number[];
   readonly curves: readonly Curve[];
   readonly unit: string;
 }) {
-  const { window, times, curves, unit } = props;
+  const { title, window, times, curves, unit } = props;
   const [from, to] = [window.start / 1000, window.end / 1000];
   const max = roundMax(highest(times, curves, { from, to }));
   return (
     <div class="track">
       <Chart times={times} curves={curves} from={from} to={to} max={max} />
       <span class="max">
+        <b>{title} </b>
         {max.toLocaleString('en')}
         {unit}
       </span>
@@ -100,7 +113,16 @@ function roundMax(value: number): number {
 }
 
 /** The values of the charts at the moment of the playhead. They are also the legend. */
-export function ChartReadings({ series, t }: { readonly series: Series; readonly t: number }) {
+export function ChartReadings(props: { readonly series: Series | null; readonly t: number }) {
+  return (
+    <div class="readings">
+      <h3>Faults</h3>
+      {props.series !== null && <Readings series={props.series} t={props.t} />}
+    </div>
+  );
+}
+
+function Readings({ series, t }: { readonly series: Series; readonly t: number }) {
   const { t: times, done, failed, p50, p99 } = series;
   const step = (times[1] ?? 1) - (times[0] ?? 0);
   const at = Math.round((t / 1000 - (times[0] ?? 0)) / step);
@@ -112,8 +134,7 @@ export function ChartReadings({ series, t }: { readonly series: Series; readonly
     { title: 'Latency', items: [line('median', p50[at], ' ms'), line('99 %', p99[at], ' ms')] },
   ];
   return (
-    <div class="readings">
-      <h3>Faults</h3>
+    <>
       {rows.map(({ title, items }) => (
         <div key={title}>
           <h3>{title}</h3>
@@ -125,7 +146,7 @@ export function ChartReadings({ series, t }: { readonly series: Series; readonly
           ))}
         </div>
       ))}
-    </div>
+    </>
   );
 }
 

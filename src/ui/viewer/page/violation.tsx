@@ -1,96 +1,89 @@
-// Operations that contradict each other, as intervals: one row for each client, time from left to right.
+// Operations that contradict each other as bars, a row for each client, above the faults of that time. Time
+// goes from left to right, but only its order is kept: every bar is wide enough for its text, and two bars
+// overlap exactly if their operations did.
 
-import type {
-  OperationEvent,
-  TimelineHeader,
-  ViolationEvent,
-} from '../../../database/timeline/event.ts';
-import { timeText } from './descriptions.ts';
+import type { VerdictEvent } from '../../../database/timeline/event.ts';
+import type { Cause } from '../../../database/timeline/explain/cause.ts';
+import { outageName } from '../../../database/timeline/explain/outages.ts';
+import { operationText } from '../../../database/timeline/format-event.ts';
+import { lastOf, startOf } from '../../../database/timeline/verdict.ts';
+import { timeText, visible } from './descriptions.ts';
+import { type Interval, placeIntervals } from './intervals.ts';
+import type { State } from './shown-state.ts';
 
-const rowsMax = 12;
-const rowHeight = 30;
-
-interface Interval {
-  readonly operation: OperationEvent;
-  readonly start: number;
-  readonly end: number;
+interface Bar extends Interval {
+  readonly who: string;
+  readonly text: string;
+  readonly tone: 'ok' | 'failed' | 'unknown' | 'failing' | 'fault';
+  readonly t: number;
 }
 
 export function Violation(props: {
-  readonly violation: ViolationEvent;
-  readonly operations: readonly OperationEvent[];
-  readonly opening: TimelineHeader | null;
-  readonly onSeek: (t: number) => void;
+  readonly state: State;
+  readonly verdict: VerdictEvent;
+  readonly cause: Cause;
 }) {
-  const { violation, operations, opening, onSeek } = props;
-  const intervals = operations
-    .map((operation) => ({ operation, start: operation.t - operation.ms, end: operation.t }))
-    .sort((a, b) => a.start - b.start);
-  const clients = [...new Set(operations.map(({ client }) => client))];
-  const shown = clients.slice(0, rowsMax);
-  const start = Math.min(...intervals.map((each) => each.start));
-  const end = Math.max(...intervals.map((each) => each.end));
+  const { state, verdict, cause } = props;
+  const { opening } = state.eventStore.latest;
+  const operations = operationBars(verdict);
+  const start = Math.min(...operations.map((bar) => bar.start));
+  const end = Math.max(...operations.map(({ t }) => t));
+  const { columns, placed } = placeIntervals([...operations, ...faultBars(cause, { start, end })]);
+  const rows = [...new Set(placed.map(({ row }) => row))];
+  const keys = [...new Set(verdict.witness.flatMap((operation) => operation.keys))];
   return (
     <section class="violation" aria-label="Violation">
-      <h2>{violation.text}</h2>
-      <div class="intervals" hidden={intervals.length === 0}>
-        {shown.map((client) => (
-          <div class="client" key={client}>
-            <h3>{client}</h3>
-            <Row
-              intervals={intervals.filter(({ operation }) => operation.client === client)}
-              window={{ start, length: Math.max(1e-3, end - start) }}
-              onSeek={onSeek}
-            />
-          </div>
+      <div class="intervals" style={{ '--columns': columns }}>
+        {rows.map((row) => (
+          <h3 key={row} style={{ gridRow: row + 1 }}>
+            {visible(placed.find((bar) => bar.row === row)?.who ?? '')}
+          </h3>
+        ))}
+        {placed.map(({ row, from, to, text, tone, t }, at) => (
+          <button
+            key={at}
+            type="button"
+            class={`bar ${tone}`}
+            style={{ gridRow: row + 1, gridColumn: `${from + 2} / ${to + 2}` }}
+            title={visible(text)}
+            onClick={() => state.showRow(null, t)}
+          >
+            {visible(text)}
+          </button>
         ))}
       </div>
-      <p class="hint" hidden={intervals.length === 0}>
-        {timeText(start, opening)} to {timeText(end, opening)}
-        {clients.length > rowsMax && `; ${clients.length - rowsMax} more clients are not shown`}
+      <p class="hint">
+        {keys.length === 1 && `Key ${visible(keys[0]?.slice(0, 80) ?? '')}, from `}
+        {timeText(start, opening, 3)} to {timeText(end, opening, 3)}, in order but not to scale
       </p>
     </section>
   );
 }
 
-function Row(props: {
-  readonly intervals: readonly Interval[];
-  readonly window: { readonly start: number; readonly length: number };
-  readonly onSeek: (t: number) => void;
-}) {
-  const { intervals, window, onSeek } = props;
-  // Labels are wider than short operations, so neighbours take turns.
-  const lines = Math.min(intervals.length, 3);
-  return (
-    <ol style={{ height: `${lines * rowHeight}px` }}>
-      {intervals.map(({ operation, start, end }, index) => {
-        const left = (100 * (start - window.start)) / window.length;
-        const style = {
-          left: `${left}%`,
-          width: `${(100 * (end - start)) / window.length}%`,
-          top: `${(index % 3) * rowHeight}px`,
-        };
-        const isLate = left > 60;
-        return (
-          <li key={`${start} ${end} ${index}`} style={style}>
-            <button
-              type="button"
-              class={isLate ? 'late' : ''}
-              title={`${operation.ms.toFixed(2)} ms`}
-              onClick={() => onSeek(operation.t)}
-            >
-              {describe(operation)}
-            </button>
-          </li>
-        );
-      })}
-    </ol>
-  );
+/** An operation without a response may take effect at any later time. */
+function operationBars({ witness }: VerdictEvent): readonly Bar[] {
+  const last = lastOf(witness);
+  const hasKeys = new Set(witness.flatMap(({ keys }) => keys)).size > 1;
+  return witness
+    .map((operation): Bar => {
+      const { client, node, keys, outcome, t } = operation;
+      return {
+        who: node === null ? client : `${client} at ${node}`,
+        text: `${hasKeys ? `${keys[0]?.slice(0, 40) ?? ''}: ` : ''}${operationText(operation)}`,
+        tone: operation === last ? 'failing' : outcome,
+        start: startOf(operation),
+        end: outcome === 'unknown' ? Number.POSITIVE_INFINITY : t,
+        t,
+      };
+    })
+    .sort((a, b) => a.start - b.start);
 }
 
-/** For example `put x = 2` and `get x → 1`. */
-function describe({ what, keys, value, outcome }: OperationEvent): string {
-  const isRead = /^(get|read|scan)/.test(what);
-  const data = value === undefined ? '' : `${isRead ? ' → ' : ' = '}${value ?? 'nothing'}`;
-  return `${what} ${keys.join(', ')}${data}${outcome === 'ok' ? '' : ` (${outcome})`}`;
+function faultBars({ outages }: Cause, span: Pick<Interval, 'start' | 'end'>): readonly Bar[] {
+  return outages
+    .map((outage): Bar => {
+      const [start, end] = [outage.start.t, outage.end?.t ?? Number.POSITIVE_INFINITY];
+      return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
+    })
+    .filter(({ start, end }) => start <= span.end && end >= span.start);
 }

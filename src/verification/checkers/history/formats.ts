@@ -162,6 +162,7 @@ function operationOfInterval({ map, line }: Row, key: string | null, position: n
     return: null,
     line,
     times: [Number(map.call), map.return === null ? null : Number(map.return)],
+    ...(typeof map.node === 'string' && { node: map.node }),
     ...(typeof out?.version === 'number' && { version: out.version }),
     ...(isMap(map.expires) && { expires: map.expires as Readonly<Record<string, Expiry>> }),
   };
@@ -219,6 +220,7 @@ interface Event {
   readonly index: number;
   readonly line: number;
   readonly isFinal: boolean;
+  readonly node?: string;
 }
 
 const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
@@ -281,6 +283,7 @@ function eventOf({ map, line }: Row, position: number): Event | Malformed {
     index,
     line,
     isFinal: map['final?'] === true || map.final === true,
+    ...(typeof map.node === 'string' && { node: map.node }),
   };
 }
 
@@ -373,6 +376,7 @@ function operationOfEvents({ event, rank, end, endRank }: OpenOperation): Operat
     return: endRank,
     line: event.line,
     times: [rank, endRank],
+    ...(event.node !== undefined && { node: event.node }),
     ...(event.isFinal || end?.isFinal === true ? { isFinal: true } : {}),
   };
 }

@@ -14,6 +14,8 @@ export interface Operation {
   readonly id: number;
   /** Client, process or session. null if the file does not name it. */
   readonly client: string | null;
+  /** The node that the client has talked to. No checker uses it. */
+  readonly node?: string;
   /** read, write, cas, append, delete, acquire, txn, add, transfer, … */
   readonly f: string;
   /** What the file calls it, if that is another word than `f`. */

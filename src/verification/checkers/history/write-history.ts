@@ -20,6 +20,7 @@ export type WrittenOperation = Pick<
   | 'isFinal'
   | 'expires'
   | 'version'
+  | 'node'
 > & { readonly client: number };
 
 /** What happened to the cluster. Checkers skip it. */
@@ -67,7 +68,11 @@ function intervalOf(operation: WrittenOperation): Line {
       ? null
       : { ok: outcome === 'ok', value: output, ...(version && { version }) };
   const asked = { client, f, ...key, ...inputOf(f, input), ...(expires && { expires }) };
-  return { time: call, fields: { ...asked, call, return: end, out } };
+  return { time: call, fields: { ...asked, call, return: end, out, ...nodeOf(operation) } };
+}
+
+function nodeOf({ node }: WrittenOperation): { readonly [name: string]: Json } {
+  return node === undefined ? {} : { node };
 }
 
 function inputOf(f: string, input: Json): { readonly [name: string]: Json } {
@@ -79,7 +84,7 @@ function inputOf(f: string, input: Json): { readonly [name: string]: Json } {
 
 function eventsOf(operation: WrittenOperation): readonly Line[] {
   const { client: process, f, input, call, return: end, outcome, output } = operation;
-  const fields = { time: call, type: 'invoke', process, f, value: input };
+  const fields = { time: call, type: 'invoke', process, f, value: input, ...nodeOf(operation) };
   const begun = { time: call, fields: operation.isFinal ? { ...fields, final: true } : fields };
   if (end === null) return [begun];
   const type = outcome === 'unknown' ? 'info' : outcome;

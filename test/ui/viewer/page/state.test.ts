@@ -90,15 +90,6 @@ describe('State', () => {
     now += 1000;
     expect(state.range.end).toBe(61_000);
   });
-
-  it('opens at the last operation of a violation', () => {
-    const operations = story.filter(({ kind }) => kind === 'operation');
-    const text = 'a contradiction';
-    const violation = { t: 30_000, kind: 'violation', text, operations: [10, 20] } as const;
-    const state = stateOf([...story, violation]);
-    expect(state.playhead.t).toBe(operations[20]?.t);
-    expect(state.operationsOf(violation)).toEqual([operations[10], operations[20]]);
-  });
 });
 
 describe('Rates', () => {

@@ -1,0 +1,41 @@
+// Adds what the servers of a user log during a workload to the timeline of the run. Their own timestamps
+// have no common form, so a line gets the time at which it was read.
+
+import { appendFileSync, statSync } from 'node:fs';
+import { formatEvents, rounded } from '../../database/timeline/event.ts';
+import { eventOfLogLine } from '../../database/timeline/program-events.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { Tail } from '../cluster/processes/logs.ts';
+import { pause } from '../cluster/wait-until.ts';
+import { timelineFile } from './run-timeline.ts';
+import type { Run } from './runs.ts';
+
+const everyMs = 25;
+/** Later lines are only in the logs. */
+const linesMax = 100_000;
+
+/** Resolves after `signal` aborts, or when it cannot go on: the run is complete without it. */
+export function recordLogs(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
+  return record(cluster, run, signal).catch(() => undefined);
+}
+
+async function record({ paths, nodes }: Cluster, run: Run, signal: AbortSignal): Promise<void> {
+  const began = monotonicMs();
+  const logs = nodes.map((name) => {
+    const { log: path } = nodePaths(paths, name);
+    return new Tail({ name, path }, statSync(path, { throwIfNoEntry: false })?.size);
+  });
+  for (let left = linesMax; left > 0 && !signal.aborted; ) {
+    await pause(everyMs);
+    const t = rounded(monotonicMs() - began);
+    const lines = logs.flatMap((log) => [...log.newLines()]).slice(0, left);
+    const events = lines.map(({ name, line }) => eventOfLogLine(t, name, line));
+    left -= events.length;
+    const text = `From here on, log lines are not recorded: there are more than ${linesMax}`;
+    const end = left === 0 ? [{ t, kind: 'note', node: null, text } as const] : [];
+    if (events.length > 0)
+      appendFileSync(timelineFile(run), formatEvents([...events, ...end]), { mode: 0o600 });
+  }
+}

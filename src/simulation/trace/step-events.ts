@@ -1,0 +1,73 @@
+// The steps of a run of `simulate` as events of a timeline, for the sequence diagram of the page.
+
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { clusterLane, type StepEvent } from '../../database/timeline/program-events.ts';
+import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import type { Message } from '../network/protocols/message.ts';
+import { isRedundant, mostRelevant, placeOf, sentenceOf } from './counterexample.ts';
+import { Sources } from './sources.ts';
+import { type FaultSite, roleOf, type Step } from './steps.ts';
+
+/** Finding the lines of more steps would make a long run slow to open. */
+const locatedMax = 2000;
+
+type Arrow = Pick<StepEvent, 'from' | 'to' | 'isLost'>;
+
+/** `startMs`: when the programs began, on the clock of the timeline. */
+export function eventsOfSteps(
+  all: readonly Step[],
+  { programs, startMs }: { readonly programs: readonly string[]; readonly startMs: number },
+): readonly TimelineEvent[] {
+  const steps = all.filter((_, at) => !isRedundant(all, at));
+  const relevant = new Set(mostRelevant(steps).map(({ step }) => step));
+  const sources = new Sources();
+  return steps.flatMap((step, at) => {
+    const { event } = step;
+    const [t, role, isRelevant] = [startMs + step.t, roleOf(event), relevant.has(step)];
+    const isLocated = isRelevant || role === 'fault' || at >= steps.length - locatedMax;
+    const place = isLocated ? placeOf(step) : null;
+    const stack = place === null ? [] : [place];
+    const shown: StepEvent = {
+      t,
+      kind: 'step',
+      role: role === 'read' || role === 'write' ? 'action' : role,
+      text: sentenceOf(step).replace(/^logs: /, ''),
+      ...arrowOf(step, programs),
+      ms: event.kind === 'program-fault' ? lengthOf(event.fault) : null,
+      isRelevant,
+      stack,
+    };
+    return [...sources.eventsFor(t, stack), shown];
+  });
+}
+
+/** Some faults are over with the one message or call that they hit. */
+function lengthOf({ effect, durationMs }: CallFault): number {
+  const isSingle = effect.kind === 'connection' && ['reset', 'slice'].includes(effect.how);
+  return isSingle || effect.kind === 'file-error' || effect.kind === 'lose' ? 0 : durationMs;
+}
+
+function arrowOf({ who, event }: Step, programs: readonly string[]): Arrow {
+  const own = { from: who === '' ? null : who, to: null, isLost: false };
+  const ofMessage = ({ role, peer }: Message, isLost = false): Arrow => {
+    const host = peer.replace(/:\d+$/, '');
+    if (host === who || !programs.includes(host)) return own;
+    return role === 'response' ? { from: host, to: who, isLost } : { from: who, to: host, isLost };
+  };
+  if (event.kind === 'message') return ofMessage(event.message);
+  if (event.kind === 'call') return { ...own, to: clusterLane };
+  if (event.kind !== 'program-fault') return own;
+  const { fault, site } = event;
+  if (fault.effect.kind === 'connection' && 'message' in site)
+    return ofMessage(
+      site.message,
+      ['lose', 'reset', 'half-open', 'refuse'].includes(fault.effect.how),
+    );
+  return ofCall(who, fault, site) ?? own;
+}
+
+function ofCall(who: string, { effect, trigger }: CallFault, site: FaultSite): Arrow | null {
+  if (!('call' in site) || (effect.kind !== 'lose' && effect.kind !== 'delay')) return null;
+  const [from, to] = trigger.when === 'after' ? [clusterLane, who] : [who, clusterLane];
+  return { from, to, isLost: effect.kind === 'lose' };
+}

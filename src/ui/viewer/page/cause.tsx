@@ -1,0 +1,31 @@
+// What has led to a violation, as a short list in order of time. Each item goes to its row of the diagram.
+
+import type { Cause } from '../../../database/timeline/explain/cause.ts';
+import { timeText, visible } from './descriptions.ts';
+import { Source, stackOf } from './details.tsx';
+import type { State } from './shown-state.ts';
+
+const tones = { fault: 'bad', failure: 'bad', leader: 'leader', plain: 'plain' } as const;
+
+export function CausePanel({ state, cause }: { readonly state: State; readonly cause: Cause }) {
+  const { opening } = state.eventStore.latest;
+  const story = state.verdict?.story ?? [];
+  return (
+    <section class="cause" aria-label="Cause">
+      <h2>What happened</h2>
+      <ol class="events">
+        {cause.findings.map(({ t, text, tone, row }, at) => (
+          <li key={at} class={`is-${tone}`}>
+            <button type="button" onClick={() => state.showRow(row, t)}>
+              <time class={row === null ? 'unknown' : ''}>{timeText(t, opening, 3)}</time>
+              <i class={tones[tone]} aria-hidden="true" />
+              <span>{visible(text)}</span>
+            </button>
+            {row?.event.kind === 'step' && <Source state={state} stack={stackOf(row.event)} />}
+          </li>
+        ))}
+      </ol>
+      {story.length > 0 && <pre>{story.map(visible).join('\n')}</pre>}
+    </section>
+  );
+}

@@ -1,0 +1,54 @@
+// The moment that the page shows: it plays, stands still, or follows a live cluster.
+
+export interface Range {
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Events of different nodes arrive a little later than they happen. */
+const liveDelayMs = 600;
+/** If the page is further behind, for example because it was in the background, it jumps. */
+const behindMsMax = 2500;
+
+export class Playhead {
+  t = 0;
+  speed = 1;
+  isPlaying = false;
+  isFollowing = false;
+
+  /** Time passes. Returns true if the playhead has moved. */
+  advance(elapsedMs: number, { start, end }: Range): boolean {
+    const before = this.t;
+    if (this.isFollowing) {
+      const goal = Math.max(start, end - liveDelayMs);
+      const isFar = goal - this.t > behindMsMax || this.t > goal + liveDelayMs;
+      // Goes a little faster or slower instead of jumping.
+      const pace = 1 + Math.max(-0.5, Math.min(0.5, (goal - this.t) / 1000));
+      this.t = isFar ? goal : Math.min(end, this.t + elapsedMs * pace);
+    } else if (this.isPlaying) {
+      this.t = Math.min(end, this.t + elapsedMs * this.speed);
+      if (this.t >= end) this.isPlaying = false;
+    }
+    this.t = Math.max(start, this.t);
+    return this.t !== before;
+  }
+
+  follow(): void {
+    this.isFollowing = true;
+    this.isPlaying = false;
+  }
+
+  /** Stops to follow, but continues to play. */
+  seek(t: number, { start, end }: Range): void {
+    this.t = Math.max(start, Math.min(end, t));
+    this.isFollowing = false;
+  }
+
+  /** At the end, it plays again from the start. */
+  toggle(range: Range): void {
+    const isMoving = this.isPlaying || this.isFollowing;
+    this.isFollowing = false;
+    this.isPlaying = !isMoving;
+    if (this.isPlaying && this.t >= range.end) this.t = range.start;
+  }
+}

@@ -1,0 +1,63 @@
+// The rows of the sequence diagram that pass the user's filter, and the current one among them. It knows
+// nothing of the browser, so tests can use it.
+
+import { lossText, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
+import { allLanes } from '../../../database/timeline/explain/steps.ts';
+
+export interface Filter {
+  /** All of its words must occur in a row, in its text or as its lanes. */
+  readonly query: string;
+  /** Faults and failures cannot be hidden. */
+  readonly hidden: readonly RowKind[];
+  /** Only what this lane sends, receives or does; null: all lanes. */
+  readonly lane: string | null;
+}
+
+export class RowList {
+  #source: readonly Row[] = [];
+  #key = '';
+  #scanned = 0;
+  #rows: Row[] = [];
+  /** Several rows can have the same time, so the time alone does not say which one was chosen. */
+  chosen: Row | null = null;
+
+  /** `source` may have grown since the last call. Only its new rows are looked at then. */
+  filter(source: readonly Row[], filter: Filter): readonly Row[] {
+    const key = JSON.stringify(filter);
+    if (source !== this.#source || key !== this.#key)
+      [this.#source, this.#key, this.#scanned, this.#rows] = [source, key, 0, []];
+    const passes = predicateOf(filter);
+    for (; this.#scanned < source.length; this.#scanned++) {
+      const row = source[this.#scanned];
+      if (row !== undefined && passes(row)) this.#rows.push(row);
+    }
+    return this.#rows;
+  }
+
+  /** The chosen row if it has this time, otherwise the last one until then; -1: none. */
+  indexAt(t: number): number {
+    const rows = this.#rows;
+    let [low, high] = [0, rows.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((rows[middle]?.t ?? 0) <= t) low = middle + 1;
+      else high = middle;
+    }
+    for (let at = low - 1; this.chosen?.t === t && rows[at]?.t === t; at--)
+      if (rows[at] === this.chosen) return at;
+    return low - 1;
+  }
+}
+
+function predicateOf({ query, hidden, lane }: Filter): (row: Row) => boolean {
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const matches = (row: Row): boolean => {
+    const loss = row.isLost ? `lost ${lossText(row)}` : '';
+    const text = `${row.from} ${row.to ?? ''} ${row.text} ${loss}`.toLowerCase();
+    return words.every((word) => text.includes(word));
+  };
+  return (row) =>
+    !hidden.includes(row.kind) &&
+    (lane === null || row.from === lane || row.to === lane || row.from === allLanes) &&
+    (words.length === 0 || matches(row));
+}
