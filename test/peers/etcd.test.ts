@@ -46,6 +46,22 @@ test('a workload with faults is checked valid', async () => {
   expect(json.at('data', 'unavailable')).toBe(0);
 });
 
+test('each server shows its own value of a key during a split', async () => {
+  const replicas = async () =>
+    (await lab.json(['get', 'balance', '--replicas'])).json.at('replicas');
+  const holding = (...values: string[]) => values.map((value) => ({ value, log: null }));
+  const patient = { timeout: 60_000 };
+  await lab.succeed(['put', 'balance', '100', '--timeout', '1m']);
+  await expect.poll(replicas, patient).toMatchObject(holding('100', '100', '100'));
+  await lab.succeed(['isolate', 'node1']);
+  // A write that node2 passes on to a leader that is cut off has no response.
+  const put = async () => (await lab.run(['put', 'balance', '40', '--via', 'node2'])).code;
+  await expect.poll(put, patient).toBe(0);
+  await expect.poll(replicas, patient).toMatchObject(holding('100', '40', '40'));
+  await lab.succeed(['heal']);
+  await expect.poll(replicas, patient).toMatchObject(holding('40', '40', '40'));
+});
+
 test('another size is not offered by dsys join', async () => {
   const { json } = await lab.json(['up', '--nodes', '5']);
   expect(json.at('error', 'hint')).toContain('up --engine etcd --nodes 5');
