@@ -21,6 +21,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['elastic', ['elastic']],
   ['rolling', ['rolling']],
   ['programs', ['programs']],
+  ['viewer', ['viewer']],
   ['proxy', ['proxy']],
   ['redis', ['redis']],
   ['simulate', ['simulate']],

@@ -137,8 +137,13 @@ export function lossText({ lostBy = [] }: Row): string {
   return lostBy.map(textOf).join(' or ');
 }
 
+const ownRows = new WeakMap<OperationEvent, Row>();
+
+/** For an operation that the timeline does not have as a row. It is always the same one. */
 export function rowOfOperation(event: OperationEvent): Row {
-  return { t: event.t, event, ...ofOperation(event) };
+  const row = ownRows.get(event) ?? { t: event.t, event, ...ofOperation(event) };
+  ownRows.set(event, row);
+  return row;
 }
 
 const isClient = (name: string): boolean => /^c\d+$/.test(name);

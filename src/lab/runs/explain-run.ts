@@ -38,7 +38,7 @@ export async function explainRun(
       message: `${reason}name a line of ${run.history} on which a request begins`,
       hint: advice`for example: ${dsys`explain ${name}:${operation?.line ?? operations[0]?.line ?? 1}`}`,
     });
-  const request = explainOperation(operation, events);
+  const request = explainLine(operation, events);
   const isWitness = verdict?.witness.some((each) => each.line === operation.line);
   return merged(
     request,
@@ -58,7 +58,7 @@ function explainViolation(verdict: VerdictEvent, events: readonly TimelineEvent[
   return { sentences: [`Violation: ${verdict.why}`, ...told], steps: rows.map(stepOf), began: 0 };
 }
 
-function explainOperation(operation: Operation, events: readonly TimelineEvent[]): Explanation {
+function explainLine(operation: Operation, events: readonly TimelineEvent[]): Explanation {
   const [call, end] = operation.times;
   if (events.some((event) => event.kind === 'message' && event.program !== undefined)) {
     const span = { from: call / 1000, until: (end ?? Number.POSITIVE_INFINITY) / 1000 };

@@ -1,8 +1,9 @@
-// The events of a timeline as text, in numbered chunks. Every browser reads at its own pace, so a slow one
+// The events of a timeline in packed and numbered chunks. Every browser reads at its own pace, so a slow one
 // costs no memory. Old chunks are dropped; the state of the cluster before the oldest one is kept.
 
 import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
-import { formatEvents, parseEvents, type TimelineEvent } from '../../database/timeline/event.ts';
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { packEvents, unpackEvents } from './packed-events.ts';
 
 export interface Chunk {
   readonly id: number;
@@ -11,11 +12,14 @@ export interface Chunk {
 
 const chunkEvents = 2000;
 const bytesMaxDefault = 64 << 20;
+/** As many as the page keeps. */
+const eventsMax = 500_000;
 
 export class History {
   readonly #bytesMax: number;
   #chunks: Chunk[] = [];
   #bytes = 0;
+  #events = 0;
   /** The cluster before the oldest chunk. */
   readonly #before = new ClusterState();
   #isComplete = false;
@@ -28,12 +32,14 @@ export class History {
 
   add(events: readonly TimelineEvent[]): void {
     for (let at = 0; at < events.length; at += chunkEvents) {
-      const text = formatEvents(events.slice(at, at + chunkEvents));
+      const text = packEvents(events.slice(at, at + chunkEvents));
       this.#chunks.push({ id: this.#next, text });
       this.#next += 1;
       this.#bytes += text.length;
     }
-    while (this.#bytes > this.#bytesMax && this.#chunks.length > 1) this.#dropOldest();
+    this.#events += events.length;
+    while ((this.#bytes > this.#bytesMax || this.#events > eventsMax) && this.#chunks.length > 1)
+      this.#dropOldest();
     this.#wake();
   }
 
@@ -59,7 +65,7 @@ export class History {
 
   /** Where a new reader begins: the state before the oldest chunk. */
   get start(): Chunk {
-    return { id: this.#oldest - 1, text: formatEvents(eventsOfState(this.#before)) };
+    return { id: this.#oldest - 1, text: packEvents(eventsOfState(this.#before)) };
   }
 
   /** Resolves when something was added, or the signal aborts. */
@@ -84,7 +90,9 @@ export class History {
     const chunk = this.#chunks.shift();
     if (chunk === undefined) return;
     this.#bytes -= chunk.text.length;
-    for (const event of parseEvents(chunk.text)) this.#before.apply(event);
+    const events = unpackEvents(chunk.text);
+    this.#events -= events.length;
+    for (const event of events) this.#before.apply(event);
   }
 
   #wake(): void {

@@ -1,45 +1,57 @@
-// Events as columns, for reports: all times one after the other, then all names, and so on. Compressed, they
-// need about a third of the space of lines of JSON.
+// Events as columns, in which form the page gets them: all times one after the other, then all names, and
+// so on. That takes about a fifth of the space of lines of JSON, and is read several times faster.
 
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 
-type Fields = Readonly<Record<string, unknown>>;
+type Fields = Record<string, unknown>;
+
+/** Its values, or a list of different ones and for each row its position there. One value needs none. */
+type Column =
+  | readonly unknown[]
+  | { readonly values: readonly unknown[]; readonly positions?: readonly number[] };
 
 /** The events with the same fields. */
-interface Table {
+interface Table<Each> {
   readonly fields: readonly string[];
-  readonly columns: unknown[][];
+  /** Those of `program` in a message. Their columns follow the others. */
+  readonly inner: readonly string[];
+  readonly columns: Each[];
 }
 
 interface Packed {
-  readonly tables: readonly Table[];
+  readonly tables: readonly Table<Column>[];
   /** For each event its table. */
   readonly order: readonly number[];
 }
 
-/** Times are stored in microseconds, as the difference to the event before. */
+/** Times are stored in microseconds, as the difference to the event before, or to the arrival. */
 export function packEvents(events: readonly TimelineEvent[]): string {
-  const tables: Table[] = [];
+  const tables: Table<unknown[]>[] = [];
   const known = new Map<string, number>();
   const order: number[] = [];
   let before = 0;
   for (const event of events) {
-    const fields = Object.keys(event);
-    const name = `${event.kind} ${fields.join(' ')}`;
+    const { program, ...own } = event as unknown as Fields & { readonly program?: Fields };
+    const [fields, inner] = [definedIn(own), definedIn(program ?? {})];
+    const name = `${event.kind} ${fields} ${inner}`;
     const at = known.get(name) ?? tables.length;
     if (at === tables.length) {
       known.set(name, at);
-      tables.push({ fields, columns: fields.map(() => []) });
+      tables.push({ fields, inner, columns: [...fields, ...inner].map(() => []) });
     }
     order.push(at);
-    const t = Math.round(event.t * 1000);
-    fields.forEach((field, index) => {
-      const value = field === 't' ? t - before : rounded((event as unknown as Fields)[field]);
-      tables[at]?.columns[index]?.push(value);
-    });
+    const [t, columns] = [micros(event.t), tables[at]?.columns ?? []];
+    let column = 0;
+    for (const field of fields)
+      columns[column++]?.push(field === 't' ? t - before : rounded(own[field]));
+    for (const field of inner)
+      columns[column++]?.push(
+        field === 'sentAt' ? t - micros(Number(program?.sentAt)) : program?.[field],
+      );
     before = t;
   }
-  return JSON.stringify({ tables, order } satisfies Packed);
+  const packed = tables.map((table) => ({ ...table, columns: table.columns.map(packColumn) }));
+  return JSON.stringify({ tables: packed, order } satisfies Packed);
 }
 
 export function unpackEvents(text: string): readonly TimelineEvent[] {
@@ -47,21 +59,49 @@ export function unpackEvents(text: string): readonly TimelineEvent[] {
   const next = tables.map(() => 0);
   let t = 0;
   return order.map((at) => {
-    const { fields, columns } = tables[at] ?? { fields: [], columns: [] };
+    const { fields, inner, columns } = tables[at] ?? { fields: [], inner: [], columns: [] };
     const row = next[at] ?? 0;
     next[at] = row + 1;
-    const event: Record<string, unknown> = {};
-    fields.forEach((field, index) => {
-      event[field] = columns[index]?.[row];
-    });
+    const event: Fields = {};
+    let column = 0;
+    for (const field of fields) event[field] = valueIn(columns[column++] ?? [], row);
     t += Number(event.t);
     event.t = t / 1000;
+    if (inner.length > 0) {
+      const program: Fields = {};
+      for (const field of inner) program[field] = valueIn(columns[column++] ?? [], row);
+      program.sentAt = (t - Number(program.sentAt)) / 1000;
+      event.program = program;
+    }
     return event as unknown as TimelineEvent;
   });
 }
 
+function definedIn(fields: Fields): readonly string[] {
+  return Object.keys(fields).filter((name) => fields[name] !== undefined);
+}
+
+function packColumn(all: readonly unknown[]): Column {
+  const known = new Map<unknown, number>();
+  for (const value of all) if (!known.has(value)) known.set(value, known.size);
+  const values = [...known.keys()];
+  if (values.length === 1) return { values };
+  if (typeof all[0] === 'number' || values.length > all.length / 2) return all;
+  return { values, positions: all.map((value) => known.get(value) ?? 0) };
+}
+
+function valueIn(column: Column, row: number): unknown {
+  if (Array.isArray(column)) return column[row];
+  const { values, positions } = column as Exclude<Column, readonly unknown[]>;
+  return values[positions?.[row] ?? 0];
+}
+
+function micros(ms: number): number {
+  return Math.round(ms * 1000);
+}
+
 function rounded(value: unknown): unknown {
-  return typeof value === 'number' ? Math.round(value * 1000) / 1000 : value;
+  return typeof value === 'number' ? micros(value) / 1000 : value;
 }
 
 /** What the page knows when it opens. The rest it reads from the timeline. */

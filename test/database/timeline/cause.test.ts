@@ -72,7 +72,7 @@ describe('a lost write', () => {
       21 n1 > n2 append {"term":8,"prevIndex":8,"entries":[1.8,-8,"a8"]}
       25 n3 > n2 gossip {"value":8}`);
     expect(texts).toContain('No recorded message from n1 to another node contains 8.');
-    expect(texts).toContain('No fault had been injected.');
+    expect(texts).toContain('No fault was recorded before the failure.');
   });
 
   it('says that it cannot know if a message was recorded only in part', () => {
@@ -87,6 +87,10 @@ describe('a lost write', () => {
       '10 n2 killed\n21 n1 x n2 gossip {"value":8}\n23 n1 x n2 gossip {"value":8}\n30 n2 up',
     );
     expect(texts).toContain('n1 → n2: gossip with 8 was lost (n2 was killed). So was 1 more.');
+  });
+
+  it('does not say that a node was cut off by a split that began just after its response', () => {
+    expect(causeWith('22 split n1 | n2 n3').texts).toContain('n1 acknowledged write 8.');
   });
 
   it('follows the leadership that the nodes publish', () => {

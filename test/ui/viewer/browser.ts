@@ -2,7 +2,8 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { parseEvents, type TimelineEvent } from '../../../src/database/timeline/event.ts';
+import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
+import { unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
 
 export interface Answer {
   readonly status: number;
@@ -48,7 +49,8 @@ export async function* messages(response: IncomingMessage): AsyncGenerator<Messa
           .map((found) => found[1])
           .join('\n');
       if (field('event') === '') continue;
-      yield { kind: field('event'), id: field('id'), events: parseEvents(field('data')) };
+      const events = field('data') === '' ? [] : unpackEvents(field('data'));
+      yield { kind: field('event'), id: field('id'), events };
     }
   }
 }

@@ -5,6 +5,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describe, expect, it } from 'vitest';
 import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
 import { History } from '../../../src/ui/viewer/history.ts';
+import { packEvents, unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
 import { streamHistory } from '../../../src/ui/viewer/server.ts';
 
 const opening: TimelineEvent = {
@@ -34,8 +35,8 @@ describe('History', () => {
     expect(history.continuesFrom(3)).toBe(false);
     const { id, text } = history.start;
     const term = id - 1;
-    expect(text).toContain(`"role":"leader","term":${term}`);
-    expect(history.after(id)?.text).toContain(`"term":${term + 1}`);
+    expect(unpackEvents(text).at(-1)).toMatchObject({ role: 'leader', term });
+    expect(unpackEvents(history.after(id)?.text ?? '')).toEqual([leads(term + 1)]);
     expect(history.after(101)).toBeNull();
   });
 });
@@ -76,6 +77,6 @@ it('a sleeping browser receives nothing more, and starts over when it wakes up',
   browser.emit('drain');
   await streaming;
   expect(browser.received[2]).toContain('event: restart');
-  expect(browser.received.at(-2)).toContain('"term":100');
+  expect(browser.received.at(-2)).toContain(packEvents([leads(100)]));
   expect(browser.received.at(-1)).toContain('event: end');
 });

@@ -6,7 +6,7 @@ import { seededRandom } from '../../../src/core/model/random.ts';
 import type { OperationEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
 import { offlinePage } from '../../../src/ui/viewer/offline-page.ts';
 import { packEvents, unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
-import { operationAt, violationOf } from '../../database/timeline/script.ts';
+import { operationAt, timelineOf, violationOf } from '../../database/timeline/script.ts';
 
 const bytesMax = 2_000_000;
 
@@ -46,6 +46,17 @@ function eventsIn(page: string): readonly TimelineEvent[] {
 describe('packed events', () => {
   it('are the same after unpacking, in microseconds', () => {
     const events = history(100);
+    expect(unpackEvents(packEvents(events))).toEqual(events);
+  });
+
+  it('keep what programs have sent, logged and published', () => {
+    const events = timelineOf(`
+      1.5 split n1 | n2 n3
+      2.25 c1 > n1 write {"value":8}
+      3 n1 x n2 gossip {"value":8}
+      3 n1 > n3 gossip {"value":8}
+      4 n1 logs dsys.state {"term":1}
+      5 n1 logs some text`);
     expect(unpackEvents(packEvents(events))).toEqual(events);
   });
 });

@@ -21,7 +21,7 @@ export interface EventStoreLimits {
   readonly segmentsMax: number;
 }
 
-const defaults: EventStoreLimits = { segmentEvents: 2000, eventsMax: 300_000, segmentsMax: 300 };
+const defaults: EventStoreLimits = { segmentEvents: 2000, eventsMax: 500_000, segmentsMax: 300 };
 
 const frequent: ReadonlySet<TimelineEvent['kind']> = new Set([
   'message',

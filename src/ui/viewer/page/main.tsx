@@ -8,7 +8,6 @@ import type { Reply } from './lesson.tsx';
 import { render } from './preact.ts';
 import { State } from './shown-state.ts';
 import './style.css';
-import { parseEvents } from '../../../database/timeline/event.ts';
 import { trafficAt } from './cluster.tsx';
 
 const root = document.getElementById('app') ?? document.body;
@@ -36,6 +35,7 @@ const reply: Reply = async (clicked) => {
   wake();
 };
 
+const noTraffic = { dots: [], counts: new Map() };
 const slowMs = 250;
 let slow = { version: -1, window: state.window };
 let slowAt = 0;
@@ -54,9 +54,9 @@ function wake(): void {
 function onFrame(now: number): void {
   const elapsed = Math.min(250, now - before);
   before = now;
-  const hasMoved = state.playhead.advance(elapsed, state.range);
+  const hasMoved = !state.isLoading && state.playhead.advance(elapsed, state.range);
   if (state.version !== slow.version) wake();
-  if (hasMoved || now < awakeUntil) draw(now, elapsed);
+  if ((hasMoved || now < awakeUntil) && !state.isLoading) draw(now, elapsed);
   requestAnimationFrame(onFrame);
 }
 
@@ -72,7 +72,8 @@ function draw(now: number, elapsed: number): void {
   const room = { width: size.width / scale, height: size.height / scale };
   const layout = layoutOf(names, cuts, room, clusterState.topology);
   if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
-  const traffic = trafficAt(eventStore, playhead.t, playhead.speed);
+  const traffic =
+    state.view === 'cluster' ? trafficAt(eventStore, playhead.t, playhead.speed) : noTraffic;
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
   const cluster = {
     clusterState,
@@ -160,9 +161,9 @@ function follow(state: State, token: string): void {
   stream.onerror = () => become(stream.readyState === EventSource.CLOSED ? 'refused' : 'lost');
   stream.addEventListener('restart', ({ data }) => {
     state.restart();
-    state.add(parseEvents(data));
+    state.add(unpackEvents(data));
   });
-  stream.addEventListener('events', ({ data }) => state.add(parseEvents(data)));
+  stream.addEventListener('events', ({ data }) => state.add(unpackEvents(data)));
   stream.addEventListener('end', () => {
     stream.close();
     state.complete();

@@ -194,6 +194,12 @@ export class State {
     return this.story === 'lesson' && !this.passages.some(({ passage }) => passage.kind === 'task');
   }
 
+  /** A finished run is drawn only when all of it is there, because its verdict decides what comes first. */
+  get isLoading(): boolean {
+    const source = this.eventStore.latest.opening?.source ?? 'live';
+    return source !== 'live' && this.connection === 'open';
+  }
+
   get isLive(): boolean {
     return this.eventStore.latest.opening?.source === 'live' && this.connection !== 'complete';
   }

@@ -82,7 +82,9 @@ function operationBars({ witness }: VerdictEvent): readonly Bar[] {
 function faultBars({ outages }: Cause, span: Pick<Interval, 'start' | 'end'>): readonly Bar[] {
   return outages
     .map((outage): Bar => {
-      const [start, end] = [outage.start.t, outage.end?.t ?? Number.POSITIVE_INFINITY];
+      // A fault that begins when another one ends does not overlap it.
+      const start = outage.start.t;
+      const end = Math.max(start, (outage.end?.t ?? Number.POSITIVE_INFINITY) - 0.0001);
       return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
     })
     .filter(({ start, end }) => start <= span.end && end >= span.start);

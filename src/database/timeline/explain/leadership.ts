@@ -1,0 +1,58 @@
+// The changes of the leader around a write, as nodes, adapters and programs have reported them.
+
+import type { Row } from '../diagram.ts';
+import type { WitnessOperation } from '../event.ts';
+import { fieldOf } from '../program-events.ts';
+import { type Finding, findingAt } from './findings.ts';
+
+interface Change {
+  readonly row: Row;
+  /** For example `leader, term 3`. Empty: the node no longer leads. */
+  readonly role: string;
+}
+
+/** Before the operation, and after it. */
+const electionsMax = 3;
+
+/** `since`: earlier elections are left out. `group`: the Raft group of the operation's key. */
+export function leaderFindings(
+  rows: readonly Row[],
+  operation: Pick<WitnessOperation, 't' | 'node'>,
+  { since, group }: { readonly since: number; readonly group: number },
+): readonly Finding[] {
+  const changes = changesIn(rows, group);
+  const elections = changes.filter(
+    ({ row, role }) => role !== '' && row.t >= since && !('isInitial' in row.event),
+  );
+  const before = elections.filter(({ row }) => row.t <= operation.t).slice(-electionsMax);
+  const after = elections.filter(({ row }) => row.t > operation.t).slice(0, electionsMax);
+  // A former leader gives up the writes that the new one does not have.
+  const next = changes.find(({ row }) => row.from === operation.node && row.t > operation.t);
+  const demotions = next?.role === '' && next.row.kind === 'state' ? [next.row] : [];
+  return [
+    ...[...before, ...after].map(({ row, role }) =>
+      findingAt(row, `${row.from} became ${role}.`, 'leader'),
+    ),
+    ...demotions.map((row) => findingAt(row, `${row.from} was no longer the leader.`, 'plain')),
+  ];
+}
+
+function changesIn(rows: readonly Row[], group: number): readonly Change[] {
+  const roles = new Map<string, string>();
+  return rows.flatMap((row) => {
+    const role = roleIn(row, group);
+    if (role === null || role === (roles.get(row.from) ?? '')) return [];
+    roles.set(row.from, role);
+    return [{ row, role }];
+  });
+}
+
+/** null: the row does not tell. */
+function roleIn({ event, text }: Row, group: number): string | null {
+  if (event.kind === 'condition') return event.condition === 'killed' ? '' : null;
+  if (event.kind === 'role' && event.group === group) return event.role === 'leader' ? text : '';
+  if (event.kind !== 'state') return null;
+  if (fieldOf(event.fields, 'role')?.toLowerCase() !== 'leader') return '';
+  const term = fieldOf(event.fields, 'term');
+  return term === null ? 'leader' : `leader, term ${term}`;
+}

@@ -1,0 +1,107 @@
+// Finds an operation of a violation in the diagram, and tells in which situation its node has handled it.
+
+import type { ClusterState } from '../cluster-state.ts';
+import { type Row, rowOfOperation } from '../diagram.ts';
+import type { WitnessOperation } from '../event.ts';
+import { operationText } from '../format-event.ts';
+import { stateText } from '../program-events.ts';
+import { startOf } from '../verdict.ts';
+import { type Finding, findingAt } from './findings.ts';
+import { outagesIn } from './outages.ts';
+import { namesOf } from './spread.ts';
+
+export interface RecordedRun {
+  readonly rows: readonly Row[];
+  stateAt(t: number): ClusterState;
+  /** The Raft group of a key of the store. */
+  groupOf(key: string, partitions: number): number;
+}
+
+/** Its request and its response, or else one row for the whole operation. */
+export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
+  const { client, t, what, outcome, written, returned } = operation;
+  const [name, start] = [client.replace('client ', 'c'), Math.floor(startOf(operation))];
+  const near = rows.filter((row) => row.kind === 'client' && row.t >= start && row.t <= t + 1);
+  const exchanges = near
+    .filter(({ event }) => event.kind === 'message' && event.from === name && event.what === what)
+    .map((request) => near.filter((row) => requestOf(row) === requestOf(request)).slice(0, 2));
+  // In simulated time, a client can make several requests in one millisecond.
+  const isSame = (exchange: readonly Row[]): boolean =>
+    exchange.some(({ text }) => text.includes(`:${written ?? returned}`));
+  const exchange = exchanges.find(isSame) ?? exchanges[0];
+  if (exchange !== undefined) return outcome === 'unknown' ? exchange.slice(0, 1) : exchange;
+  const own = near.find(
+    ({ event }) =>
+      event.kind === 'operation' && event.client === client && Math.abs(event.t - t) < 0.001,
+  );
+  return [own ?? rowOfOperation(operation)];
+}
+
+function requestOf({ event }: Row): number | undefined {
+  return event.kind === 'message' ? event.program?.request : undefined;
+}
+
+interface Situation {
+  /** For example `n2 (leader, term 3)`. */
+  readonly who: string;
+  readonly cutOffFrom: readonly string[];
+  /** What the node had published last. */
+  readonly state: Row | undefined;
+}
+
+/** For example `n2 (leader, term 3) answered read → 5 while it was cut off from n1.` */
+export function explainOperation(
+  operation: WitnessOperation,
+  run: RecordedRun,
+  { group, tone }: { readonly group: number; readonly tone: Finding['tone'] },
+): { readonly findings: readonly Finding[]; readonly states: readonly Row[] } {
+  const { node, client, outcome, written } = operation;
+  const [first = rowOfOperation(operation), last = first] = rowsOfOperation(operation, run.rows);
+  const what = operationText(operation);
+  if (node === null) return { findings: [findingAt(last, `${client}: ${what}`, tone)], states: [] };
+  const [before, after] = [first, last].map((row) => situationAt(row, node, run, group)) as [
+    Situation,
+    Situation,
+  ];
+  const sentence = ({ who, cutOffFrom }: Situation, verb: string): string =>
+    `${who} ${verb} ${what}${cutOffFrom.length === 0 ? '' : ` while it was cut off from ${namesOf(cutOffFrom)}`}.`;
+  const verb = outcome === 'unknown' ? 'received' : written === null ? 'answered' : 'acknowledged';
+  const hasChanged = written !== null && before.who !== after.who;
+  const findings = [
+    ...(hasChanged ? [findingAt(first, sentence(before, 'received'), 'plain')] : []),
+    findingAt(last, sentence(after, verb), tone),
+  ];
+  return { findings, states: after.state === undefined ? [] : [after.state] };
+}
+
+/** Several things can happen in one simulated millisecond, so the order of the rows decides. */
+function situationAt(row: Row, node: string, run: RecordedRun, group: number): Situation {
+  const at = run.rows.indexOf(row);
+  const past = at === -1 ? run.rows.filter(({ t }) => t <= row.t) : run.rows.slice(0, at);
+  const cuts = outagesIn(past).flatMap(({ start: { event }, end }) =>
+    end === null && event.kind === 'fault' ? event.cuts : [],
+  );
+  const peers = cuts.flatMap((link) => (link.includes(node) ? link : []));
+  const cutOffFrom = [...new Set(peers)].filter((peer) => peer !== node);
+  const own = past.findLast(
+    ({ from, event }) =>
+      from === node &&
+      (event.kind === 'state' || (event.kind === 'condition' && event.condition === 'killed')),
+  );
+  const role =
+    own?.event.kind === 'state'
+      ? stateText(own.event.fields.filter(([name]) => name === 'role' || name === 'term'))
+      : reportedRole(run.stateAt(row.t), node, group);
+  const state = own?.event.kind === 'state' ? own : undefined;
+  return { who: role === '' ? node : `${node} (${role})`, cutOffFrom, state };
+}
+
+function reportedRole(
+  { nodes, words, isForeign }: ClusterState,
+  node: string,
+  group: number,
+): string {
+  const replica = nodes.get(node)?.replicas.get(group);
+  if (replica === undefined) return '';
+  return `${words[replica.role]}${isForeign ? '' : `, ${words.term} ${replica.term}`}`;
+}
