@@ -12,7 +12,7 @@ const pending = new Map();
 let lastMsgId = Math.floor(Math.random() * 1e9);
 let published = '';
 
-/** Calls `handler(request)` for every request of this type. */
+/** Calls `handler(request)` for every message of this type, unless an rpc waits for it. */
 export function on(type, handler) {
   handlers.set(type, handler);
 }
@@ -58,9 +58,10 @@ function receive(message) {
     node.id = body.node_id;
     node.peers = body.node_ids.filter((id) => id !== node.id);
   }
-  if (body.in_reply_to !== undefined) pending.get(body.in_reply_to)?.(body);
+  if (pending.has(body.in_reply_to)) pending.get(body.in_reply_to)(body);
   else if (handlers.has(body.type)) handlers.get(body.type)(message);
-  else reply(message, { type: 'error', code: 10, text: `${body.type} is not supported` });
+  else if (body.in_reply_to === undefined)
+    reply(message, { type: 'error', code: 10, text: `${body.type} is not supported` });
 }
 
 createInterface({ input: process.stdin })

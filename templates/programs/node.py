@@ -26,7 +26,7 @@ _published = None
 
 
 def on(kind, handler):
-    """Calls handler(request) for every request of this type."""
+    """Calls handler(request) for every message of this type, unless an rpc waits for it."""
     _handlers[kind] = handler
 
 
@@ -48,7 +48,7 @@ async def rpc(dest, timeout=0.5, **body):
     msg_id = send(dest, **body)
     response = _pending[msg_id] = asyncio.get_running_loop().create_future()
     await asyncio.wait([response], timeout=timeout)
-    del _pending[msg_id]
+    _pending.pop(msg_id, None)
     return response.result() if response.done() else None
 
 
@@ -88,13 +88,11 @@ def _receive(message):
     if body["type"] == "init":
         node.id = body["node_id"]
         node.peers = [each for each in body["node_ids"] if each != node.id]
-    if "in_reply_to" in body:
-        response = _pending.get(body["in_reply_to"])
-        if response and not response.done():
-            response.set_result(body)
+    if body.get("in_reply_to") in _pending:
+        _pending.pop(body["in_reply_to"]).set_result(body)
     elif body["type"] in _handlers:
         spawn(_handlers[body["type"]], message)
-    else:
+    elif "in_reply_to" not in body:
         reply(message, type="error", code=10, text=body["type"] + " is not supported")
 
 
