@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { TimelineEvent } from '../../src/database/timeline/event.ts';
-import { offlinePage } from '../../src/ui/viewer/offline-page.ts';
+import { offlinePage } from '../../src/database/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';
 import { put, sample, stateOf } from '../database/timeline/replica-samples.ts';
 import { launch, openPage } from './chromium.ts';

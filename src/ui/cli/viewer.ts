@@ -96,7 +96,7 @@ export async function writePage(
   title: string,
   events: readonly TimelineEvent[],
 ): Promise<void> {
-  const { offlinePage } = await import('../viewer/offline-page.ts');
+  const { offlinePage } = await import('../../database/timeline/offline-page.ts');
   writeGivenFile(path, offlinePage({ title, events }));
 }
 

@@ -3,7 +3,7 @@
 
 import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { packEvents, unpackEvents } from './packed-events.ts';
+import { packEvents, unpackEvents } from '../../database/timeline/packed-events.ts';
 
 export interface Chunk {
   readonly id: number;

@@ -3,7 +3,7 @@
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
-import { unpackEvents } from '../../../src/ui/viewer/packed-events.ts';
+import { unpackEvents } from '../../../src/database/timeline/packed-events.ts';
 
 export interface Answer {
   readonly status: number;

@@ -1,6 +1,6 @@
 // Starts the page: reads the events, moves the time, and draws.
 
-import { type PageFacts, unpackEvents } from '../packed-events.ts';
+import { type PageFacts, unpackEvents } from '../../../database/timeline/packed-events.ts';
 import { App, showPanel } from './app.tsx';
 import { commandOf, type Result, type Run, send } from './commands.tsx';
 import { crowd, layoutOf, Motion, type Size } from './layout.ts';

@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deflateRawSync } from 'node:zlib';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { startOf } from '../../database/timeline/verdict.ts';
 import { packageRoot } from '../../foundation/package.ts';
+import type { TimelineEvent } from './event.ts';
 import { type PageFacts, packEvents } from './packed-events.ts';
+import { startOf } from './verdict.ts';
 
 /** Of the packed events. The page around them has about 130 kB. */
 const bytesMax = 1_700_000;

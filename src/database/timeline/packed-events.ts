@@ -1,7 +1,7 @@
 // Events as columns, in which form the page gets them: all times one after the other, then all names, and
 // so on. That takes about a fifth of the space of lines of JSON, and is read several times faster.
 
-import type { TimelineEvent } from '../../database/timeline/event.ts';
+import type { TimelineEvent } from './event.ts';
 
 type Fields = Record<string, unknown>;
 
