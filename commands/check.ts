@@ -5,14 +5,18 @@ import { unknownChoice } from '../src/foundation/did-you-mean.ts';
 import { DsysError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
 import { timelineWithResult } from '../src/lab/runs/checked-timeline.ts';
+import { reportOfHistory } from '../src/lab/runs/failure-reports.ts';
 import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
 import { invalidHistory } from '../src/lab/runs/run-timeline.ts';
+import { saveLastVerdict } from '../src/lab/runs/runs.ts';
+import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
-import { writePage } from '../src/ui/cli/viewer.ts';
+import { pageFlag, writePage } from '../src/ui/cli/viewer.ts';
 import { verdictText } from '../src/ui/terminal/text.ts';
+import { summaryBeside } from '../src/verification/artifacts/artifacts.ts';
 import { type CheckOptions, checkText } from '../src/verification/checkers/check.ts';
 import { modelNamed, modelNames } from '../src/verification/checkers/models.ts';
 import { resultJson, resultLines } from '../src/verification/checkers/report.ts';
@@ -47,10 +51,8 @@ export default class Check extends DsysCommand<typeof Check> {
       description:
         'values are pairs [key value], or with --no-keyed not (default: decided by the history)',
     }),
-    html: Flags.string({
-      description: 'write a report that a browser can open offline',
-      helpValue: 'FILE',
-    }),
+    html: pageFlag({ description: 'write a report that a browser can open offline' }),
+    ...artifactsFlag,
     timeout: timeFlag({ description: 'how long the check may take (default 60s)' }),
     memory: Flags.string({ description: 'memory limit (default 400MB)', helpValue: 'SIZE' }),
   };
@@ -60,23 +62,41 @@ export default class Check extends DsysCommand<typeof Check> {
     '<%= config.bin %> check history.jsonl --html report.html',
   ];
 
-  async execute({ flags, args }: Input<typeof Check>): Promise<CommandResult> {
-    const startedAt = performance.now();
-    const history = await findHistory(args.file ?? null, flags.name);
-    const recorded = flags.model === undefined ? history : flags;
-    const options = optionsOf(
-      { ...flags, model: recorded.model, isolation: flags.isolation ?? recorded.isolation },
-      startedAt,
+  async execute({ flags, args, output }: Input<typeof Check>): Promise<CommandResult> {
+    return withArtifacts({ title: 'check', flags, output }, (output) =>
+      check(args.file ?? null, flags, output),
     );
-    const result = checkText(history.text, options);
-    if ('kind' in result) throw invalidHistory(history.name, result);
-    const seconds = (performance.now() - startedAt) / 1000;
-    const checkedRun = withFindings(result, history);
-    const title = `${history.name}: ${checkedRun.verdict}`;
-    if (flags.html !== undefined)
-      await writePage(flags.html, title, timelineWithResult(history, checkedRun));
-    return shown(checkedRun, { history, html: flags.html, seconds });
   }
+}
+
+async function check(
+  word: string | null,
+  flags: FlagsOf<typeof Check>,
+  output: ReportingOutput,
+): Promise<CommandResult> {
+  const startedAt = performance.now();
+  const found = await findHistory(word, flags.name);
+  const history = found.run === null ? { ...summaryBeside(found.name), ...found } : found;
+  const recorded = flags.model === undefined ? history : flags;
+  const options = optionsOf(
+    { ...flags, model: recorded.model, isolation: flags.isolation ?? recorded.isolation },
+    startedAt,
+  );
+  const result = checkText(history.text, options);
+  if ('kind' in result) throw invalidHistory(history.name, result);
+  const seconds = (performance.now() - startedAt) / 1000;
+  const checkedRun = withFindings(result, history);
+  const { model, isolation } = options;
+  const isAsRecorded = model === history.model && isolation === history.isolation;
+  if (history.directory !== null && isAsRecorded)
+    saveLastVerdict(history.directory, checkedRun.verdict);
+  const checked = { ...history, ...(model && { model }), ...(isolation && { isolation }) };
+  if (checkedRun.verdict !== 'valid')
+    await output.keep((title) => reportOfHistory(title, checked, checkedRun));
+  const title = `${history.name}: ${checkedRun.verdict}`;
+  if (flags.html !== undefined)
+    await writePage(flags.html, title, timelineWithResult(history, checkedRun));
+  return shown(checkedRun, { history, html: flags.html, seconds });
 }
 
 function shown(

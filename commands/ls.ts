@@ -1,19 +1,23 @@
-// `dsys ls`: lists the clusters in DSYS_HOME.
+// `dsys ls`: lists the clusters or the recorded runs in DSYS_HOME.
 
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { selectedCluster } from '../src/foundation/home/home.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import type { ListedCluster } from '../src/lab/cluster/status/probe.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 
 export default class Ls extends DsysCommand<typeof Ls> {
-  static override summary = 'list clusters';
+  static override summary = 'list clusters, or recorded runs';
   static override group = 'cluster';
-  static override examples = ['<%= config.bin %> ls'];
+  static override flags = {
+    runs: Flags.boolean({ description: 'list the runs of test, run, workload and record' }),
+  };
+  static override examples = ['<%= config.bin %> ls', '<%= config.bin %> ls --runs'];
 
-  async execute({ output }: Input<typeof Ls>): Promise<CommandResult> {
+  async execute({ flags, output }: Input<typeof Ls>): Promise<CommandResult> {
+    if (flags.runs) return (await import('../src/ui/cli/runs.ts')).presentRuns();
     const { clusterList } = await import('../src/lab/cluster/status/probe.ts');
     const { damagedClusters } = await import('../src/lab/cluster/cluster.ts');
     const damaged = damagedClusters().map(({ name, error: { message } }) => ({ name, message }));

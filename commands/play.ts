@@ -10,16 +10,19 @@ import { type Cluster, openCluster } from '../src/lab/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
 import { TimelineCollector } from '../src/lab/cluster/status/timelines.ts';
 import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
+import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
 import { expectPlayable, withLiveSystem } from '../src/lab/runs/live-system.ts';
+import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, clusterFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
-import { type CommandResult, type Output, verdictCodes } from '../src/ui/cli/output.ts';
+import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
 import { askText, canAsk } from '../src/ui/terminal/prompts.ts';
 import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
+import type { FailureReport } from '../src/verification/artifacts/artifacts.ts';
 import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
 import { playScenario } from '../src/verification/scenarios/player.ts';
 import { readScenario, type Scenario } from '../src/verification/scenarios/scenario.ts';
@@ -44,6 +47,7 @@ export default class Play extends DsysCommand<typeof Play> {
       exclusive: ['name'],
     }),
     html: pageFlag(),
+    ...artifactsFlag,
   };
   static override completions = { scenario: 'scenarios' } as const;
   static override examples = [
@@ -55,10 +59,13 @@ export default class Play extends DsysCommand<typeof Play> {
     if (args.scenario === undefined) return presentNames(templateNames('scenario'));
     if (flags.step && !canAsk()) throw noTerminal();
     const scenario = await readScenario(args.scenario);
-    const startedAt = performance.now();
-    const played = await play(scenario, flags, output);
-    const elapsedMs = Math.round(performance.now() - startedAt);
-    return shown(scenario, played, { elapsedMs, html: flags.html, next: nextTo(args.scenario) });
+    const next = nextTo(args.scenario);
+    return withArtifacts({ title: `play ${scenario.name}`, flags, output }, async (output) => {
+      const startedAt = performance.now();
+      const played = await play(scenario, flags, output);
+      const elapsedMs = Math.round(performance.now() - startedAt);
+      return shown(scenario, played, { elapsedMs, html: flags.html, next });
+    });
   }
 }
 
@@ -68,14 +75,13 @@ interface Played {
   readonly evidence: Evidence;
 }
 
-/** A scenario that only injects faults has done its job, but has no verdict. */
 function shown(
   { name }: Scenario,
   { steps, evidence }: Played,
   { elapsedMs, html, next }: { elapsedMs: number; html: string | undefined; next: string },
 ): CommandResult {
   const { verdict, why } = verdictOfEvidence(evidence);
-  const passed = verdict === 'valid' || Object.keys(evidence.faults?.effective ?? {}).length > 0;
+  const passed = hasPassed(evidence);
   const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
   return {
     json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
@@ -96,7 +102,7 @@ function shown(
 async function play(
   scenario: Scenario,
   flags: FlagsOf<typeof Play>,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<Played> {
   const steps: string[] = [];
   const print = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
@@ -112,15 +118,20 @@ async function play(
     };
     const playOn = async (cluster: Cluster): Promise<Evidence> => {
       await expectPlayable(cluster, scenario.steps);
-      if (flags.html !== undefined) await collector.begin(cluster);
+      if (flags.html !== undefined || output.keepsArtifacts) await collector.begin(cluster);
       const playing = withLiveSystem(
         cluster,
         (system) => playScenario(scenario, system, emit, { isFresh: flags.fresh }),
         limit,
       );
       const verdict = await playing.then(verdictOfEvidence, verdictOfError);
-      if (flags.html !== undefined)
-        await writePage(flags.html, scenario.name, withVerdict(collector.events, verdict));
+      const events = () => withVerdict(collector.events, verdict);
+      const parts = () => ({ events, ...partsOfCluster(cluster) });
+      await playing.then(
+        (evidence) => keepIdle(evidence, parts, output),
+        (cause) => output.keepError(cause, parts),
+      );
+      if (flags.html !== undefined) await writePage(flags.html, scenario.name, events());
       return playing;
     };
     if (!flags.fresh) return playOn(await openCluster(flags.name));
@@ -128,6 +139,21 @@ async function play(
     return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });
   return { steps, evidence };
+}
+
+/** A scenario that only injects faults has done its job, but has no verdict. */
+function hasPassed({ checked, faults }: Evidence): boolean {
+  return checked > 0 || Object.keys(faults?.effective ?? {}).length > 0;
+}
+
+async function keepIdle(
+  evidence: Evidence,
+  parts: () => Partial<FailureReport>,
+  output: ReportingOutput,
+): Promise<void> {
+  if (hasPassed(evidence)) return;
+  const lines = [verdictOfEvidence(evidence).why ?? '', ...evidenceLines(evidence)];
+  await output.keep((title) => ({ title, verdict: 'unknown', lines, ...parts() }));
 }
 
 function verdictOfEvidence(evidence: Evidence): VerdictFacts {

@@ -1,7 +1,8 @@
 // `dsys replay FILE`: repeats a simulated run. Exit code 0 if it passes, 1 if it fails.
 
+import { withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { replay } from '../src/ui/cli/simulation/replay.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
@@ -32,6 +33,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
     ui: Flags.boolean({ description: 'show the run as a page, until Ctrl-C' }),
     ...viewerFlags(['ui']),
     html: pageFlag(),
+    ...artifactsFlag,
     inspect: Flags.boolean({ description: 'wait for a debugger before the run begins' }),
     'inspect-port': numberFlag({
       description: 'port for the debugger (default 9229; 0: a free one)',
@@ -48,6 +50,8 @@ export default class Replay extends DsysCommand<typeof Replay> {
   async execute({ args, flags, output }: Input<typeof Replay>): Promise<CommandResult> {
     const { file, command = [] } = args;
     const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
-    return replay(file, { command: [command].flat(), port, flags }, output);
+    return withArtifacts({ title: 'replay', flags, output }, (output) =>
+      replay(file, { command: [command].flat(), port, flags }, output),
+    );
   }
 }

@@ -1,25 +1,49 @@
-// `dsys rm NAME`: deletes a cluster and its data after a confirmation.
+// `dsys rm NAME`: deletes a cluster and its data, or recorded runs, after a confirmation.
 
-import { dsys } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
+import { millisecondsIn } from '../src/foundation/home/settings.ts';
 import { assertStopped, deleteCluster } from '../src/lab/cluster/lifecycle/down.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
 export default class Rm extends DsysCommand<typeof Rm> {
-  static override summary = 'delete a stopped cluster and its data';
+  static override summary = 'delete a stopped cluster and its data, or recorded runs';
   static override group = 'cluster';
   static override args = {
-    name: Args.string({ required: true, ignoreStdin: true, description: 'the cluster' }),
+    name: Args.string({
+      ignoreStdin: true,
+      description: 'the cluster; with --runs also a run (default: all runs)',
+    }),
   };
   static override flags = {
+    runs: Flags.boolean({ description: 'delete only recorded runs, except those that still run' }),
+    'older-than': Flags.custom({
+      description: 'only runs that are older, such as 12h or 7d',
+      helpValue: 'AGE',
+      parse: async (text) => ageOf(text),
+    })({ dependsOn: ['runs'] }),
     yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
   };
   static override completions = { name: 'clusters' } as const;
-  static override examples = ['<%= config.bin %> rm lab'];
+  static override examples = [
+    '<%= config.bin %> rm lab',
+    '<%= config.bin %> rm --runs --older-than 7d',
+  ];
 
-  async execute({ args, flags }: Input<typeof Rm>): Promise<CommandResult> {
+  async execute({ args, flags, output }: Input<typeof Rm>): Promise<CommandResult> {
+    if (flags.runs) {
+      const { removeRuns } = await import('../src/ui/cli/runs.ts');
+      const { 'older-than': olderThan, yes } = flags;
+      return removeRuns({ name: args.name, olderThan, yes }, output);
+    }
+    if (args.name === undefined)
+      throw new DsysError({
+        code: 'usage',
+        message: 'missing argument: NAME',
+        hint: advice`${dsys`ls`} shows the clusters`,
+      });
     const paths = await resolveCluster(args.name);
     const { name, root } = paths;
     assertStopped(paths);
@@ -32,4 +56,15 @@ export default class Rm extends DsysCommand<typeof Rm> {
       names: [name],
     };
   }
+}
+
+/** A bare number would mean seconds, and delete far more than somebody who means days expects. */
+function ageOf(text: string): { readonly text: string; readonly ms: number } {
+  const ms = millisecondsIn(text);
+  if (ms > 0 && /[a-z]/.test(text)) return { text, ms };
+  throw new DsysError({
+    code: 'usage',
+    message: `${JSON.stringify(text)} is not a valid age`,
+    hint: 'use a number with a unit, such as 30m, 12h or 7d',
+  });
 }

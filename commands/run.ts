@@ -5,6 +5,7 @@ import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts'
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
 import type { NodeReport } from '../src/lab/cluster/status/report.ts';
+import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
 import { assertPlayableOn, possibleFaults } from '../src/lab/runs/workload.ts';
 import type { ServerConfig } from '../src/lab/servers/config-file.ts';
 import {
@@ -13,12 +14,18 @@ import {
   type ServerSource,
 } from '../src/lab/servers/server-source.ts';
 import { watchServers, withServers } from '../src/lab/servers/servers.ts';
+import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag, recipeFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag, recipeFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { presentReady, presentVerdict, recordOnServers } from '../src/ui/cli/server-run.ts';
+import {
+  keepCrashes,
+  presentReady,
+  presentVerdict,
+  recordOnServers,
+} from '../src/ui/cli/server-run.ts';
 import { faultChoices, faultsFlag, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
@@ -83,6 +90,7 @@ export default class Run extends DsysCommand<typeof Run> {
     isolation: isolationFlag,
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
     timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
+    ...artifactsFlag,
   };
   static override completions = {
     server: 'files',
@@ -107,9 +115,12 @@ export default class Run extends DsysCommand<typeof Run> {
     if (unused !== undefined) throw usage(`--${unused} needs --workload`);
     assertIsolation(flags.isolation);
     const config = await describeServers(sourceOf([args.server ?? []].flat(), flags));
-    return workload === undefined
-      ? serve(config, flags, output)
-      : test(config, workload, flags, output);
+    const title = ['run', flags.recipe ?? [], workload ?? []].flat().join(' ');
+    return withArtifacts({ title, flags, output, configuration: config }, (reporting) =>
+      workload === undefined
+        ? serve(config, flags, { output, reporting })
+        : test(config, workload, flags, reporting),
+    );
   }
 }
 
@@ -139,10 +150,11 @@ function sourceOf(
   };
 }
 
+/** That the servers are ready is printed at once, but the report waits until they have stopped. */
 function serve(
   { servers, ...config }: ServerConfig,
   flags: RunFlags,
-  output: Output,
+  { output, reporting }: { readonly output: Output; readonly reporting: ReportingOutput },
 ): Promise<CommandResult> {
   const name = flags.name ?? config.name ?? serversName;
   const report = (node: Pick<NodeReport, 'name' | 'crash'>): void =>
@@ -154,6 +166,7 @@ function serve(
       async (cluster, elapsedMs) => {
         await output.finish(await presentReady(cluster, elapsedMs));
         await watchServers(cluster, output.json || output.quiet ? null : report, limit.signal);
+        if (reporting.keepsArtifacts) await keepCrashes(cluster, reporting);
       },
     );
     output.note(`cluster ${name} is stopped and deleted`);
@@ -167,7 +180,7 @@ async function test(
   { servers }: ServerConfig,
   workload: string,
   flags: RunFlags,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   const plan = {
     ...(await fitted(planOf(workload, flags), servers, flags)),
@@ -177,10 +190,13 @@ async function test(
   const name = flags.name ?? temporaryName('run');
   const result = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
     withServers(name, { servers, basePort: flags['base-port'], limit, progress }, (cluster) =>
-      recordOnServers(cluster, plan, { signal: limit.signal, progress }),
+      recordOnServers(cluster, plan, { signal: limit.signal, progress }).catch(async (cause) => {
+        await output.keepError(cause, () => partsOfCluster(cluster));
+        throw cause;
+      }),
     ),
   );
-  return presentVerdict(plan, result);
+  return presentVerdict(plan, result, output);
 }
 
 function usage(message: string): DsysError {

@@ -11,10 +11,12 @@ import {
   totalsOf,
   uncoveredEvents,
 } from '../src/simulation/cluster/run-totals.ts';
+import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { artifactsFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { type ExplainedFailure, explainFailures } from '../src/ui/cli/simulation/explain.ts';
+import { keepFailedSeeds, reportOfPlan } from '../src/ui/cli/simulation/failure-reports.ts';
 import {
   generatorOf,
   parseSimulatedTime,
@@ -22,7 +24,12 @@ import {
   type SimRequest,
 } from '../src/ui/cli/simulation/request.ts';
 import { serveWorker, simulateSeeds } from '../src/ui/cli/simulation/run.ts';
-import { type GivenScript, presentScript, readScript } from '../src/ui/cli/simulation/script.ts';
+import {
+  type GivenScript,
+  presentScript,
+  readScript,
+  reportOfScript,
+} from '../src/ui/cli/simulation/script.ts';
 import {
   outcomeText,
   timelineOfPlan,
@@ -107,6 +114,7 @@ export default class Sim extends DsysCommand<typeof Sim> {
     }),
     ...viewerFlags(['ui']),
     html: pageFlag({ exclusive: ['ui', 'seeds', 'trace'] }),
+    ...artifactsFlag,
     'as-worker': Flags.boolean({ hidden: true, description: 'seeds on stdin, reports on stdout' }),
   };
   static override completions = { scenario: 'scenarios', lesson: 'lessons' } as const;
@@ -123,16 +131,29 @@ export default class Sim extends DsysCommand<typeof Sim> {
     }
     const request = requestOf(flags);
     const script = await readScript(flags);
-    if (flags.ui || flags.html !== undefined) return showRun(request, script, flags, output);
-    if (script !== null) return presentScript(script, request.seeds, output);
-    expectDirectory(request.out, '--out');
-    const startedAt = performance.now();
-    const reports = await simulateSeeds(request, output);
-    const elapsedMs = performance.now() - startedAt;
-    const totals = totalsOf(reports);
-    const failures = await explainFailures(totals.failed, request, output);
-    return presentSim({ request, totals, elapsedMs, failures });
+    const title = script === null ? 'sim' : `sim ${script.name}`;
+    return withArtifacts({ title, flags, output }, (output) =>
+      simulate(request, script, flags, output),
+    );
   }
+}
+
+async function simulate(
+  request: SimRequest,
+  script: GivenScript | null,
+  flags: FlagsOf<typeof Sim>,
+  output: ReportingOutput,
+): Promise<CommandResult> {
+  if (flags.ui || flags.html !== undefined) return showRun(request, script, flags, output);
+  if (script !== null) return presentScript(script, request.seeds, output);
+  expectDirectory(request.out, '--out');
+  const startedAt = performance.now();
+  const reports = await simulateSeeds(request, output);
+  const elapsedMs = performance.now() - startedAt;
+  const totals = totalsOf(reports);
+  const failures = await explainFailures(totals.failed, request, output);
+  await keepFailedSeeds(failures, request, output);
+  return presentSim({ request, totals, elapsedMs, failures });
 }
 
 /** In fewer runs, many events are missing by chance. */
@@ -172,7 +193,13 @@ function generatedPlanOf({ seeds: [seed = '', ...others], generator }: SimReques
   return others.length > 0 ? {} : { plan: summaryOf(generateAnyPlan(seed, generator)) };
 }
 
-function failureJson({ commands, sizes, shrunk: _words, ...facts }: ExplainedFailure): object {
+function failureJson({
+  commands,
+  sizes,
+  shrunk: _words,
+  plan: _plan,
+  ...facts
+}: ExplainedFailure): object {
   return { ...facts, shrunk: sizes, command: adviceText(commands[0] ?? '') };
 }
 
@@ -212,7 +239,7 @@ async function showRun(
   { seeds: [seed = ''], generator }: SimRequest,
   script: GivenScript | null,
   flags: FlagsOf<typeof Sim>,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   output.note(`simulating seed ${seed}`);
   const { outcome, events } = await (script === null
@@ -220,6 +247,12 @@ async function showRun(
     : timelineOfScript(script, seed));
   const { failure, ticks, traceHash } = outcome;
   const text = outcomeText(outcome);
+  if (failure !== null)
+    await output.keep((title) =>
+      script === null
+        ? reportOfPlan(generateAnyPlan(seed, generator), failure, [])
+        : reportOfScript(title, script, seed, failure),
+    );
   const { html } = flags;
   if (html === undefined) return serveViewer(finishedSource(events), flags, output);
   await writePage(html, `${script?.name ?? 'dsys'}, seed ${seed}`, events);

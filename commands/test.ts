@@ -15,8 +15,9 @@ import {
   maelstromWorkloads,
   topologies,
 } from '../src/lab/maelstrom/workloads.ts';
+import type { ReportingOutput } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import {
   clientsOf,
   clientsRange,
@@ -132,6 +133,7 @@ export default class Test extends DsysCommand<typeof Test> {
     ui: Flags.boolean({ description: 'show the test as a page while it runs, until Ctrl-C' }),
     ...viewerFlags(['ui']),
     html: pageFlag(),
+    ...artifactsFlag,
     ...maelstromFlags,
   };
   static override completions = {
@@ -156,18 +158,28 @@ export default class Test extends DsysCommand<typeof Test> {
   async execute({ args, flags, output }: Input<typeof Test>): Promise<CommandResult> {
     if (flags.new !== undefined) return presentStarter(flags.new);
     const plan = planOf(targetOf([args.workload ?? []].flat(), flags), flags);
-    if (flags.simulate) {
-      const { presentSearch } = await import('../src/ui/cli/simulation/program.ts');
-      return presentSearch(
-        { test: plan, open: openSettingsOf(flags) },
-        flags.seeds ?? (flags.seed === undefined ? 100 : 1),
-        flags,
-        output,
-      );
-    }
-    const { presentTestRun } = await import('../src/ui/cli/test-run.ts');
-    return presentTestRun(plan, flags, output);
+    const { withArtifacts } = await import('../src/ui/cli/artifacts.ts');
+    const title = `test ${plan.workload}${flags.simulate ? ', simulated' : ''}`;
+    return withArtifacts({ title, flags, output }, (output) => test(plan, flags, output));
   }
+}
+
+async function test(
+  plan: TestPlan,
+  flags: FlagsOf<typeof Test>,
+  output: ReportingOutput,
+): Promise<CommandResult> {
+  if (flags.simulate) {
+    const { presentSearch } = await import('../src/ui/cli/simulation/program.ts');
+    return presentSearch(
+      { test: plan, open: openSettingsOf(flags) },
+      flags.seeds ?? (flags.seed === undefined ? 100 : 1),
+      flags,
+      output,
+    );
+  }
+  const { presentTestRun } = await import('../src/ui/cli/test-run.ts');
+  return presentTestRun(plan, flags, output);
 }
 
 function presentStarter(language: (typeof languages)[number] | 'samples'): CommandResult {

@@ -236,7 +236,12 @@ export function withoutPassword(url: string): string {
 
 /** For any text. Recognizes only complete URLs. */
 export function maskPasswords(text: string): string {
-  return text.replace(/(:\/\/[^\s:/]*):\S*@/g, '$1:***@');
+  // Word by word, because one pattern for all would take quadratic time on a long line of addresses.
+  return text.replace(/\S+/g, (word) => {
+    const end = word.lastIndexOf('@');
+    const login = end === -1 ? null : /:\/\/[^:/]*:/.exec(word.slice(0, end));
+    return login === null ? word : `${word.slice(0, login.index)}${login[0]}***${word.slice(end)}`;
+  });
 }
 
 /** Programs compare keys, so these stay as they are. So do details that are not enumerable. */

@@ -1,11 +1,12 @@
 // Recorded runs. Each has a directory in that of its cluster: runs/NUMBER-WORKLOAD.
 
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMissing, readJsonObjectIfAny, writeFileWhole } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type ClusterPaths, homeDirectory } from '../../foundation/home/home.ts';
-import type { RunFindings } from '../../verification/checkers/result.ts';
+import type { HistoryResult, RunFindings } from '../../verification/checkers/result.ts';
+import { processFacts } from '../cluster/processes/processes.ts';
 
 export interface Run {
   /** For example `3-register`. */
@@ -18,13 +19,16 @@ export interface RunKeeper {
   readonly paths: Pick<ClusterPaths, 'runs'>;
 }
 
+const ownerFile = 'owner.json';
+const verdictFile = 'verdict.json';
+
 /** Keeps the runs of `dsys test` and `dsys run`, which outlast their nodes. No cluster can have this name. */
 export function programTests(): RunKeeper {
   return { paths: { runs: join(homeDirectory(), 'test.runs') } };
 }
 
 /** The oldest first. */
-function runsOf({ paths }: RunKeeper): readonly Run[] {
+export function runsOf({ paths }: RunKeeper): readonly Run[] {
   const numberOf = (name: string) => Number(name.split('-')[0]);
   return namesIn(paths.runs)
     .filter((name) => /^\d+-/.test(name))
@@ -39,8 +43,36 @@ export function createRun(keeper: RunKeeper, what: string): Run {
     const last = Number.parseInt(runsOf(keeper).at(-1)?.name ?? '0', 10);
     const run = runAt(runs, `${last + 1}-${what}`);
     // undefined: another command has just made it.
-    if (mkdirSync(run.directory, { recursive: true, mode: 0o700 }) !== undefined) return run;
+    if (mkdirSync(run.directory, { recursive: true, mode: 0o700 }) === undefined) continue;
+    const owner = { pid: process.pid, startTime: processFacts(process.pid).startTime };
+    writeFileWhole(join(run.directory, ownerFile), `${JSON.stringify(owner)}\n`);
+    return run;
   }
+}
+
+/** Does the command that has created the run still run? null: an earlier version has not recorded it. */
+export function isOwnerAlive({ directory }: Run): boolean | null {
+  const { pid, startTime } = readJsonObjectIfAny(join(directory, ownerFile)) ?? {};
+  if (typeof pid !== 'number') return null;
+  const found = processFacts(pid);
+  return found.condition !== 'gone' && found.startTime === startTime;
+}
+
+/** For `dsys ls --runs`. The directory keeps its time, by which `dsys check` finds the newest run. */
+export function saveLastVerdict(directory: string, verdict: HistoryResult['verdict']): void {
+  try {
+    const { atimeMs, mtimeMs } = statSync(directory);
+    writeFileWhole(join(directory, verdictFile), `${JSON.stringify({ verdict })}\n`);
+    utimesSync(directory, atimeMs / 1000, mtimeMs / 1000);
+  } catch {
+    // A run on a full or read-only disk can still be checked.
+    return;
+  }
+}
+
+export function readLastVerdict({ directory }: Run): HistoryResult['verdict'] | null {
+  const { verdict } = readJsonObjectIfAny(join(directory, verdictFile)) ?? {};
+  return verdict === 'valid' || verdict === 'invalid' || verdict === 'unknown' ? verdict : null;
 }
 
 /** The run with this name or number, or the newest one. */

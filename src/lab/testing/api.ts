@@ -122,6 +122,12 @@ export interface TestCluster extends AsyncDisposable {
    * checked (`unknown`).
    */
   check(options?: CheckOptions): Promise<CheckedCalls>;
+  /**
+   * For a test that has failed in another way than by `check`: writes the page, the history and the logs to a
+   * new directory in `artifacts`, and returns its path. Call it before `cleanup` or `stop`. Without
+   * `artifacts` and DSYS_ARTIFACTS, it does nothing and returns null.
+   */
+  saveArtifacts(name?: string): Promise<string | null>;
   /** Ends all nodes and deletes their files. */
   stop(): Promise<void>;
 }

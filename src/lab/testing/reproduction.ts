@@ -14,6 +14,8 @@ import { type RecordedRun, scenarioOf } from './scenario-export.ts';
 export interface Reproduction {
   /** Its path. */
   readonly scenario: string;
+  /** The content of that file. */
+  readonly yaml: string;
   readonly seed: number | null;
   /** For people. */
   readonly text: string;
@@ -24,21 +26,23 @@ export async function reproduce(
   happened: RecordedRun,
   timeMs: number,
 ): Promise<Reproduction> {
-  const yaml = scenarioOf(happened);
+  const steps = scenarioOf(happened);
   const bug = bugOf(cluster.paths);
   const canSimulate = cluster.file.etcd === undefined && timeMs > 0;
-  const found = canSimulate ? await findSeed(yaml, bug, timeMs) : null;
+  const found = canSimulate ? await findSeed(steps, bug, timeMs) : null;
   const seed = found?.seed ?? null;
   const replay = JSON.stringify({ seed: seed ?? 1, bug: bug ?? undefined });
-  const scenario = saveReplay(`${yaml}replay: ${replay}\n`, 'yaml');
+  const yaml = `${steps}replay: ${replay}\n`;
+  const scenario = saveReplay(yaml, 'yaml');
   if (seed === null) {
     const tried = found === null ? '' : `; none of ${found.tried} seeds fails in the same way`;
-    return { scenario, seed, text: `the run is saved as the scenario ${scenario}${tried}` };
+    return { scenario, yaml, seed, text: `the run is saved as the scenario ${scenario}${tried}` };
   }
   const words = bug === null ? scenario : [scenario, '--bug', bug];
   const repeat = dsys`sim --seed ${seed} --scenario ${words}`;
   return {
     scenario,
+    yaml,
     seed,
     text: formatAdvice(advice`seed ${seed} fails in the same way: ${repeat}`),
   };

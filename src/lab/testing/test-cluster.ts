@@ -15,9 +15,11 @@ import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import type { Corruption, LiveEffect, LossRule, MessageKind } from '../../database/faults/fault.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../database/faults/streams/settings.ts';
 import type { FaultWarning } from '../../database/faults/warning.ts';
+import { withVerdict } from '../../database/timeline/verdict.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { parseZone } from '../../foundation/home/settings.ts';
+import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
 import { deleteAllKeys } from '../cluster/data/delete-keys.ts';
 import { advanceTime } from '../cluster/faults/advance.ts';
@@ -37,7 +39,9 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
 import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
+import { pastEventsOf } from '../cluster/status/timelines.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
+import { partsOfCluster } from '../runs/failure-reports.ts';
 import { clientAddress, clusterUrl, endpointOf } from '../servers/sites.ts';
 import type {
   CheckedCalls,
@@ -85,16 +89,23 @@ export class LiveTestCluster implements TestCluster {
   readonly home: string;
   readonly #name: string;
   readonly #reaper: Reaper;
+  readonly #artifacts: string | null;
   readonly #connections = new Set<Db>();
   readonly #rules: (LostResponses & { readonly summary: string })[] = [];
   readonly #warned = new Set<string>();
   /** null for servers of the user, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
 
-  constructor(options: { readonly home: string; readonly name: string; readonly reaper: Reaper }) {
+  constructor(options: {
+    readonly home: string;
+    readonly name: string;
+    readonly reaper: Reaper;
+    readonly artifacts: string | null;
+  }) {
     this.home = options.home;
     this.#name = options.name;
     this.#reaper = options.reaper;
+    this.#artifacts = options.artifacts;
     const cluster = this.#cluster;
     this.#history = can(kindOf(cluster), 'store') ? new TestHistory(cluster) : null;
   }
@@ -385,7 +396,23 @@ export class LiveTestCluster implements TestCluster {
   async check(options: CheckOptions = {}): Promise<CheckedCalls> {
     checks.checkOptions(options, 'options', 'check');
     expectCapability(kindOf(this.#cluster), 'store');
-    return (this.#history as TestHistory).check(this.#cluster, options);
+    return (this.#history as TestHistory).check(this.#cluster, options, this.#artifacts);
+  }
+
+  async saveArtifacts(name = ''): Promise<string | null> {
+    aString(name, 'name', 'saveArtifacts');
+    if (this.#artifacts === null) return null;
+    const cluster = this.#cluster;
+    const why = 'the test has failed; its test runner says why';
+    const report = { title: `cluster ${name}`.trim(), verdict: 'unknown', lines: [why] } as const;
+    const { path, warnings } = await writeArtifacts(this.#artifacts, {
+      ...report,
+      ...partsOfCluster(cluster),
+      ...this.#history?.parts(cluster),
+      events: async () => withVerdict(await pastEventsOf(cluster), { verdict: 'unknown', why }),
+    });
+    for (const warning of warnings) process.emitWarning(warning, { type: 'DsysWarning' });
+    return path;
   }
 
   async stop(): Promise<void> {

@@ -5,6 +5,7 @@
 import { nowMicros, type RecordedCall } from '../../database/client/recording-client.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { errorWithArtifacts, type FailureReport } from '../../verification/artifacts/artifacts.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { evidenceLines, type Omission } from '../../verification/checkers/evidence.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
@@ -19,6 +20,7 @@ import {
 import { type Cluster, consensusOf } from '../cluster/cluster.ts';
 import { readEvents } from '../cluster/events.ts';
 import { isRunning } from '../cluster/processes/node-process.ts';
+import { partsOfCluster, reportOfHistory } from '../runs/failure-reports.ts';
 import {
   historyOfRecording,
   type Recording,
@@ -61,7 +63,12 @@ export class TestHistory {
     this.#since = { start, calls: writes.filter(mayOutlast), bytes };
   }
 
-  async check(cluster: Cluster, options: CheckOptions): Promise<CheckedCalls> {
+  /** `artifacts`: the directory that keeps a failure. */
+  async check(
+    cluster: Cluster,
+    options: CheckOptions,
+    artifacts: string | null,
+  ): Promise<CheckedCalls> {
     // Programs can use etcd with its own clients, which dsys does not see.
     const { allowUnwritten = cluster.file.etcd !== undefined } = options;
     const { omitted, ...recording } = this.#withoutOlderReads(this.#read(cluster));
@@ -77,9 +84,29 @@ export class TestHistory {
       answered: omitted.operations,
     });
     if (result.verdict === 'valid') return { operations, excluded, evidence: result.evidence };
-    if (result.verdict === 'unknown') throw inconclusive(result);
     const { simulateMs = simulateMsDefault } = options;
-    throw violation(result, await reproduce(cluster, recording, result.witness ?? [], simulateMs));
+    const { yaml, ...found } = await reproduce(
+      cluster,
+      recording,
+      result.witness ?? [],
+      simulateMs,
+    );
+    const error = result.verdict === 'unknown' ? inconclusive(result) : violation(result, found);
+    if (artifacts === null) throw error;
+    const source = { name: 'test', text: history, run: null, directory: null, model: 'register' };
+    throw await errorWithArtifacts(error, artifacts, {
+      ...reportOfHistory('cluster check', { ...source, ...context }, result),
+      ...partsOfCluster(cluster),
+      ...(yaml !== undefined && { replay: { format: 'yaml', text: yaml } }),
+    });
+  }
+
+  /** The history so far, unchecked. */
+  parts(cluster: Cluster): Pick<FailureReport, 'history'> {
+    const recording = this.#withoutOlderReads(this.#read(cluster));
+    const isComplete = cluster.file.etcd === undefined;
+    const { history, context } = historyOfRecording(cluster, recording, { isComplete });
+    return { history: { text: history, summary: { model: 'register', ...context } } };
   }
 
   #read(cluster: Cluster): Recording {

@@ -18,8 +18,15 @@ import {
   optionsOf,
 } from '../../database/client/validation/arguments.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
+import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { type EngineName, engineNames } from '../../foundation/home/settings.ts';
+import {
+  artifactsDirectory,
+  errorWithArtifacts,
+  reportOfError,
+} from '../../verification/artifacts/artifacts.ts';
 import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
+import { logsOfError } from '../runs/failure-reports.ts';
 import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
@@ -80,6 +87,11 @@ export interface StartOptions {
   readonly bug?: string;
   /** How long the start may take. Default 60,000. */
   readonly timeoutMs?: number;
+  /**
+   * Directory that keeps the page, history and logs if `check()` or the start fails (docs/guide/ci.md).
+   * Default: DSYS_ARTIFACTS, or none.
+   */
+  readonly artifacts?: string;
 }
 
 /** Settings of dsys.yaml that take effect although `StartOptions` does not list them. */
@@ -105,6 +117,7 @@ const checkOptions = optionsOf<StartOptions>({
   redis: aBoolean,
   bug: aString,
   timeoutMs: milliseconds,
+  artifacts: aString,
   ...otherSettings,
 });
 
@@ -114,7 +127,8 @@ const timeoutMsDefault = 60_000;
 /** Resolves when every partition has a leader, or every server is ready. */
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
   checkOptions(options, 'options', 'startCluster');
-  const { timeoutMs = timeoutMsDefault, bug, redis, ...others } = options;
+  const { timeoutMs = timeoutMsDefault, bug, redis, artifacts: kept, ...others } = options;
+  const artifacts = artifactsDirectory(kept ?? undefined);
   const { command, ready, recipe, config, upstream, settings: given, ...wanted } = others;
   const settings = Object.fromEntries(
     Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]),
@@ -135,9 +149,15 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
         limit: { timeoutMs },
       }),
     );
-    return new LiveTestCluster({ home, name, reaper });
+    return new LiveTestCluster({ home, name, reaper, artifacts });
   } catch (cause) {
     await reaper.end();
-    throw cause;
+    if (artifacts === null || !(cause instanceof DsysError) || cause.exitCode === exitCodes.usage)
+      throw cause;
+    const parts = { logs: logsOfError(cause), configuration: servers };
+    throw await errorWithArtifacts(cause, artifacts, {
+      ...reportOfError('cluster start', cause),
+      ...parts,
+    });
   }
 }

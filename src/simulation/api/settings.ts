@@ -11,7 +11,7 @@ import { redisHost } from './redis-gateway.ts';
 import { faultNames, type Program, type ProgramFile, type SimulateOptions } from './types.ts';
 
 export interface Settings
-  extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'programs'>> {
+  extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs'>> {
   readonly seeds: readonly string[];
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
@@ -37,6 +37,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'strict',
   'timeMs',
   'out',
+  'artifacts',
 ];
 const seedsMax = 1_000_000;
 const timeMsMax = 86_400_000;
@@ -52,6 +53,8 @@ export function settingsOf(
   const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
   const { redis = false } = options;
   if (typeof redis !== 'boolean') throw wrongArgument('redis', 'true or false', redis);
+  if (options.artifacts !== undefined && typeof options.artifacts !== 'string')
+    throw wrongArgument('artifacts', 'the path of a directory', options.artifacts);
   const names = Object.keys(programs);
   const test = given ?? (names.length > 0 ? untilFinished : undefined);
   if (test === undefined) throw wrongArgument('the test', 'a function', test);

@@ -11,6 +11,12 @@ import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import {
+  artifactsDirectory,
+  errorWithArtifacts,
+  type FailureReport,
+  reportOfError,
+} from '../../verification/artifacts/artifacts.ts';
+import {
   type Evidence,
   missedAllFaults,
   noEvidence,
@@ -18,12 +24,13 @@ import {
 import { awaitDebugger } from '../runtime/debugger.ts';
 import { withOrigins } from '../runtime/origins.ts';
 import { inRuntime, installRuntime } from '../runtime/runtime.ts';
-import { saveProgramReplay, type TestCall } from '../search/replay-file.ts';
+import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
 import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
+import type { ProgramPlan } from './faults/fault-source.ts';
 import { type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
-import { play } from './simulation-run.ts';
+import { type ProgramRunResult, play } from './simulation-run.ts';
 import { noteCall, replayRequest } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';
@@ -72,16 +79,7 @@ export async function simulate(
     const caller = noteCall();
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
-    const found = await inRuntime(() => searchSeeds(settings));
-    const { seeds, undecided, traceHash, evidence, run } = found;
-    if (run.verdict !== 'valid')
-      throw failureOf(
-        found,
-        saveProgramReplay(found, { ...caller, args: caller.args() }, options.out),
-      );
-    expectEvidence(evidence, seeds);
-    if (seeds > 1) expectSituations(found);
-    return { seeds, undecided, traceHash, evidence, sometimes: found.sometimes };
+    return await search(caller, settings, options);
   } catch (error) {
     // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
@@ -90,6 +88,53 @@ export async function simulate(
       cause: error.cause,
     });
   }
+}
+
+async function search(
+  { args, ...caller }: ReturnType<typeof noteCall>,
+  settings: Settings,
+  { out, artifacts }: SimulateOptions,
+): Promise<SimulateResult> {
+  const directory = artifactsDirectory(artifacts);
+  let parts: Partial<FailureReport> = {};
+  try {
+    const found = await inRuntime(() => searchSeeds(settings));
+    const { seeds, undecided, traceHash, evidence, run } = found;
+    if (run.verdict !== 'valid') {
+      const text = formatProgramReplay(found, { ...caller, args: args() });
+      const recorded = directory === null ? {} : await recordedParts(found.plan, settings);
+      parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
+      throw failureOf(found, saveReplay(text, 'json', out));
+    }
+    expectEvidence(evidence, seeds);
+    if (seeds > 1) expectSituations(found);
+    return { seeds, undecided, traceHash, evidence, sometimes: found.sometimes };
+  } catch (error) {
+    if (directory === null || !(error instanceof DsysError)) throw error;
+    const configuration = Object.values(settings.programs).map((program) =>
+      typeof program === 'function' ? null : [program.args, program.env],
+    );
+    const report = reportOfError(`simulate ${caller.test}`.trim(), error);
+    throw await errorWithArtifacts(error, directory, { ...report, ...parts, configuration });
+  }
+}
+
+/** Runs the plan once more. If that fails, only the page reports it. */
+async function recordedParts(
+  plan: ProgramPlan,
+  settings: Settings,
+): Promise<Partial<FailureReport>> {
+  const events = record(plan, settings).then((run) => run.events);
+  const logs = new Map<string, { text: string }>();
+  for (const event of await events.catch(() => [])) {
+    if (event.kind !== 'step' || event.role !== 'log' || event.from === null) continue;
+    logs.set(event.from, { text: `${logs.get(event.from)?.text ?? ''}${event.text}\n` });
+  }
+  return { events: () => events, logs: Object.fromEntries(logs) };
+}
+
+function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult> {
+  return inRuntime(() => withOrigins(() => play(plan, settings, { detail: 'recorded' })));
 }
 
 /** null: no replay is wanted. If it is that of another call, this one is skipped. */
@@ -103,9 +148,7 @@ async function replay(
     return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence, sometimes: {} };
   if (request.port !== null) awaitDebugger(request.port);
   try {
-    const { cause, uses, ...run } = await inRuntime(() =>
-      withOrigins(() => play(decodePlan(request.plan), settings, { detail: 'recorded' })),
-    );
+    const { cause, uses, ...run } = await record(decodePlan(request.plan), settings);
     request.respond({ run });
     const undecided = Number(run.verdict === 'unknown');
     return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence, sometimes: {} };

@@ -92,6 +92,8 @@ export interface SimulateOptions {
   readonly timeMs?: number;
   /** Directory for the file that repeats a failure. Default: `test.replays` in DSYS_HOME. */
   readonly out?: string;
+  /** Directory that keeps the page, trace and replay file of a failure. Default: DSYS_ARTIFACTS, or none. */
+  readonly artifacts?: string;
 }
 
 export interface SimulateResult {

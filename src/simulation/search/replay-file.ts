@@ -2,8 +2,8 @@
 // `dsys sim`, the faults of a user's program, and the scenario of a failed `check()`.
 
 import { createHash } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { existsSync, mkdirSync } from 'node:fs';
+import { isAbsolute, join, relative, resolve } from 'node:path';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { jsonObjectIn, readGivenFile, writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
@@ -73,11 +73,19 @@ function parseProgramReplay(text: string, path: string): ProgramReplay {
   return { ...stored, kind: 'program', plan: decodePlan(stored.plan) };
 }
 
-/** Returns the path. */
-export function saveProgramReplay(
+/**
+ * A file from another machine names paths of that machine. Those in its `directory` that do not exist here
+ * are looked for in the current directory.
+ */
+export function relocated(word: string, { directory }: Pick<ProgramReplay, 'directory'>): string {
+  if (!isAbsolute(word) || existsSync(word)) return word;
+  const here = resolve(relative(directory, word));
+  return existsSync(here) ? here : word;
+}
+
+export function formatProgramReplay(
   { plan, run }: Attempt<FaultPlan, RunResult>,
   caller: TestCall | null,
-  folder?: string,
 ): string {
   const { why, symptom, story } = run;
   const facts = {
@@ -87,7 +95,7 @@ export function saveProgramReplay(
     plan: encodePlan(plan),
   };
   const stored: StoredProgramReplay = { schema: 1, why, symptom, story, ...facts };
-  return saveReplay(formatCheckedFile(stored), 'json', folder);
+  return formatCheckedFile(stored);
 }
 
 /** Returns the path. The same text gets the same one. */

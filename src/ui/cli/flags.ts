@@ -14,6 +14,13 @@ export const clusterFlag = {
   }),
 };
 
+export const artifactsFlag = {
+  artifacts: Flags.string({
+    description: 'keep the files of a failure and a JUnit report here (default: DSYS_ARTIFACTS)',
+    helpValue: 'DIR',
+  }),
+};
+
 export const recipeFlag = () =>
   Flags.string({ description: `real servers: ${recipeNames().join(', ')}`, helpValue: 'NAME' });
 

@@ -1,29 +1,31 @@
 // What `dsys run` does with its cluster: keeps it until Ctrl-C, or plays a workload and checks the history.
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { advice, dsys } from '../../foundation/errors.ts';
 import { selectedCluster } from '../../foundation/home/home.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { Cluster } from '../../lab/cluster/cluster.ts';
 import { faultWarnings } from '../../lab/cluster/faults/fault-warnings.ts';
+import { crashedNodes } from '../../lab/cluster/status/probe.ts';
 import { assertNotInterrupted, type WaitProgress } from '../../lab/cluster/wait-until.ts';
 import { timelineWithResult } from '../../lab/runs/checked-timeline.ts';
+import { partsOfCluster, reportOfHistory } from '../../lab/runs/failure-reports.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
-import { invalidHistory } from '../../lab/runs/run-timeline.ts';
 import { programTests } from '../../lab/runs/runs.ts';
 import { type NamedPlan, runWorkload, type WorkloadResult } from '../../lab/runs/workload.ts';
 import { askRoles } from '../../lab/servers/adapters/roles.ts';
 import { keepLogs, withKeptLogs } from '../../lab/servers/kept-logs.ts';
 import { clusterUrl, type Endpoint, endpointOf } from '../../lab/servers/sites.ts';
-import { checkText } from '../../verification/checkers/check.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
-import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import type { HistoryResult } from '../../verification/checkers/result.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
-import { durationText, oneLine, verdictText } from '../terminal/text.ts';
-import { checkLimits } from './checking.ts';
+import { crashLines } from '../terminal/status-view.ts';
+import { durationText, oneLine, plain, verdictText } from '../terminal/text.ts';
+import type { ReportingOutput } from './artifacts.ts';
 import { type CommandResult, verdictCodes } from './output.ts';
 import { writePage } from './viewer.ts';
-import { workloadLines } from './workload.ts';
+import { checkRun, workloadLines } from './workload.ts';
 
 export async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
   const { name } = cluster.paths;
@@ -68,6 +70,14 @@ function suggestedFault(
   return hasRoles ? ['kill', 'leader'] : ['isolate', name];
 }
 
+/** Servers that have ended on their own and were not started again are a failure. */
+export async function keepCrashes(cluster: Cluster, output: ReportingOutput): Promise<void> {
+  const crashed = existsSync(cluster.paths.clusterFile) ? crashedNodes(cluster) : [];
+  if (crashed.length === 0) return;
+  const lines = crashed.flatMap((node) => crashLines(node, plain));
+  await output.keep((title) => ({ title, verdict: 'invalid', lines, ...partsOfCluster(cluster) }));
+}
+
 /** The history and the logs are stored with the runs of `dsys test`, because the cluster is deleted. */
 export async function recordOnServers(
   cluster: Cluster,
@@ -88,22 +98,13 @@ export async function recordOnServers(
 export async function presentVerdict(
   plan: NamedPlan,
   result: WorkloadResult,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
-  const { run, model, operations: outcomes, faults, errors } = result;
+  const { run, operations: outcomes, faults, errors } = result;
   const history = historyOf(run);
-  const endsAt = performance.now() + checkLimits.timeoutMs;
-  const budget = {
-    memoryBytesMax: checkLimits.memoryBytes,
-    isOver: () => performance.now() > endsAt,
-  };
-  const found = checkText(history.text, {
-    model,
-    budget,
-    ...(plan.isolation && { isolation: plan.isolation }),
-  });
-  if ('kind' in found) throw invalidHistory(run.name, found);
-  const checked = withFindings(found, history);
+  const checked = checkRun(history);
   const { verdict } = checked;
+  if (verdict !== 'valid') await output.keep((title) => reportOfHistory(title, history, checked));
   const html = verdict === 'valid' ? undefined : join(run.directory, 'report.html');
   if (html !== undefined)
     await writePage(html, `${run.name}: ${verdict}`, timelineWithResult(history, checked));

@@ -12,16 +12,19 @@ import {
   type TestResult,
 } from '../../lab/maelstrom/test-run.ts';
 import { writtenBy } from '../../lab/runs/checked-timeline.ts';
+import { reportOfHistory } from '../../lab/runs/failure-reports.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
 import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
 import type { Run } from '../../lab/runs/runs.ts';
+import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import { count, oneLine, verdictText } from '../terminal/text.ts';
 import type { Viewer } from '../viewer/server.ts';
+import type { ReportingOutput } from './artifacts.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
-import { type CommandResult, noOutput, type Output, verdictCodes } from './output.ts';
+import { type CommandResult, noOutput, verdictCodes } from './output.ts';
 import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
 const logEveryMs = 100;
@@ -29,7 +32,7 @@ const logEveryMs = 100;
 export function presentTestRun(
   plan: TestPlan,
   flags: PageFlags & { readonly 'log-stderr': boolean },
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   return interruptible(async (signal) => {
     const progress = await output.phases();
@@ -49,6 +52,8 @@ export function presentTestRun(
         progress.stop();
         endLogs();
       });
+      if (result.checked.verdict !== 'valid')
+        await output.keep((title) => reportOfTestRun(title, result));
       const { html } = flags;
       const { name } = result.run;
       if (html !== undefined)
@@ -60,6 +65,16 @@ export function presentTestRun(
       await viewer?.close();
     }
   });
+}
+
+/** The report of a run that is not valid. Its timeline has the verdict already. */
+export function reportOfTestRun(title: string, result: TestResult): FailureReport {
+  const { run, checked, protocolViolation } = result;
+  const history = historyOf(run);
+  const report = reportOfHistory(title, history, checked);
+  const { lines } =
+    protocolViolation === null ? report : reportOfError(title, failureOf(protocolViolation, run));
+  return { ...report, lines, events: () => recordedTimeline(history).events };
 }
 
 /** Prints what the nodes log, until the result is called. */

@@ -1,11 +1,12 @@
 // Shared by the commands that show the page: serves it until Ctrl-C, or writes it to a file.
 
 import { spawn } from 'node:child_process';
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { whyUnwritable } from '../../foundation/writable.ts';
 import type { Viewer, ViewerSource } from '../viewer/server.ts';
 import { Flags } from './command.ts';
 import { numberFlag } from './flags.ts';
@@ -79,15 +80,20 @@ export function finishedSource(events: readonly TimelineEvent[]): ViewerSource {
   };
 }
 
-/** A place that cannot be written is refused before the work begins. */
+/** A place that cannot be written is refused before the work begins. Missing directories are created. */
 export const pageFlag = Flags.custom<string>({
   description: 'write a page that a browser can open offline',
   helpValue: 'FILE',
   parse: async (path) => {
-    const isDirectory = (each: string) => existsSync(each) && statSync(each).isDirectory();
-    if (path !== '' && isDirectory(dirname(path)) && !isDirectory(path)) return path;
-    const hint = 'use a file in a directory that exists, such as page.html';
-    throw new DsysError({ code: 'usage', message: `cannot write ${JSON.stringify(path)}`, hint });
+    const exists = existsSync(path);
+    const isFile = exists ? !statSync(path).isDirectory() : path !== '' && !path.endsWith('/');
+    const why = isFile ? (exists ? null : whyUnwritable(dirname(path))) : 'it is not a file';
+    if (why === null) return path;
+    throw new DsysError({
+      code: 'usage',
+      message: `cannot write ${JSON.stringify(path)}: ${why}`,
+      hint: 'use a file in a directory that can be written or created, such as page.html',
+    });
   },
 });
 
@@ -97,6 +103,7 @@ export async function writePage(
   events: readonly TimelineEvent[],
 ): Promise<void> {
   const { offlinePage } = await import('../../database/timeline/offline-page.ts');
+  mkdirSync(dirname(path), { recursive: true });
   writeGivenFile(path, offlinePage({ title, events }));
 }
 

@@ -4,13 +4,19 @@ import { containingCharsMax } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { freshSeed } from '../../lab/cluster/faults/target.ts';
+import type { FoundHistory } from '../../lab/runs/history-file.ts';
+import { invalidHistory } from '../../lab/runs/run-timeline.ts';
+import { saveLastVerdict } from '../../lab/runs/runs.ts';
 import type { NamedPlan, WorkloadResult } from '../../lab/runs/workload.ts';
 import { serverNodes } from '../../lab/servers/layout.ts';
+import { checkText } from '../../verification/checkers/check.ts';
 import { countsText, faultName } from '../../verification/checkers/evidence.ts';
+import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import { parseFaultKinds, randomFaultKinds } from '../../verification/faults/random-faults.ts';
 import { workloadNames } from '../../verification/workloads/workloads.ts';
 import { terminalWidth } from '../terminal/columns.ts';
 import { count, oneLine } from '../terminal/text.ts';
+import { checkLimits } from './checking.ts';
 import { Flags } from './command.ts';
 import { numberFlag, timeFlag } from './flags.ts';
 
@@ -105,4 +111,23 @@ export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[]
       ? []
       : [`FAULTS    ${countsText(faults) || 'none'}`]),
   ];
+}
+
+/** Checks a run that has just been recorded, as `dsys check` does without flags. */
+export function checkRun(history: FoundHistory): HistoryResult {
+  const { text, name, model, isolation, directory } = history;
+  const endsAt = performance.now() + checkLimits.timeoutMs;
+  const budget = {
+    memoryBytesMax: checkLimits.memoryBytes,
+    isOver: () => performance.now() > endsAt,
+  };
+  const found = checkText(text, {
+    budget,
+    ...(model && { model }),
+    ...(isolation && { isolation }),
+  });
+  if ('kind' in found) throw invalidHistory(name, found);
+  const checked = withFindings(found, history);
+  if (directory !== null) saveLastVerdict(directory, checked.verdict);
+  return checked;
 }

@@ -27,9 +27,12 @@ import { runPlan } from './run.ts';
 
 export interface ExplainedFailure extends FailureFacts {
   readonly kind: Failure['kind'];
+  readonly invariant: Failure['invariant'];
   readonly nodes: number;
   /** File with the plan, or null if it was not written. */
   readonly file: string | null;
+  /** The smallest plan that was found; null if the failure is only listed. */
+  readonly plan: Plan | null;
   /** null if reducing was not attempted. */
   readonly sizes: { readonly from: PlanSize; readonly to: PlanSize; readonly runs: number } | null;
 }
@@ -108,6 +111,7 @@ async function explain(
     sizes: shrunk && { from: sizeOf(plan), to: sizeOf(smallest), runs: shrunk.runs },
     commands: [...(file === null ? [] : [dsys`replay ${file}`]), ...facts.commands],
     file,
+    plan: smallest,
   };
 }
 
@@ -163,7 +167,7 @@ function named(
   const command = { dsys: [...dsys`sim --seed ${seed}`.dsys, ...flags] };
   const story = [lastLine(failure)];
   const facts = { seed, nodes, kind, invariant, message, tick, story };
-  return { ...facts, shrunk: null, sizes: null, commands: [command], file: null };
+  return { ...facts, shrunk: null, sizes: null, commands: [command], file: null, plan: null };
 }
 
 const notReproduced =

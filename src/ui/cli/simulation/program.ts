@@ -17,19 +17,23 @@ import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
 import type { Run } from '../../../lab/runs/runs.ts';
 import { replayInTest } from '../../../simulation/api/test-runner.ts';
 import {
+  formatProgramReplay,
   type ProgramReplay,
   type RecordedResult,
-  saveProgramReplay,
+  relocated,
+  saveReplay,
 } from '../../../simulation/search/replay-file.ts';
 import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
+import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
-import { type CommandResult, type Output, verdictCodes } from '../output.ts';
-import { presentResult } from '../test-run.ts';
+import { type CommandResult, verdictCodes } from '../output.ts';
+import { presentResult, reportOfTestRun } from '../test-run.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 
@@ -37,7 +41,7 @@ export async function presentSearch(
   wanted: WantedTest,
   total: number,
   flags: PageFlags,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   const seeds = seedsFrom(wanted.test.seed, total);
   const phases = await output.phases();
@@ -53,7 +57,19 @@ export async function presentSearch(
     });
     return { found, ...(await recordPlan(found.plan, signal, null)) };
   }).finally(() => progress.end());
+  if (found.run.verdict !== 'valid')
+    await output.keep((title) => reportOfFinding(title, found, run));
   return withPage(presentFinding(wanted.test, found, run), () => eventsOf(run), flags, output);
+}
+
+function reportOfFinding(title: string, found: TestSearchResult, run: Run): FailureReport {
+  const { checkedRun, story } = found.run;
+  const report = reportOfTestRun(title, testResult(checkedRun, run));
+  return {
+    ...report,
+    lines: [...report.lines, `seed ${found.plan.seed}:`, ...story],
+    replay: { format: 'json', text: formatProgramReplay(found, null) },
+  };
 }
 
 function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): CommandResult {
@@ -67,7 +83,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
   const evidence = { ...found.evidence, run: run.name };
   const failures =
     verdict === 'invalid'
-      ? [{ seed: plan.seed, story, replay: saveProgramReplay(found, null) }]
+      ? [{ seed: plan.seed, story, replay: saveReplay(formatProgramReplay(found, null), 'json') }]
       : [];
   const next = failures.flatMap(({ replay }) => [
     advice`  repeat it      ${dsys`replay ${replay}`}`,
@@ -107,25 +123,25 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
  * debugger.
  */
 export async function replayProgram(
-  { caller, plan, directory }: ProgramReplay,
+  saved: ProgramReplay,
   command: readonly string[],
   port: number | null,
 ): Promise<RecordedResult> {
+  const { plan, directory } = saved;
+  const locate = (word: string): string => relocated(word, saved);
+  const caller = saved.caller && { ...saved.caller, args: saved.caller.args.map(locate) };
   return interruptible(async (signal) => {
     if (caller !== null)
       return replayInTest({ caller, plan: encodePlan(plan), port }, { command, directory, signal });
+    const { test } = plan as SimulatedTestPlan;
+    const words = command.length > 0 ? command : ['node', ...test.command.map(locate)];
     const { run, played } = await recordPlan(
-      withCommand(plan as SimulatedTestPlan, command),
+      { ...(plan as SimulatedTestPlan), test: { ...test, command: scriptIn(words) } },
       signal,
       port,
     );
     return { ...played, events: eventsOf(run) };
   });
-}
-
-function withCommand(plan: SimulatedTestPlan, given: readonly string[]): SimulatedTestPlan {
-  const command = scriptIn(given.length > 0 ? given : ['node', ...plan.test.command]);
-  return { ...plan, test: { ...plan.test, command } };
 }
 
 export function presentProgramReplay(

@@ -1,6 +1,6 @@
 // `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
 
-import { writeGivenFile } from '../../../foundation/atomic-files.ts';
+import { readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import type { ExpectedFailure } from '../../../simulation/cluster/plans/plan-file.ts';
@@ -11,9 +11,11 @@ import { readReplayFile } from '../../../simulation/search/replay-file.ts';
 import type { Scenario } from '../../../verification/scenarios/scenario.ts';
 import { failureLines, planLines, timeLine } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
-import type { CommandResult, Output } from '../output.ts';
+import type { ReportingOutput } from '../artifacts.ts';
+import type { CommandResult } from '../output.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { type ExplainedRun, runWithEventLog } from './explain.ts';
+import { reportOfPlan } from './failure-reports.ts';
 import { presentProgramReplay, replayProgram } from './program.ts';
 import { replayScenario } from './script.ts';
 import { timelineOfPlan } from './timeline.ts';
@@ -29,12 +31,18 @@ interface ReplayOptions {
 export async function replay(
   file: string,
   { command, port, flags }: ReplayOptions,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   const saved = await readReplayFile(file);
   if (saved.kind === 'program') {
     const run = await replayProgram(saved, command, port);
     if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
+    const { verdict, why, story, trace, events } = run;
+    if (verdict !== 'valid')
+      await output.keep((title) => ({
+        ...{ title, verdict, trace, lines: [why, ...story], events: () => events },
+        replay: { format: 'json', text: readGivenFile(file, 'a replay file') },
+      }));
     return withPage(presentProgramReplay(file, saved, run), () => run.events, flags, output);
   }
   const message = `${file} takes no command`;
@@ -46,6 +54,9 @@ export async function replay(
   const startedAt = performance.now();
   const run = await runWithEventLog(plan, { trace: flags.trace ?? null });
   const elapsedMs = performance.now() - startedAt;
+  const { failure, story } = run;
+  if (failure !== null)
+    await output.keep((title) => ({ ...reportOfPlan(plan, failure, story), title }));
   const shown = presentReplay({ file, about, before, plan, run, elapsedMs });
   return withPage(shown, async () => (await timelineOfPlan(plan)).events, flags, output);
 }

@@ -2,21 +2,29 @@
 
 import type { PassageListener } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { readTemplate } from '../../../foundation/package.ts';
 import { simulatorWith } from '../../../lab/cluster/processes/known-bugs.ts';
 import { readLesson } from '../../../lab/lessons/lesson.ts';
 import { scriptedLearner, teach } from '../../../lab/lessons/teach.ts';
-import type { Outcome } from '../../../simulation/cluster/outcome.ts';
+import type { Failure, Outcome } from '../../../simulation/cluster/outcome.ts';
 import {
   type Script,
   scriptOf,
   simulateScript,
 } from '../../../simulation/cluster/simulated-system.ts';
 import { runSeeds } from '../../../simulation/search/run-seeds.ts';
-import { readScenario, type Scenario } from '../../../verification/scenarios/scenario.ts';
+import { type FailureReport, reportOfError } from '../../../verification/artifacts/artifacts.ts';
+import {
+  parseScenario,
+  readScenario,
+  type Scenario,
+} from '../../../verification/scenarios/scenario.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
-import type { CommandResult, Output } from '../output.ts';
+import type { ReportingOutput } from '../artifacts.ts';
+import type { CommandResult } from '../output.ts';
+import { timelineOfScript } from './timeline.ts';
 
 export interface GivenScript extends Script {
   readonly kind: 'scenario' | 'lesson';
@@ -56,12 +64,13 @@ function simulateOnce(script: GivenScript, seed: string, emit: PassageListener):
 export async function replayScenario(
   file: string,
   scenario: Scenario,
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
   const { seed = '1', bug } = scenario.replay ?? {};
   const emit = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
   const script = scenarioScript(scenario, file, bug);
   const { failure, ticks, traceHash } = await simulateOnce(script, seed, emit);
+  if (failure !== null) await output.keep((title) => reportOfScript(title, script, seed, failure));
   const verdict = failure === null ? 'passes' : 'fails';
   const failed = failure && { seed, ...failure, story: [failure.message] };
   const result =
@@ -81,21 +90,17 @@ export async function replayScenario(
 export async function presentScript(
   script: GivenScript,
   seeds: readonly string[],
-  output: Output,
+  output: ReportingOutput,
 ): Promise<CommandResult> {
-  const { kind, name, word, bug } = script;
-  const words = bug === undefined ? word : [word, '--bug', bug.name];
+  const { kind, name } = script;
   const note = (line: string): void => (seeds.length === 1 ? output.note(line) : undefined);
   const emit = passagePrinter(note, paletteFor(process.stderr));
   const outcomes = runSeeds(seeds, (seed) => simulateOnce(script, seed, emit));
   for await (const { seed, failure, traceHash } of outcomes) {
-    if (failure !== null)
-      throw new DsysError({
-        code: 'not-as-expected',
-        message: `${name}, seed ${seed}: ${failure.message}`,
-        hint: advice`repeat it: ${dsys`sim --seed ${seed} --${kind} ${words}`}`,
-        details: { seed },
-      });
+    if (failure !== null) {
+      await output.keep((title) => reportOfScript(title, script, seed, failure));
+      throw errorOf(script, seed, failure);
+    }
     note(`trace ${traceHash}`);
   }
   const many = seeds.length === 1 ? `seed ${seeds[0]}` : `${seeds.length} seeds from ${seeds[0]}`;
@@ -104,4 +109,45 @@ export async function presentScript(
     text: () => [`PASSED  ${name}: ${many}`],
     names: [],
   };
+}
+
+function errorOf(
+  { kind, name, word, bug }: GivenScript,
+  seed: string,
+  failure: Failure,
+): DsysError {
+  const words = bug === undefined ? word : [word, '--bug', bug.name];
+  return new DsysError({
+    code: 'not-as-expected',
+    message: `${name}, seed ${seed}: ${failure.message}`,
+    hint: advice`repeat it: ${dsys`sim --seed ${seed} --${kind} ${words}`}`,
+    details: { seed },
+  });
+}
+
+/** The simulator with a deliberate bug records no timeline. */
+export async function reportOfScript(
+  title: string,
+  script: GivenScript,
+  seed: string,
+  failure: Failure,
+): Promise<FailureReport> {
+  const text = script.kind === 'scenario' ? await replayOf(script, seed) : null;
+  const events = async () => (await timelineOfScript(script, seed)).events;
+  return {
+    ...reportOfError(title, errorOf(script, seed, failure)),
+    ...(script.bug === undefined && { events }),
+    ...(text !== null && { replay: { format: 'yaml', text } }),
+  };
+}
+
+/** The scenario with its seed and bug. null: they cannot be added to its text, as with one in JSON. */
+async function replayOf({ word, bug }: GivenScript, seed: string): Promise<string | null> {
+  const steps = readTemplate('scenario', word).text.replace(/^replay:.*(\r?\n[ \t].*)*/m, '');
+  const fields = [`seed: ${seed}`, ...(bug === undefined ? [] : [`bug: ${bug.name}`])];
+  const text = `${steps.trimEnd()}\nreplay: { ${fields.join(', ')} }\n`;
+  return parseScenario(text, word).then(
+    () => text,
+    () => null,
+  );
 }

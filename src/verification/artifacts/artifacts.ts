@@ -1,0 +1,235 @@
+// What is kept of a failure, for `--artifacts`, DSYS_ARTIFACTS and the libraries. Every file is written here,
+// with its secrets masked, and no file is ever overwritten.
+//
+//   DIR/junit-test-lin-kv.xml     one for each command
+//   DIR/test-lin-kv/              one for each failure; the next with this name is test-lin-kv-2
+//     failure.txt  report.html  history.jsonl  history.summary.json  replay.json  trace.txt  logs/n1.log
+
+import { closeSync, fstatSync, mkdirSync, openSync, readSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { offlinePage } from '../../database/timeline/offline-page.ts';
+import { withVerdict } from '../../database/timeline/verdict.ts';
+import { hasCode, jsonObjectIn, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import { formatCheckedFile } from '../../foundation/wire/json-file.ts';
+import { whyUnwritable } from '../../foundation/writable.ts';
+import { type HistoryText, wholeText } from '../checkers/history/history.ts';
+import type { RunFindings } from '../checkers/result.ts';
+import { formatJunit, type TestSuite } from './junit.ts';
+import { Secrets } from './secrets.ts';
+
+/** Anything but a pass. A kind of run leaves out the parts that it does not have. */
+export interface FailureReport {
+  /** Such as `test lin-kv`. The name of the directory is made from it. */
+  readonly title: string;
+  readonly verdict: 'invalid' | 'unknown';
+  /** For people: the reason first, then the evidence. */
+  readonly lines: readonly string[];
+  /** The timeline with its verdict. Without one, the page shows only `lines`. */
+  readonly events?: () => readonly TimelineEvent[] | Promise<readonly TimelineEvent[]>;
+  readonly history?: { readonly text: HistoryText; readonly summary: HistorySummary };
+  /** By the names of their nodes or programs. */
+  readonly logs?: Readonly<Record<string, { readonly path: string } | { readonly text: string }>>;
+  readonly replay?: { readonly format: 'json' | 'yaml'; readonly text: string };
+  /** All steps of a simulation. */
+  readonly trace?: string;
+  /** Never written. It is searched for secrets, like the environment and the command line. */
+  readonly configuration?: unknown;
+}
+
+/** What `dsys check` needs besides the history to reach the same verdict. */
+export interface HistorySummary extends RunFindings {
+  readonly model?: string;
+  readonly isolation?: string;
+}
+
+export interface WrittenArtifacts {
+  /** null: the directory could not be created. */
+  readonly path: string | null;
+  /** One for each part that could not be written. */
+  readonly warnings: readonly string[];
+}
+
+const historyFile = 'history.jsonl';
+const summaryFile = 'history.summary.json';
+const nameLengthMax = 80;
+const logBytesMax = 32 << 20;
+
+/** Absolute; null: no artifacts are wanted. Throws if it cannot be written, but does not create it yet. */
+export function artifactsDirectory(given: string | undefined): string | null {
+  const wanted = given ?? process.env.DSYS_ARTIFACTS;
+  if (!wanted) return null;
+  const why = whyUnwritable(wanted);
+  if (why === null) return resolve(wanted);
+  const source = given === undefined ? ' (DSYS_ARTIFACTS)' : '';
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `cannot write artifacts to ${JSON.stringify(wanted)}${source}: ${why}`,
+    hint: 'use a directory that can be written or created',
+  });
+}
+
+/** Never rejects, because the verdict matters more. A part that fails does not keep the others out. */
+export async function writeArtifacts(
+  directory: string,
+  failure: FailureReport,
+): Promise<WrittenArtifacts> {
+  const secrets = secretsOf(failure.configuration);
+  let path: string;
+  try {
+    path = createUnique(directory, secrets.mask(failure.title), (name) => {
+      mkdirSync(join(directory, name));
+      return join(directory, name);
+    });
+  } catch (cause) {
+    return { path: null, warnings: [warningOf(directory, cause)] };
+  }
+  const warnings: string[] = [];
+  for (const [name, contentOf] of filesOf(failure, secrets)) {
+    const file = join(path, name);
+    try {
+      const content = await contentOf();
+      mkdirSync(dirname(file), { recursive: true });
+      writeFileSync(file, content);
+    } catch (cause) {
+      warnings.push(warningOf(file, cause));
+    }
+  }
+  return { path, warnings };
+}
+
+/** Never throws. The name of the suite is a title, which is made unique. */
+export function writeJunit(
+  directory: string,
+  suite: TestSuite,
+  configuration: unknown,
+): WrittenArtifacts {
+  const plain = suite.cases.map((each) => ({ ...each, text: stripVTControlCharacters(each.text) }));
+  const masked = secretsOf(configuration).maskData({ ...suite, cases: plain });
+  try {
+    const path = createUnique(directory, masked.name, (name) => {
+      const file = join(directory, `junit-${name}.xml`);
+      writeFileSync(file, formatJunit({ ...masked, name: `dsys.${name}` }), { flag: 'wx' });
+      return file;
+    });
+    return { path, warnings: [] };
+  } catch (cause) {
+    return { path: null, warnings: [warningOf(`a JUnit report to ${directory}`, cause)] };
+  }
+}
+
+/** Empty unless the path is that of a history among artifacts. */
+export function summaryBeside(path: string): HistorySummary {
+  const isKept = resolve(path) === resolve(dirname(path), historyFile);
+  return (isKept && readJsonObjectIfAny(join(dirname(path), summaryFile))) || {};
+}
+
+/** A run that has ended with an error. Few errors say something about the system under test. */
+export function reportOfError(title: string, error: DsysError): FailureReport {
+  const { code, message, details, hint } = error;
+  const isViolation = ['not-as-expected', 'program-failed'].includes(code);
+  return {
+    title,
+    verdict: isViolation && details.verdict !== 'unknown' ? 'invalid' : 'unknown',
+    lines: [...message.split('\n'), ...(hint === '' ? [] : [formatAdvice(error.advice)])],
+  };
+}
+
+/** For the libraries: writes the artifacts, and returns the error with their path. */
+export async function errorWithArtifacts(
+  error: DsysError,
+  directory: string,
+  failure: FailureReport,
+): Promise<DsysError> {
+  const { path, warnings } = await writeArtifacts(directory, failure);
+  const lines = [error.message, ...(path === null ? [] : [`artifacts: ${path}`]), ...warnings];
+  // Some details are not enumerable.
+  const details = Object.defineProperties(
+    path === null ? {} : { artifacts: path },
+    Object.getOwnPropertyDescriptors(error.details),
+  );
+  return error.with({ message: lines.join('\n'), details, cause: error.cause });
+}
+
+function secretsOf(configuration: unknown): Secrets {
+  return new Secrets([{ ...process.env }, process.argv, configuration]);
+}
+
+/** `create` fails with EEXIST if the name is taken, so processes that share a directory need no lock. */
+function createUnique(directory: string, title: string, create: (name: string) => string): string {
+  const words = title.toLowerCase().match(/[a-z0-9]+/g) ?? ['failure'];
+  const name = words.join('-').slice(0, nameLengthMax);
+  mkdirSync(directory, { recursive: true });
+  for (let number = 1; ; number++) {
+    try {
+      return create(number === 1 ? name : `${name}-${number}`);
+    } catch (cause) {
+      if (!hasCode(cause, 'EEXIST')) throw cause;
+    }
+  }
+}
+
+type Files = Map<string, () => string | Promise<string>>;
+
+function filesOf(failure: FailureReport, secrets: Secrets): Files {
+  const { title, verdict, history, replay, trace, logs = {} } = failure;
+  const text = secrets.mask(stripVTControlCharacters(failure.lines.join('\n')));
+  const files: Files = new Map();
+  files.set('failure.txt', () => `${verdict.toUpperCase()}  ${secrets.mask(title)}\n${text}\n`);
+  if (history !== undefined) {
+    files.set(historyFile, () => maskHistory(wholeText(history.text), secrets));
+    files.set(summaryFile, () => `${secrets.maskJson(JSON.stringify(history.summary))}\n`);
+  }
+  if (replay !== undefined) files.set(`replay.${replay.format}`, () => maskReplay(replay, secrets));
+  if (trace !== undefined) files.set('trace.txt', () => `${secrets.mask(trace)}\n`);
+  for (const [name, log] of Object.entries(logs))
+    files.set(`logs/${name.replace(/[^\w.-]/g, '_')}.log`, () =>
+      secrets.mask('text' in log ? log.text : endOfLog(log.path)),
+    );
+  return files.set('report.html', async () => {
+    const events = (await failure.events?.()) ?? eventsOfText(failure, text);
+    return offlinePage(secrets.maskData({ title: `${title}: ${verdict}`, events }));
+  });
+}
+
+function eventsOfText({ title, verdict }: FailureReport, text: string): readonly TimelineEvent[] {
+  const [why = '', ...story] = text.split('\n');
+  const opening = { t: 0, source: 'recorded', cluster: title, epochMs: null } as const;
+  return withVerdict([{ ...opening, kind: 'opening', partitions: 0 }], { verdict, why, story });
+}
+
+/** `dsys check` also reads histories that are not JSON. */
+function maskHistory(text: string, secrets: Secrets): string {
+  const mask = (line: string) => (jsonObjectIn(line) ? secrets.maskJson(line) : secrets.mask(line));
+  return text.split('\n').map(mask).join('\n');
+}
+
+/** A file with a checksum gets a new one. */
+function maskReplay({ format, text }: FailureReport['replay'] & {}, secrets: Secrets): string {
+  if (format === 'yaml') return secrets.mask(text);
+  const masked = secrets.maskJson(text);
+  const { checksum, ...content } = jsonObjectIn(masked) ?? {};
+  return masked === text || checksum === undefined ? masked : formatCheckedFile(content);
+}
+
+function endOfLog(path: string): string {
+  const file = openSync(path, 'r');
+  try {
+    const { size } = fstatSync(file);
+    const position = Math.max(0, size - logBytesMax);
+    const buffer = Buffer.alloc(size - position);
+    const text = buffer.toString('utf8', 0, readSync(file, buffer, { position }));
+    if (position === 0) return text;
+    // The first line is incomplete, and could begin in the middle of a secret.
+    return text.replace(/^.*/, `(only the last ${logBytesMax >> 20} MiB of this log are kept)`);
+  } finally {
+    closeSync(file);
+  }
+}
+
+function warningOf(what: string, cause: unknown): string {
+  return `cannot write ${what}: ${Object(cause).message ?? cause}`;
+}

@@ -1,0 +1,89 @@
+// A JUnit report with the elements that GitLab, Jenkins and the actions for GitHub have in common. It is
+// well-formed XML 1.0 and of limited size, whatever its texts contain.
+
+import { shortened } from '../../database/timeline/program-events.ts';
+
+export interface TestCase {
+  readonly name: string;
+  /** `skipped`: the command has succeeded, but was not asked to check anything. */
+  readonly result: 'valid' | 'invalid' | 'unknown' | 'skipped';
+  readonly message: string;
+  /** GitLab shows this, and not the message. */
+  readonly text: string;
+}
+
+export interface TestSuite {
+  /** GitLab ignores a test case if another report has one with the same names, so this must be unique. */
+  readonly name: string;
+  /** Milliseconds since the epoch. */
+  readonly startedAt: number;
+  readonly elapsedMs: number;
+  readonly cases: readonly TestCase[];
+}
+
+const attributeLengthMax = 500;
+const lineLengthMax = 2000;
+const textLengthMax = 50_000;
+
+export function formatJunit({ name, startedAt, elapsedMs, cases }: TestSuite): string {
+  const count = (wanted: TestCase['result']) =>
+    cases.filter(({ result }) => result === wanted).length;
+  const totals = {
+    name,
+    tests: cases.length,
+    failures: count('invalid'),
+    errors: count('unknown'),
+    time: seconds(elapsedMs),
+  };
+  // The schema of Ant allows neither fractions nor a time zone.
+  const timestamp = new Date(startedAt).toISOString().slice(0, 19);
+  const time = seconds(elapsedMs / cases.length);
+  return [
+    '<?xml version="1.0" encoding="UTF-8"?>',
+    `<testsuites${attributes(totals)}>`,
+    `  <testsuite${attributes({ ...totals, skipped: count('skipped'), timestamp })}>`,
+    ...cases.flatMap((each) => [
+      `    <testcase${attributes({ classname: name, name: each.name, time })}>`,
+      `      ${resultElement(each)}`,
+      '    </testcase>',
+    ]),
+    '  </testsuite>',
+    '</testsuites>\n',
+  ].join('\n');
+}
+
+function resultElement({ result, message, text }: TestCase): string {
+  const lines = text.split('\n').map((line) => shortened(line, lineLengthMax));
+  const content = escaped(shortened(lines.join('\n'), textLengthMax));
+  if (result === 'valid') return `<system-out>${content}</system-out>`;
+  if (result === 'skipped') return `<skipped${attributes({ message })}/>`;
+  const tag = result === 'invalid' ? 'failure' : 'error';
+  return `<${tag}${attributes({ message, type: result })}>${content}</${tag}>`;
+}
+
+function attributes(values: Readonly<Record<string, string | number>>): string {
+  const textOf = (value: string | number) =>
+    escaped(shortened(String(value), attributeLengthMax)).replaceAll(/[\t\n]/g, ' ');
+  return Object.entries(values)
+    .map(([name, value]) => ` ${name}="${textOf(value)}"`)
+    .join('');
+}
+
+const entities: Readonly<Record<string, string>> = {
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '"': '&quot;',
+};
+
+/** XML has no way to write most control characters or half of a surrogate pair, not even as references. */
+function escaped(text: string): string {
+  return text.replace(
+    /[&<>"\p{Cs}\uFFFE\uFFFF]|[^\P{Cc}\t\n]/gu,
+    (found) => entities[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+function seconds(ms: number): string {
+  return (ms / 1000).toFixed(3);
+}
