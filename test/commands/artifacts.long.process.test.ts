@@ -58,6 +58,7 @@ const passed = (name: string) => ({
 const leaky = `
   const token = process.env.SHOP_API_TOKEN;
   console.error('postgres://app:planted-password@db <b>]]>\\0', token, process.argv.slice(2).join(' '));
+  console.error(process.env, JSON.stringify(process.env));
   console.error('x'.repeat(292) + token + 'y'.repeat(1e6));
   require('node:readline').createInterface({ input: process.stdin }).on('line', (line) => {
     const { src, dest, body } = JSON.parse(line);

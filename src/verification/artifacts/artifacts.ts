@@ -155,7 +155,7 @@ export async function errorWithArtifacts(
 }
 
 function secretsOf(configuration: unknown): Secrets {
-  return new Secrets([{ ...process.env }, process.argv, configuration]);
+  return new Secrets([process.argv, configuration], process.env);
 }
 
 /** `create` fails with EEXIST if the name is taken, so processes that share a directory need no lock. */

@@ -22,16 +22,20 @@ const placeName = /[_.-](file|path|dir|sock)$/i;
 const urlPassword =
   /(:\/\/[^\s:/"[]*:)(?!\d{1,5}[/?,…])((?:(?!:\/\/)[^\s"])+?)(?=@(?![^\s/"@]*@)|…)/g;
 const labeledPassword = /(passw(?:or)?d(?:=['"]?|\\?":\s?\\?"))([^\s'"\\&]+)/gi;
+/** `NAME=`, `NAME: '` or `"NAME":"`, as programs print their environment. */
+const variableLabel = /(?<!\w)(\w+)(?:\\?"|')?[=:] ?(?:\\?"|')?/g;
 const jsonString = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 
 export class Secrets {
   /** With their encoded forms; the longest first, because one may contain another. */
   readonly #values: readonly string[];
+  readonly #environment: ReadonlyMap<string, string | undefined>;
   readonly #masks = new Map<string, string>();
 
-  /** `configuration`: plain data, such as variables, settings and command lines. */
-  constructor(configuration: unknown) {
-    const values = secretsIn(configuration)
+  /** `configuration`: plain data, such as settings and command lines. */
+  constructor(configuration: unknown, environment: NodeJS.ProcessEnv = {}) {
+    this.#environment = new Map(Object.entries(environment));
+    const values = secretsIn([{ ...environment }, configuration])
       .filter((value) => value.length >= lengthMin)
       .flatMap(formsOf);
     this.#values = [...new Set(values)].sort((a, b) => b.length - a.length);
@@ -41,7 +45,7 @@ export class Secrets {
     if (text.length < lengthMin) return text;
     const masked = (_: string, label: string, password: string) => label + this.#maskOf(password);
     return this.#values
-      .reduce((rest, value) => this.#without(value, rest), text)
+      .reduce((rest, value) => this.#without(value, rest), this.#withoutVariables(text))
       .replace(urlPassword, masked)
       .replace(labeledPassword, masked);
   }
@@ -65,14 +69,26 @@ export class Secrets {
     return copy as Data;
   }
 
-  /** Also masks the beginning of the secret where a long line was shortened in the middle of it. */
+  /** The value of any variable is masked where it follows its name. */
+  #withoutVariables(text: string): string {
+    if (!/[=:]/.test(text)) return text;
+    let [result, copied] = ['', 0];
+    for (const { 0: label, 1: name = '', index } of text.matchAll(variableLabel)) {
+      const [at, value = ''] = [index + label.length, this.#environment.get(name)];
+      const length = at < copied ? 0 : lengthAt(text, at, value);
+      if (length === 0) continue;
+      result += text.slice(copied, at) + this.#maskOf(value.slice(0, length));
+      copied = at + length;
+    }
+    return result + text.slice(copied);
+  }
+
   #without(secret: string, text: string): string {
     const start = secret.slice(0, lengthMin);
     let [result, copied] = ['', 0];
     for (let at = text.indexOf(start); at !== -1; at = text.indexOf(start, at)) {
-      let length = lengthMin;
-      while (length < secret.length && text[at + length] === secret[length]) length += 1;
-      if (length < secret.length && !'…\n'.includes(text.charAt(at + length))) at += 1;
+      const length = lengthAt(text, at, secret);
+      if (length === 0) at += 1;
       else {
         result += text.slice(copied, at) + this.#maskOf(secret.slice(0, length));
         at += length;
@@ -89,6 +105,14 @@ export class Secrets {
     if (!this.#masks.has(secret)) this.#masks.set(secret, `REDACTED${size === 0 ? '' : size + 1}`);
     return this.#masks.get(secret) ?? '';
   }
+}
+
+/** How much of the secret is at this place: all, its beginning if the line was shortened there, or 0. */
+function lengthAt(text: string, at: number, secret: string): number {
+  let length = 0;
+  while (length < secret.length && text[at + length] === secret[length]) length += 1;
+  const isEnd = length === secret.length || '…\n'.includes(text.charAt(at + length));
+  return isEnd && length >= lengthMin ? length : 0;
 }
 
 function isSecretName(name: string): boolean {

@@ -56,6 +56,16 @@ test('a secret is found when it is escaped, or cut off at the end of a line', ()
   for (const form of forms) expect(secrets.mask(form)).toMatch(/^["\\]*REDACTED\d?["\\…\n]*$/);
 });
 
+test.each(['REGION=X', "REGION: 'X',", '{"REGION":"X"}', "{'REGION': 'X'}"])(
+  'an ordinary variable is masked in %s, but not without its name',
+  (form) => {
+    const text = `${form.replace('X', 'eu-west')} eu-west`;
+    expect(new Secrets({}, { REGION: 'eu-west' }).mask(text)).toBe(
+      `${form.replace('X', 'REDACTED')} eu-west`,
+    );
+  },
+);
+
 test('JSON keeps its numbers, and different secrets stay different', () => {
   const secrets = new Secrets({ A_TOKEN: '123456', B_TOKEN: 'first"one', C_TOKEN: 'second' });
   expect(secrets.maskJson('[12345678901234567890,"first\\"one","second","first\\"one"]')).toBe(
