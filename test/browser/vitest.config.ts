@@ -1,5 +1,6 @@
 // Tests of the page in Chromium, run by `npm run test:browser`. DSYS_CHROMIUM names the program if it is not
-// on the PATH. With DSYS_WRITE_DOCS=1 they update the screenshots in docs/images.
+// on the PATH. With DSYS_WRITE_DOCS=1 they update the screenshots in docs/images, and DSYS_SCREENSHOTS
+// names a directory for more of them.
 
 import { defineConfig } from 'vitest/config';
 

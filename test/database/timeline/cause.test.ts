@@ -82,6 +82,14 @@ describe('a lost write', () => {
     expect(texts.join('\n')).toContain('long messages are recorded only in part');
   });
 
+  it('does not say that a value was sent only once if a later message may have had it', () => {
+    const { texts } = causeWith(`
+      10 split n2 | n1 n3
+      21 n1 x n2 append {"values":[8]}
+      25 n1 x n2 append {"values":[1,2,…`);
+    expect(texts).toContain('n1 → n2: append with 8 was lost (split n2 | n1 n3).');
+  });
+
   it('names a receiver that was down', () => {
     const { texts } = causeWith(
       '10 n2 killed\n21 n1 x n2 gossip {"value":8}\n23 n1 x n2 gossip {"value":8}\n30 n2 up',

@@ -19,8 +19,8 @@ interface Spread {
   readonly deliveries: ReadonlyMap<string, Row>;
   /** The lost messages with the value to nodes that have never received it. */
   readonly losses: readonly Row[];
-  /** Nodes without the value that have received messages of which only the beginning was recorded. */
-  readonly uncertain: ReadonlySet<string>;
+  /** Messages to such nodes that may have had the value, because only their beginning was recorded. */
+  readonly uncertain: readonly Row[];
 }
 
 /** The names of fields that hold numbers of the protocol, which can be equal to the value by chance. */
@@ -56,8 +56,8 @@ export function explainSpread(
 
 function spreadOf(write: Write, rows: readonly Row[]): Spread {
   const since = new Map([[write.node, write.t]]);
-  const [deliveries, uncertain] = [new Map<string, Row>(), new Set<string>()];
-  const losses: Row[] = [];
+  const deliveries = new Map<string, Row>();
+  const [losses, uncertain]: [Row[], Row[]] = [[], []];
   for (const row of rows) {
     const { event, to } = row;
     if (row.kind !== 'message' || event.kind !== 'message' || to === null || since.has(to))
@@ -65,15 +65,20 @@ function spreadOf(write: Write, rows: readonly Row[]): Spread {
     const { sentAt = event.t, fields = '' } = event.program ?? {};
     if (sentAt < (since.get(row.from) ?? Number.POSITIVE_INFINITY)) continue;
     if (!contains(fields, write.value)) {
-      if (!row.isLost && fields.endsWith('…')) uncertain.add(to);
+      if (fields.endsWith('…')) uncertain.push(row);
     } else if (row.isLost) losses.push(row);
     else {
       since.set(to, event.t);
       deliveries.set(to, row);
     }
   }
-  for (const node of since.keys()) uncertain.delete(node);
-  return { write, deliveries, losses: losses.filter(({ to }) => !since.has(to ?? '')), uncertain };
+  const isToOthers = ({ to }: Row): boolean => !since.has(to ?? '');
+  return {
+    write,
+    deliveries,
+    losses: losses.filter(isToOthers),
+    uncertain: uncertain.filter(isToOthers),
+  };
 }
 
 function contains(fields: string, value: string): boolean {
@@ -86,20 +91,23 @@ function contains(fields: string, value: string): boolean {
 }
 
 const namesMax = 6;
+const inPart = 'but long messages are recorded only in part';
 
 /** For example `8 reached n3 and n4, but not n1 and n2.` */
 function reachText(spread: Spread, nodes: readonly string[]): string {
   const { write, deliveries, losses, uncertain } = spread;
   // The program may send its values in another form.
-  if (deliveries.size + losses.length === 0)
-    return `No recorded message from ${write.node} to another node contains ${write.value}.`;
+  if (deliveries.size + losses.length === 0) {
+    const none = `No recorded message from ${write.node} to another node contains ${write.value}`;
+    return uncertain.length === 0 ? `${none}.` : `${none}, ${inPart}.`;
+  }
   const reached = [write.node, ...deliveries.keys()];
   const others = nodes.filter((node) => !reached.includes(node));
   if (others.length === 0) return `${write.value} reached all nodes.`;
-  if (others.some((node) => uncertain.has(node)))
+  if (uncertain.some(({ isLost }) => !isLost))
     return (
       `${write.value} reached ${namesOf(reached)}. No recorded message brought it to ` +
-      `${namesOf(others)}, but long messages are recorded only in part.`
+      `${namesOf(others)}, ${inPart}.`
     );
   return `${write.value} reached ${namesOf(reached)}, but not ${namesOf(others)}.`;
 }
@@ -125,13 +133,12 @@ function lostMessageText(
   { write, losses, uncertain }: Spread,
   hasDeadline: boolean,
 ): string {
-  const { event, from, to } = row;
+  const { event, from } = row;
   const type = event.kind === 'message' ? event.what : 'a message';
   const cause = lossText(row) === '' ? '' : ` (${lossText(row)})`;
   const lost = `${linkOf(row)}: ${type} with ${write.value} was lost${cause}.`;
   const repeats = losses.filter((each) => linkOf(each) === linkOf(row)).length - 1;
   if (repeats > 0) return `${lost} So ${repeats === 1 ? 'was 1 more' : `were ${repeats} more`}.`;
-  return uncertain.has(to ?? '')
-    ? lost
-    : `${lost} ${from} did not send it again${hasDeadline ? ' in time' : ''}.`;
+  if (uncertain.some((each) => linkOf(each) === linkOf(row))) return lost;
+  return `${lost} ${from} did not send it again${hasDeadline ? ' in time' : ''}.`;
 }

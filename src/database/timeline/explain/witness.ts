@@ -19,16 +19,20 @@ export interface RecordedRun {
 
 /** Its request and its response, or else one row for the whole operation. */
 export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
-  const { client, t, what, outcome, written, returned } = operation;
+  const { client, t, outcome, written, returned } = operation;
   const [name, start] = [client.replace('client ', 'c'), Math.floor(startOf(operation))];
   const near = rows.filter((row) => row.kind === 'client' && row.t >= start && row.t <= t + 1);
   const exchanges = near
-    .filter(({ event }) => event.kind === 'message' && event.from === name && event.what === what)
+    .filter(({ event }) => event.kind === 'message' && event.from === name)
     .map((request) => near.filter((row) => requestOf(row) === requestOf(request)).slice(0, 2));
   // In simulated time, a client can make several requests in one millisecond.
   const isSame = (exchange: readonly Row[]): boolean =>
     exchange.some(({ text }) => text.includes(`:${written ?? returned}`));
-  const exchange = exchanges.find(isSame) ?? exchanges[0];
+  const distanceOf = ([request, response]: readonly Row[]): number =>
+    Math.abs((request?.t ?? 0) - startOf(operation)) +
+    (outcome === 'unknown' ? 0 : Math.abs((response?.t ?? t + 1) - t));
+  const nearest = exchanges.sort((a, b) => distanceOf(a) - distanceOf(b));
+  const exchange = nearest.find(isSame) ?? nearest[0];
   if (exchange !== undefined) return outcome === 'unknown' ? exchange.slice(0, 1) : exchange;
   const own = near.find(
     ({ event }) =>

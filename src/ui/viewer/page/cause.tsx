@@ -25,7 +25,12 @@ export function CausePanel({ state, cause }: { readonly state: State; readonly c
           </li>
         ))}
       </ol>
-      {story.length > 0 && <pre>{story.map(visible).join('\n')}</pre>}
+      {story.length > 0 && (
+        <details open={story.length > 1}>
+          <summary>What the checker adds</summary>
+          <pre>{story.map(visible).join('\n')}</pre>
+        </details>
+      )}
     </section>
   );
 }

@@ -104,7 +104,8 @@ function onKey(event: KeyboardEvent): void {
   const isControl =
     type === 'checkbox' ||
     target instanceof HTMLButtonElement ||
-    target instanceof HTMLSelectElement;
+    target instanceof HTMLSelectElement ||
+    (target as Element).matches('summary');
   if (isTyping || (isControl && key === ' ')) return;
   // The arrow keys of tabs and lists are their own.
   if (event.defaultPrevented || target instanceof HTMLSelectElement) return;
