@@ -109,9 +109,9 @@ it('shows hostile values, log lines, states and source lines as text', async () 
   await page.getByRole('list', { name: 'Source' }).getByText(`// ${hostile}`).waitFor();
   await page.getByLabel('Search').fill('onerror');
   for (const kind of ['log', 'state', 'client'])
-    await page.locator(`.row.${kind}`, { hasText: hostile }).first().waitFor();
-  expect(await page.locator('.row.log').innerText()).toContain('\\u001b[31m\\u0000\\u202exxx');
-  await page.locator('.row.state').click();
+    await page.locator(`.row.of-${kind}`, { hasText: hostile }).first().waitFor();
+  expect(await page.locator('.row.of-log').innerText()).toContain('\\u001b[31m\\u0000\\u202exxx');
+  await page.locator('.row.of-state').click();
   await page.getByRole('table', { name: 'Published states' }).getByText(hostile).first().waitFor();
   expect(await page.locator('img').count()).toBe(0);
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(1280);
@@ -167,7 +167,9 @@ it('shows the logs and the role of a real node in order, also if the run was cut
     'about to answer hello 0',
     'c1: echo_ok {"echo":"hello 0"}',
   ]);
-  await page.locator('.row.log').first().click();
+  const line = page.locator('.row.of-log span').first();
+  expect((await line.boundingBox())?.width).toBeGreaterThan(100);
+  await line.click();
   await page.getByRole('list', { name: 'Lanes' }).getByText('leader, term 7').waitFor();
   await page.getByRole('row', { name: 'n1 leader 7 3' }).waitFor();
   expect(errors).toEqual([]);

@@ -5,6 +5,7 @@ import { clusterStateAt } from '../../../src/database/timeline/cluster-state.ts'
 import { diagramOf, lossText } from '../../../src/database/timeline/diagram.ts';
 import { causeOf } from '../../../src/database/timeline/explain/cause.ts';
 import { eventOfLogLine } from '../../../src/database/timeline/program-events.ts';
+import { verdictEvent } from '../../../src/database/timeline/verdict.ts';
 import { operationAt, timelineOf, violationOf } from './script.ts';
 
 const lostWrite = violationOf(
@@ -129,6 +130,21 @@ it('finds the restart between two equal ids among many faults', () => {
     violationOf(first, second),
   );
   expect(texts).toContain('Fault: n1 was killed, for 100 ms.');
+});
+
+it('shows the message and the error before a crash, which is no fault', () => {
+  const lines = `
+    30 n3 > n1 ping {"number":1}
+    31 n1 logs TypeError: no such field
+    31 n1 logs at receive (node.mjs:3:1)
+    32 n2 > n1 ping {"number":2}
+    33 n1 crashed`;
+  expect(causeWith(lines, verdictEvent(33, { verdict: 'invalid' })).texts).toEqual([
+    'No fault was recorded before the failure.',
+    'After its last message, n1 was sent ping {"number":1}',
+    'n1 logged: TypeError: no such field',
+    'n1 crashed.',
+  ]);
 });
 
 it('a lost message has the fault of its own link', () => {

@@ -41,7 +41,7 @@ function eventOf(line: string, before: readonly TimelineEvent[]): TimelineEvent 
     return faultEvent({ t, id: `f${t}`, phase: 'start', effect, nodes });
   }
   if (second === 'logs') return eventOfLogLine(t, first, rest.join(' '));
-  if (second === 'killed' || second === 'up')
+  if (second === 'killed' || second === 'crashed' || second === 'up')
     return { t, kind: 'condition', node: first, condition: second };
   const [node = '', what = '', fields = '{}'] = rest;
   const client = [first, node].find((name) => name.startsWith('c'));

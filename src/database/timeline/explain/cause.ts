@@ -7,6 +7,7 @@
 import type { Row } from '../diagram.ts';
 import type { VerdictEvent, WitnessOperation } from '../event.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
+import { explainCrash } from './crash.ts';
 import { type Finding, findingAt } from './findings.ts';
 import { leaderFindings } from './leadership.ts';
 import { type Outage, outagesIn, outageText, relevantOutages } from './outages.ts';
@@ -25,7 +26,7 @@ export interface Cause {
   readonly outages: readonly Outage[];
 }
 
-/** A crash or a broken invariant has no operations, so it is shown with the rows just before it. */
+/** A broken protocol or invariant has no operations, so it is shown with the rows just before it. */
 const endingRows = 12;
 
 export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
@@ -81,9 +82,13 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
     nodes: [first?.node, last?.node],
     droppers: new Set(spread?.findings.flatMap(({ row }) => row?.lostBy ?? [])),
   });
+  const crash = witness.length === 0 ? explainCrash(past) : null;
   const facts = [
+    ...(crash?.findings ?? []),
     // Of a history file, the faults are not known.
-    ...(outages.length === 0 && nodes.size > 0 ? [noFault(spanOf(first).start)] : []),
+    ...(outages.length === 0 && nodes.size > 0
+      ? [noFault(Math.min(spanOf(first).start, crash?.findings[0]?.t ?? t))]
+      : []),
     ...outages.map((outage) => findingAt(outage.start, outageText(outage), 'fault')),
     ...told.flatMap(({ findings }) => findings),
     ...(spread?.findings ?? []),
@@ -99,9 +104,13 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
     ...told.flatMap(({ states }) => states),
     ...(spread?.rows ?? []),
     ...outages.flatMap(({ end }) => (end !== null && end.t <= t ? [end] : [])),
-    ...(witness.length === 0 ? past.slice(-endingRows) : []),
+    ...(witness.length === 0 ? (crash?.rows ?? past.slice(-endingRows)) : []),
   ];
-  const failing = new Set(last === undefined ? [] : rowsOfOperation(last, run.rows));
+  const failing = new Set(
+    last === undefined
+      ? findings.flatMap(({ row, tone }) => (tone === 'failure' && row ? [row] : []))
+      : rowsOfOperation(last, run.rows),
+  );
   return { ...inOrder(findings, rows, run), failing, outages };
 }
 

@@ -18,8 +18,11 @@ export function outagesIn(rows: readonly Row[]): readonly Outage[] {
   for (const row of rows) {
     if (row.kind !== 'fault' && row.kind !== 'recovery') continue;
     const { event } = row;
-    // Being suspected or unreachable is the effect of another fault.
-    if (event.kind === 'condition' && ['suspect', 'unreachable'].includes(event.condition))
+    // These are effects of a fault or of a bug.
+    if (
+      event.kind === 'condition' &&
+      ['suspect', 'unreachable', 'crashed'].includes(event.condition)
+    )
       continue;
     if (event.kind !== 'fault' && event.kind !== 'condition') {
       all.push({ start: row, end: row });

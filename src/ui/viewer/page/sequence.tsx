@@ -191,7 +191,7 @@ function RowMark(props: {
       id={`row-${at}`}
       role="option"
       tabIndex={-1}
-      class={['row', kind, shape, isLost && 'lost', isFailing && 'failing']
+      class={['row', `of-${kind}`, shape, isLost && 'lost', isFailing && 'failing']
         .filter(Boolean)
         .join(' ')}
       style={{ top: `${at * rowHeight}px`, '--left': `${left}%`, '--right': `${100 - right}%` }}

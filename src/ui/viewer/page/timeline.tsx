@@ -27,7 +27,12 @@ export function Tracks({ window, bands, series }: TracksProps) {
     <>
       <ul class="bands" aria-label="Faults">
         {visible.map((band) => (
-          <BandMark key={`${band.start} ${band.label}`} band={band} window={window} />
+          <BandMark
+            key={`${band.start} ${band.label}`}
+            band={band}
+            window={window}
+            isAlone={visible.length === 1}
+          />
         ))}
       </ul>
       {series !== null && <Charts window={window} series={series} />}
@@ -55,7 +60,12 @@ function Charts({ window, series }: { readonly window: Range; readonly series: S
 /** Shorter bands have no room for a label. */
 const labelShareMin = 0.05;
 
-function BandMark({ band, window }: { readonly band: Band; readonly window: Range }) {
+function BandMark(props: {
+  readonly band: Band;
+  readonly window: Range;
+  readonly isAlone: boolean;
+}) {
+  const { band, window, isAlone } = props;
   const length = window.end - window.start;
   const from = Math.max(0, (band.start - window.start) / length);
   const to = Math.min(1, ((band.end ?? window.end) - window.start) / length);
@@ -66,7 +76,11 @@ function BandMark({ band, window }: { readonly band: Band; readonly window: Rang
       style={style}
       title={band.label}
     >
-      {to - from > labelShareMin && !band.isStacked && <span>{band.label}</span>}
+      {isAlone && from < 0.7 && to - from < 0.3 ? (
+        <span class="beside">{band.label}</span>
+      ) : (
+        to - from > labelShareMin && !band.isStacked && <span>{band.label}</span>
+      )}
     </li>
   );
 }
