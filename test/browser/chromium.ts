@@ -2,8 +2,6 @@
 
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 
-export { launch } from '../../bench/chromium.ts';
-
 export interface OpenPage {
   readonly page: Page;
   readonly errors: readonly string[];

@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { launch } from '../../bench/chromium.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { Lab } from '../commands/lab.ts';
-import { launch, openPage } from './chromium.ts';
+import { openPage } from './chromium.ts';
 
 let browser: Browser;
 let lab: Lab;

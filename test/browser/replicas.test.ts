@@ -5,11 +5,12 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { launch } from '../../bench/chromium.ts';
 import type { TimelineEvent } from '../../src/database/timeline/event.ts';
 import { offlinePage } from '../../src/database/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';
 import { put, sample, stateOf } from '../database/timeline/replica-samples.ts';
-import { launch, openPage } from './chromium.ts';
+import { openPage } from './chromium.ts';
 
 let browser: Browser;
 let lab: Lab;

@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { launch } from '../../bench/chromium.ts';
 import type { TimelineEvent } from '../../src/database/timeline/event.ts';
 import { offlinePage } from '../../src/database/timeline/offline-page.ts';
 import { openViewer, type Viewer, type ViewerSource } from '../../src/ui/viewer/server.ts';
-import { launch, openPage } from './chromium.ts';
+import { openPage } from './chromium.ts';
 import { FakeCluster, refusal } from './fake-cluster.ts';
 import { busyTimeline, simulatedStory, withViolation } from './timelines.ts';
 

@@ -67,8 +67,10 @@ export function explainOperation(
     Situation,
     Situation,
   ];
-  const sentence = ({ who, cutOffFrom }: Situation, verb: string): string =>
-    `${who} ${verb} ${what}${cutOffFrom.length === 0 ? '' : ` while it was cut off from ${namesOf(cutOffFrom)}`}.`;
+  const sentence = ({ who, cutOffFrom }: Situation, verb: string): string => {
+    const when = cutOffFrom.length === 0 ? '' : ` while it was cut off from ${namesOf(cutOffFrom)}`;
+    return `${who} ${verb} ${what}${when}.`;
+  };
   const verb = outcome === 'unknown' ? 'received' : written === null ? 'answered' : 'acknowledged';
   const hasChanged = written !== null && before.who !== after.who;
   const findings = [
