@@ -95,7 +95,9 @@ describe('a lost write', () => {
     const { texts } = causeWith(
       '10 n2 killed\n21 n1 x n2 gossip {"value":8}\n23 n1 x n2 gossip {"value":8}\n30 n2 up',
     );
-    expect(texts).toContain('n1 → n2: gossip with 8 was lost (n2 was killed). So was 1 more.');
+    expect(texts).toContain(
+      'n1 → n2: gossip with 8 was lost (n2 was killed). 1 more on this link was lost too.',
+    );
   });
 
   it('does not say that a node was cut off by a split that began just after its response', () => {

@@ -138,7 +138,8 @@ function lostMessageText(
   const cause = lossText(row) === '' ? '' : ` (${lossText(row)})`;
   const lost = `${linkOf(row)}: ${type} with ${write.value} was lost${cause}.`;
   const repeats = losses.filter((each) => linkOf(each) === linkOf(row)).length - 1;
-  if (repeats > 0) return `${lost} So ${repeats === 1 ? 'was 1 more' : `were ${repeats} more`}.`;
+  if (repeats > 0)
+    return `${lost} ${repeats} more on this link ${repeats === 1 ? 'was' : 'were'} lost too.`;
   if (uncertain.some((each) => linkOf(each) === linkOf(row))) return lost;
   return `${lost} ${from} did not send it again${hasDeadline ? ' in time' : ''}.`;
 }
