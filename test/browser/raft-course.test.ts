@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { afterAll, expect, it } from 'vitest';
+import { launch } from '../../bench/chromium.ts';
 import { Lab } from '../commands/lab.ts';
 import { Course, stages } from '../docs/raft-course.ts';
-import { launch, openPage } from './chromium.ts';
+import { openPage } from './chromium.ts';
 
 const [browser, lab] = await Promise.all([launch(), Lab.open()]);
 const course = await Course.open(lab, 'js');

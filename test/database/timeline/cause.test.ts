@@ -64,7 +64,7 @@ describe('a lost write', () => {
       80 n2 killed
       90 n2 up`);
     expect(texts.join('\n')).not.toContain('was lost');
-    expect(texts).toContain('8 reached all nodes.');
+    expect(texts).toContain('8 reached all nodes, but that does not show that they kept it.');
     expect(texts).toContain('Fault: n2 was killed, for 10 ms.');
   });
 

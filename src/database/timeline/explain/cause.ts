@@ -9,7 +9,7 @@ import type { VerdictEvent, WitnessOperation } from '../event.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
 import { explainCrash } from './crash.ts';
 import { type Finding, findingAt } from './findings.ts';
-import { leaderFindings } from './leadership.ts';
+import { decidingMessageOf, leaderFindings } from './leadership.ts';
 import { type Outage, outagesIn, outageText, relevantOutages } from './outages.ts';
 import { explainSpread } from './spread.ts';
 import { allLanes } from './steps.ts';
@@ -102,6 +102,9 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
     ...findings.flatMap(({ row }) => row ?? []),
     ...witness.flatMap((each) => rowsOfOperation(each, run.rows)),
     ...told.flatMap(({ states }) => states),
+    ...findings.flatMap(({ row, tone }) =>
+      row && tone === 'leader' ? decidingMessageOf(row, past) : [],
+    ),
     ...(spread?.rows ?? []),
     ...outages.flatMap(({ end }) => (end !== null && end.t <= t ? [end] : [])),
     ...(witness.length === 0 ? (crash?.rows ?? past.slice(-endingRows)) : []),

@@ -56,3 +56,13 @@ function roleIn({ event, text }: Row, group: number): string | null {
   const term = fieldOf(event.fields, 'term');
   return term === null ? 'leader' : `leader, term ${term}`;
 }
+
+/** The last message that a program has received before it published that it leads: usually a vote. */
+export function decidingMessageOf(election: Row, rows: readonly Row[]): readonly Row[] {
+  if (election.event.kind !== 'state') return [];
+  const before = rows.slice(0, rows.indexOf(election));
+  const message = before.findLast(
+    ({ kind, to, isLost }) => kind === 'message' && to === election.from && !isLost,
+  );
+  return message === undefined ? [] : [message];
+}

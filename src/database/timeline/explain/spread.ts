@@ -103,7 +103,8 @@ function reachText(spread: Spread, nodes: readonly string[]): string {
   }
   const reached = [write.node, ...deliveries.keys()];
   const others = nodes.filter((node) => !reached.includes(node));
-  if (others.length === 0) return `${write.value} reached all nodes.`;
+  if (others.length === 0)
+    return `${write.value} reached all nodes, but that does not show that they kept it.`;
   if (uncertain.some(({ isLost }) => !isLost))
     return (
       `${write.value} reached ${namesOf(reached)}. No recorded message brought it to ` +

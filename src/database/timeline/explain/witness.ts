@@ -77,7 +77,12 @@ export function explainOperation(
     ...(hasChanged ? [findingAt(first, sentence(before, 'received'), 'plain')] : []),
     findingAt(last, sentence(after, verb), tone),
   ];
-  return { findings, states: after.state === undefined ? [] : [after.state] };
+  // A node often publishes the effect of an operation just after its response.
+  const next = run.rows
+    .slice(run.rows.indexOf(last) + 1)
+    .find((row) => row.t > last.t || (row.from === node && row.kind === 'state'));
+  const effect = written !== null && next?.t === last.t ? [next] : [];
+  return { findings, states: [...(after.state === undefined ? [] : [after.state]), ...effect] };
 }
 
 /** Several things can happen in one simulated millisecond, so the order of the rows decides. */

@@ -22,8 +22,8 @@ export function summaryOf(clusterState: ClusterState): string {
     leader === null
       ? `No ${words.leader}`
       : `${leader.node} ${words.leads} in ${words.term} ${leader.term}`;
-  const count =
-    up === nodes.length ? `All ${up} nodes are up` : `${up} of ${nodes.length} nodes are up`;
+  const all = up === 1 ? 'The node is up' : `All ${up} nodes are up`;
+  const count = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
   const cutOff = leader === null ? [] : cutOffFrom(leader.node, clusterState);
   const others =
     cutOff.length === 0

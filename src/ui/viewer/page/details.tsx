@@ -27,10 +27,10 @@ export function DetailsPanel(props: {
             {transitText(row)}
           </p>
           <p class="text">{visible(row.text)}</p>
-          <Source state={state} stack={stackOf(row.event)} />
         </>
       )}
       <PublishedStates clusterState={clusterState} />
+      {row !== undefined && <Source state={state} stack={stackOf(row.event)} />}
     </div>
   );
 }

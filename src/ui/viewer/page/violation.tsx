@@ -1,4 +1,4 @@
-// Operations that contradict each other as bars, a row for each client, above the faults of that time. Time
+// Operations that contradict each other as bars, a row for each client, above the faults that concern them. Time
 // goes from left to right, but only its order is kept: every bar is wide enough for its text, and two bars
 // overlap exactly if their operations did.
 
@@ -26,9 +26,10 @@ export function Violation(props: {
   const { state, verdict, cause } = props;
   const { opening } = state.eventStore.latest;
   const operations = operationBars(verdict);
-  const start = Math.min(...operations.map((bar) => bar.start));
-  const end = Math.max(...operations.map(({ t }) => t));
-  const { columns, placed } = placeIntervals([...operations, ...faultBars(cause, { start, end })]);
+  const bars = [...operations, ...faultBars(cause)];
+  const start = Math.min(...bars.map((bar) => bar.start));
+  const end = Math.max(...bars.map(({ t }) => t));
+  const { columns, placed } = placeIntervals(bars);
   const rows = [...new Set(placed.map(({ row }) => row))];
   const keys = [...new Set(verdict.witness.flatMap((operation) => operation.keys))];
   return (
@@ -79,13 +80,11 @@ function operationBars({ witness }: VerdictEvent): readonly Bar[] {
     .sort((a, b) => a.start - b.start);
 }
 
-function faultBars({ outages }: Cause, span: Pick<Interval, 'start' | 'end'>): readonly Bar[] {
-  return outages
-    .map((outage): Bar => {
-      // A fault that begins when another one ends does not overlap it.
-      const start = outage.start.t;
-      const end = Math.max(start, (outage.end?.t ?? Number.POSITIVE_INFINITY) - 0.0001);
-      return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
-    })
-    .filter(({ start, end }) => start <= span.end && end >= span.start);
+function faultBars({ outages }: Cause): readonly Bar[] {
+  return outages.map((outage): Bar => {
+    // A fault that begins when another one ends does not overlap it.
+    const start = outage.start.t;
+    const end = Math.max(start, (outage.end?.t ?? Number.POSITIVE_INFINITY) - 0.0001);
+    return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
+  });
 }
