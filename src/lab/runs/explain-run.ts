@@ -16,6 +16,7 @@ import { isClient } from '../maelstrom/protocol.ts';
 import { checkedTimeline, writtenBy } from './checked-timeline.ts';
 import { findAnyRun, historyOf } from './history-file.ts';
 import { operationEventOf } from './run-timeline.ts';
+import { findRun, programTests } from './runs.ts';
 
 /** `subject`: a run, or a run and a line of its history, such as `3-lin-kv:57`. null: it is neither. */
 export async function explainRun(
@@ -24,7 +25,7 @@ export async function explainRun(
 ): Promise<Explanation | null> {
   const [, name, line] = /^(\d+-[a-z-]+)(?::(\d+))?$/.exec(subject) ?? [];
   if (name === undefined) return null;
-  const run = (await findAnyRun(name, undefined)) ?? (await findAnyRun(name, clusterName));
+  const run = findRun(programTests(), name) ?? (await findAnyRun(name, clusterName));
   if (run?.name !== name) return null;
   const { operations, events } = checkedTimeline(historyOf(run));
   const verdict = events.findLast((event) => event.kind === 'verdict');

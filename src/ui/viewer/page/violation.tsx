@@ -1,6 +1,6 @@
-// Operations that contradict each other as bars, a row for each client, above the faults that concern them. Time
-// goes from left to right, but only its order is kept: every bar is wide enough for its text, and two bars
-// overlap exactly if their operations did.
+// Operations that contradict each other as bars, a row for each client, above the faults that concern them.
+// Time goes from left to right, but only its order is kept: every bar is wide enough for its text, and two
+// bars overlap exactly if their operations did.
 
 import type { VerdictEvent } from '../../../database/timeline/event.ts';
 import type { Cause } from '../../../database/timeline/explain/cause.ts';
