@@ -193,6 +193,12 @@ class ServerClients {
   constructor(work: ServerWork) {
     this.#work = work;
     const nodes = clientNodes(work.cluster, work.adapter);
+    if (nodes.length === 0)
+      throw new DsysError({
+        code: 'config-invalid',
+        message: 'the clients of the workload have no server to connect to',
+        hint: 'give the command of a service a {port}',
+      });
     this.nodes = Array.from(
       { length: work.plan.clients },
       (_, at) => nodes[at % nodes.length] ?? '',

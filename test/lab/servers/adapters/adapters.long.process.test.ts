@@ -41,6 +41,32 @@ describe('dsys run --workload', () => {
     const timeline = readFileSync(join(String(result.directory), 'timeline.jsonl'), 'utf8');
     expect(timeline).toMatch(/"node":"db[23]","group":0,"role":"leader"/);
     expect((await lab.json(['check'])).json.at('why')).toBe(result.why);
+    const { stdout } = await lab.succeed(['explain', String(result.run)]);
+    expect(stdout).toMatch(/Fault: split db\d/);
+    expect(stdout).toMatch(/db\d.* acknowledged add \d+/);
+  });
+
+  test('has the log lines of the servers in its timeline, and needs a server with a port', async () => {
+    const lab = await openLab();
+    const [file, adapter] = [join(lab.home, 'dsys.yaml'), join(lab.home, 'adapter.mjs')];
+    const workloads =
+      'workloads: { register: { read: async () => null, write: async () => null } }';
+    writeFileSync(
+      adapter,
+      `export default { open: async () => ({}), close: async () => null, ${workloads} };`,
+    );
+    const runWith = async (command: string) => {
+      writeFileSync(file, JSON.stringify({ services: { app: { command } }, adapter }));
+      const words = ['--config', file, '--workload', 'register', '--time', '3s'];
+      return (await lab.json(['run', '--timeout', '200s', ...words])).json;
+    };
+    const ticking = 'setInterval(() => console.log(`tick`), 100)';
+    const listening = `require(\`net\`).createServer().listen({port}); ${ticking}`;
+    const directory = String((await runWith(`node -e '${listening}'`)).at('directory'));
+    expect(readFileSync(join(directory, 'timeline.jsonl'), 'utf8')).toMatch(
+      /"kind":"log","node":"app1?","text":"tick"/,
+    );
+    expect((await runWith(`node -e '${ticking}'`)).at('error', 'hint')).toContain('{port}');
   });
 
   test('is valid without faults, and has clients at every node', async () => {
