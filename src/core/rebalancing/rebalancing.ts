@@ -12,7 +12,7 @@ import type { NotAMember, PeerMessage } from '../messages.ts';
 import { assertNever } from '../model/assert.ts';
 import type { HardState } from '../model/configuration.ts';
 import { type ControlRow, hasFeature } from '../model/control-row.ts';
-import type { GroupId, LogIndex, NodeId } from '../model/ids.ts';
+import { controlGroup, type GroupId, type LogIndex, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { RaftMessage, RaftOutput } from '../raft/contract.ts';
 import { KnownMembers } from '../replicas/announcements.ts';
@@ -118,10 +118,13 @@ export class Rebalancer {
   onMessage(from: NodeId, message: RebalancingMessage): void {
     switch (message.kind) {
       case 'address-book':
-        this.#onMembers(this.#addressBook.onNews(message));
+        this.#onMembers(this.#addressBook.onNews(from, message));
         return;
       case 'ask-standing':
         this.#removalCheck.onAsk(from, message);
+        // It may hear no leader only because the leader has joined since, and is a stranger to it.
+        if (message.group === controlGroup && this.#addressBook.mayBeAheadOf(from))
+          this.#options.outbox.send(from, this.#addressBook.news);
         return;
       case 'not-a-member':
         this.#removalCheck.onNotAMember(from, message);

@@ -120,6 +120,10 @@ export class KnownMembers {
   readonly #self: NodeId;
   readonly #known: readonly Member[];
   #index = logIndex(0);
+  /** The index at which the lists last changed. */
+  #changedAt = logIndex(0);
+  /** The index of the last address book that each peer has sent. */
+  readonly #indexesOfPeers = new Map<NodeId, LogIndex>();
   #members: readonly Member[];
   #removed: readonly Member[] = [];
   #isNew = false;
@@ -162,8 +166,14 @@ export class KnownMembers {
   }
 
   /** Returns the names that have a data directory which was not known before. */
-  onNews(news: AddressBookNews): readonly NodeId[] {
+  onNews(from: NodeId, news: AddressBookNews): readonly NodeId[] {
+    this.#indexesOfPeers.set(from, news.index);
     return this.#learn(news);
+  }
+
+  /** True if the lists have changed since the peer last sent its own. */
+  mayBeAheadOf(peer: NodeId): boolean {
+    return (this.#indexesOfPeers.get(peer) ?? 0) < this.#changedAt;
   }
 
   #learn(news: Omit<AddressBookNews, 'kind'>): readonly NodeId[] {
@@ -175,6 +185,7 @@ export class KnownMembers {
     const disks = newDisks(this.#members, members);
     this.#members = members;
     this.#removed = removed;
+    this.#changedAt = news.index;
     this.#isNew = true;
     return disks;
   }

@@ -27,20 +27,28 @@ describe('an address book', () => {
   it('accepts information only from nodes that know a newer state of the control group', () => {
     const book = bookOf();
     const third = [...first, memberOf(node3, 'three')];
-    book.onNews(news(9, third));
+    book.onNews(node2, news(9, third));
     expect(book.peers).toEqual([node2, node3]);
     expect(book.take()?.members).toEqual(third);
-    book.onNews(news(8, first));
+    book.onNews(node2, news(8, first));
     expect(book.peers).toEqual([node2, node3]);
     expect(book.take()).toBeNull();
+  });
+
+  it('knows which peers may have missed a change', () => {
+    const book = bookOf();
+    book.onNews(node2, news(5, first));
+    expect(book.mayBeAheadOf(node2)).toBe(false);
+    book.onNews(node3, news(9, [...first, memberOf(node3, 'three')]));
+    expect([node2, node3].map((peer) => book.mayBeAheadOf(peer))).toEqual([true, false]);
   });
 
   it('keeps members that only the host knows, because a replica may be behind', () => {
     const third = memberOf(node3, 'three');
     const book = bookOf([...first, third]);
-    book.onNews(news(5, first));
+    book.onNews(node2, news(5, first));
     expect(book.peers).toEqual([node2, node3]);
-    book.onNews(news(7, first, [third]));
+    book.onNews(node2, news(7, first, [third]));
     expect(book.peers).toEqual([node2]);
     expect(book.take()).toEqual({ members: first, removed: [third] });
   });
@@ -52,19 +60,23 @@ describe('an address book', () => {
     const moved = first.map(elsewhere);
     const third = memberOf(node3, 'three');
     const book = bookOf(moved);
-    book.onNews(news(5, [...first, third]));
+    book.onNews(node2, news(5, [...first, third]));
     expect(book.take()?.members).toEqual([...moved, third]);
   });
 
   it('reports members that have a different disk now', () => {
     const book = bookOf();
-    expect(book.onNews(news(3, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([node2]);
-    expect(book.onNews(news(4, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([]);
+    expect(book.onNews(node2, news(3, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([
+      node2,
+    ]);
+    expect(book.onNews(node2, news(4, [first[0] as Member, memberOf(node2, 'another')]))).toEqual(
+      [],
+    );
   });
 
   it('is passed on with the index of its state', () => {
     const book = bookOf();
-    book.onNews(news(6, first));
+    book.onNews(node2, news(6, first));
     expect(book.news).toEqual(news(6, first));
   });
 });

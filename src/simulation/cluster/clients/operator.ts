@@ -368,7 +368,7 @@ export class QuorumGuard implements Observer {
     }
   }
 
-  /** Would every group keep a majority without the disk of `node`? */
+  /** Would every group keep a majority that can connect without the disk of `node`? */
   mayLose(node: NodeId, machines: Machines): boolean {
     const isIntact = (voter: NodeId) => voter !== node && machines.of(voter)?.diskSurvived === true;
     for (let number = 0; number <= this.#partitions; number++) {
@@ -379,7 +379,7 @@ export class QuorumGuard implements Observer {
         }
       }
     }
-    return true;
+    return !isOnlyLink(node, machines.current);
   }
 
   /** The last committed configuration, all later ones, and the next one, which may begin at any time. */
@@ -396,4 +396,17 @@ export class QuorumGuard implements Observer {
     const present = written.filter(({ index }) => index >= first);
     return [...present.map((each) => each.configuration), ...next];
   }
+}
+
+/**
+ * A node learns of new members only from those that it knows (docs/reference/limits.md). True if some member
+ * could learn of another one only from `node`.
+ */
+function isOnlyLink(node: NodeId, machines: readonly Machine[]): boolean {
+  const others = machines.filter(
+    (each) => each.name !== node && each.isMember && each.diskSurvived && each.knows(each),
+  );
+  const canLearn = (one: Machine, other: Machine): boolean =>
+    others.some((source) => one.knows(source) && source.knows(one) && source.knows(other));
+  return others.some((one) => others.some((other) => !canLearn(one, other)));
 }

@@ -16,6 +16,7 @@ import type { NetworkEffect } from '../../../database/faults/fault.ts';
 import type { EndReason, MachineState, MachineView } from '../observers/observers.ts';
 import type { Pace } from '../plans/plan.ts';
 import type { CrashOptions } from './disk.ts';
+import type { Endpoint } from './endpoint.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { createProcess, openDisk, type Process, type ProcessOptions } from './process.ts';
 
@@ -65,6 +66,8 @@ export class Machine implements MachineView {
   /** False: the node was removed or replaced. It may still start, and must then learn that. */
   #isMember = true;
   #membersAtStart: readonly Member[] = [];
+  /** Of its latest process. */
+  #endpoint: Endpoint | null = null;
 
   constructor(options: MachineOptions) {
     this.name = options.name;
@@ -79,6 +82,11 @@ export class Machine implements MachineView {
 
   get membersAtStart(): readonly Member[] {
     return this.#membersAtStart;
+  }
+
+  /** True if its latest process has learned of the other's disk, and so accepts its connections. */
+  knows({ name, storageId }: Machine): boolean {
+    return this.#endpoint?.memberNamed(name)?.storageId === storageId;
   }
 
   get isMember(): boolean {
@@ -204,6 +212,7 @@ export class Machine implements MachineView {
     if (listed.some((each) => each.storageId === this.storageId)) this.#membersAtStart = listed;
     const members = this.#membersAtStart;
     const endpoint = network.transport({ self: name, members });
+    this.#endpoint = endpoint;
     const process = createProcess(this.#options, {
       opened,
       members,
