@@ -28,7 +28,14 @@ export const durationBoundsMs = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500
 
 const ratePeriodMs = 200;
 /** Queries of commands and clients, which are no operations of users. */
-const queries: readonly string[] = ['status', 'topology', 'hashes', 'control', 'records'];
+const queries: readonly string[] = [
+  'status',
+  'topology',
+  'hashes',
+  'control',
+  'records',
+  'replica',
+];
 /** The client tries again at another node, so the operation has not failed. */
 const redirects: readonly string[] = ['not-leader', 'unavailable', 'overloaded', 'stopping'];
 

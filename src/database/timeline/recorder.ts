@@ -113,9 +113,7 @@ export class Recorder {
     const { node, now, emit } = this.#options;
     switch (input.kind) {
       case 'request':
-        // Whoever watches must not appear as a client.
-        if (input.request.operation.kind !== 'replica')
-          this.activity.onRequest(input.connection, input.request);
+        this.activity.onRequest(input.connection, input.request);
         return;
       case 'message':
         this.#onMessage(input.from, input.message);
@@ -148,7 +146,7 @@ export class Recorder {
     for (const group of this.#touched) this.#compare(t, group, machine.replica(group));
     this.#touched.clear();
     for (const { connection, reply } of ready.replies) {
-      if (reply.result.kind !== 'replica') this.activity.onReply(t, connection, reply);
+      this.activity.onReply(t, connection, reply);
     }
     this.activity.onTurn(t);
     this.#reportSkipped(t);

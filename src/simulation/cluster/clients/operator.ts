@@ -23,7 +23,7 @@ import {
   type MembershipFault,
 } from '../../../database/faults/fault.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import { desiredConfiguration, newestRow } from '../checks/checks.ts';
+import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';
 import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';

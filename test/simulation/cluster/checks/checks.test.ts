@@ -7,13 +7,13 @@ import {
   checkFailed,
   checkLastReads,
   openWorkOf,
-  reachableMachines,
 } from '../../../../src/simulation/cluster/checks/checks.ts';
 import {
   checkCounters,
   checkKeys,
   checkWeakReads,
 } from '../../../../src/simulation/cluster/checks/histories.ts';
+import { reachableMachines } from '../../../../src/simulation/cluster/checks/placement.ts';
 import {
   ClientRecorder,
   type Recorded,
@@ -223,5 +223,21 @@ describe('the end of a run', () => {
     const lonely = machine(node3, { isMember: false, membersAtStart: [memberOf(node3)] });
     const machines = [member, told, lonely];
     expect(reachableMachines({ machines, partitions: 1 })).toEqual([member, told]);
+  });
+
+  test('does not wait for a removed node whose name has had another disk since', () => {
+    const [old, later] = [memberOf(node2), memberOf(node2, { generation: 2 })];
+    const reachableAfter = (removed: readonly unknown[]) => {
+      const row = { members: [memberOf(node1)], removed } as never;
+      const control = { ...replica([]), machine: { kind: 'control', control: { row } } } as const;
+      const member = machine(node1, { node: { replica: () => control } as never });
+      const facts = {
+        isMember: false,
+        storageId: old.storageId,
+        membersAtStart: [memberOf(node1)],
+      };
+      return reachableMachines({ machines: [member, machine(node2, facts)], partitions: 0 }).length;
+    };
+    expect([reachableAfter([old]), reachableAfter([old, later])]).toEqual([2, 1]);
   });
 });
