@@ -176,6 +176,21 @@ it('shows the logs and the role of a real node in order, also if the run was cut
   expect(errors).toEqual([]);
 });
 
+it('shows positions instead of times for a history without a clock', async () => {
+  const rows = [
+    ['write', 1],
+    ['read', 2],
+  ].flatMap(([f, value]) =>
+    ['invoke', 'ok'].map((type) => JSON.stringify({ process: 0, type, f, value })),
+  );
+  writeFileSync(file('jepsen.jsonl'), rows.join('\n'));
+  await lab.succeed(['ui', file('jepsen.jsonl'), '--html', file('jepsen.html')]);
+  const { page } = await open('jepsen.html');
+  await current(page, 'client 0: read → 2');
+  expect(await page.locator('.row.failing time').innerText()).toBe('#3');
+  expect(await page.getByLabel('Moment').count()).toBe(0);
+});
+
 it('has no charts without operations', async () => {
   writeFileSync(
     file('idle.html'),

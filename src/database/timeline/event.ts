@@ -36,6 +36,8 @@ export interface TimelineHeader extends Moment {
   readonly consensus?: ConsensusName;
   /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
   readonly programs?: readonly string[];
+  /** For a history that tells only the order of its events: `t` is then their position, in thousandths. */
+  readonly isUntimed?: true;
 }
 
 export type NodeCondition =

@@ -63,7 +63,7 @@ export function saveVerdict(
   { text, endMs }: { readonly text: TimelineInput['text']; readonly endMs: number },
   result: HistoryResult,
 ): void {
-  const operations = result.witness === undefined ? [] : timedOperations({ ...run, text });
+  const operations = result.witness === undefined ? [] : timedOperations({ ...run, text }, true);
   appendFileSync(timelineFile(run), formatEvents([verdictOf(result, operations, endMs)]));
 }
 

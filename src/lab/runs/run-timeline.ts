@@ -77,31 +77,43 @@ export function recordedTimeline(input: TimelineInput): RecordedTimeline {
   const text = wholeText(input.text);
   const recorded = directory === null ? null : readTextIfAny(timelineFile({ directory }));
   const found = recorded === null ? clusterEventsIn(text) : parseEvents(recorded);
-  const operations = isCutOff ? [] : withNodes(timedOperations({ ...input, text }), found);
+  // Only dsys writes such lines about its cluster into a history.
+  const isOwn = directory !== null || found.length > 0;
+  const operations = isCutOff ? [] : withNodes(timedOperations({ name, text }, isOwn), found);
   // The history has them, too, and in more detail.
   const cluster = isCutOff ? found : found.filter(({ kind }) => kind !== 'operation');
   const opening = cluster.find((event) => event.kind === 'opening');
   const events = [...cluster, ...operations.map(operationEventOf)]
     .filter((event) => event !== opening)
     .sort((a, b) => a.t - b.t);
+  const isUntimed = !isOwn && operations.length > 0 && operations.every(isRanked);
   const start: TimelineEvent = {
     t: Math.min(0, events[0]?.t ?? 0),
     kind: 'opening',
     source: opening?.source === 'simulated' ? 'simulated' : 'recorded',
     cluster: name,
     epochMs: opening?.epochMs ?? null,
-    partitions: opening?.partitions ?? partitionsDefault,
+    partitions: opening?.partitions ?? (cluster.length === 0 ? 0 : partitionsDefault),
     consensus: opening?.consensus ?? 'raft',
+    ...(isUntimed && { isUntimed }),
   };
-  return { events: withRates([start, ...events]), operations };
+  return { events: isUntimed ? [start, ...events] : withRates([start, ...events]), operations };
 }
 
-export function timedOperations({ name, text, directory }: TimelineInput): readonly Operation[] {
+function isRanked({ call, return: end, times }: Operation): boolean {
+  return times[0] === call && times[1] === end;
+}
+
+/** `isOwn`: dsys has written the history, so its times are microseconds. */
+export function timedOperations(
+  { name, text }: Pick<TimelineInput, 'name' | 'text'>,
+  isOwn: boolean,
+): readonly Operation[] {
   const history = readHistory(text);
   if (history.kind === 'malformed') throw invalidHistory(name, history);
   if (history.kind !== 'operations') return [];
-  const isRanked = directory !== null && history.format !== 'dsys';
-  return isRanked ? withTimes(history.operations, wholeText(text)) : history.operations;
+  const hasOwnTimes = isOwn && history.format !== 'dsys';
+  return hasOwnTimes ? withTimes(history.operations, wholeText(text)) : history.operations;
 }
 
 /** In a history of events, the checkers only count the lines. Those that dsys writes have a time. */
@@ -150,7 +162,11 @@ export function operationEventOf(operation: Operation): OperationEvent & { reado
     outcome: outcome === 'fail' ? 'failed' : outcome,
     why: null,
     index: null,
-    text: shortened(showOperation(operation), textLengthMax),
+    // The result of a transaction repeats its steps.
+    text: shortened(
+      showOperation(f === 'txn' && outcome === 'ok' ? { ...operation, input: null } : operation),
+      textLengthMax,
+    ),
   };
 }
 

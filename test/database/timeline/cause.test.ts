@@ -104,6 +104,13 @@ describe('a lost write', () => {
     expect(causeWith('22 split n1 | n2 n3').texts).toContain('n1 acknowledged write 8.');
   });
 
+  it('leaves out a fault of a real run that had ended before the write', () => {
+    const { texts } = causeWith('1 split n3\n5 heal\n10 split n1 | n2 n3\n50 heal');
+    expect(texts.filter((text) => text.startsWith('Fault'))).toEqual([
+      'Fault: split n1 | n2 n3, for 40 ms.',
+    ]);
+  });
+
   it('follows the leadership that the nodes publish', () => {
     const { texts } = causeWith(`
       1 n1 logs dsys.state {"role":"leader","term":1}

@@ -58,7 +58,7 @@ function noFault(t: number): Finding {
 
 function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
   const past = run.rows.filter((row) => row.t <= t);
-  const { nodes, opening } = run.stateAt(t);
+  const { nodes, opening, isForeign } = run.stateAt(t);
   const [last, write] = [lastOf(witness), missedWriteOf(witness)];
   const first = write ?? witness.find((each) => each !== last) ?? last;
   const [key] = last?.keys ?? [];
@@ -80,9 +80,11 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
     first: spanOf(first),
     last: spanOf(last),
     nodes: [first?.node, last?.node],
+    isReduced: opening?.source === 'simulated',
     droppers: new Set(spread?.findings.flatMap(({ row }) => row?.lostBy ?? [])),
   });
-  const crash = witness.length === 0 ? explainCrash(past) : null;
+  // The store must survive the crash of a node, but that of a user's program ends its test.
+  const crash = witness.length === 0 && isForeign ? explainCrash(past) : null;
   const facts = [
     ...(crash?.findings ?? []),
     // Of a history file, the faults are not known.

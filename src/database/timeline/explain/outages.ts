@@ -52,12 +52,14 @@ interface Concern extends Readonly<Record<'first' | 'last', Span>> {
   readonly nodes: readonly (string | null | undefined)[];
   /** The starts of the faults that have dropped a message between them. */
   readonly droppers: ReadonlySet<TimelineEvent>;
+  /** True if the run may have been reduced to the faults that its failure needs. */
+  readonly isReduced: boolean;
 }
 
 /** `first` and `last`: the times of the two operations that contradict each other. */
 export function relevantOutages(
   all: readonly Outage[],
-  { first, last, nodes, droppers }: Concern,
+  { first, last, nodes, droppers, isReduced }: Concern,
 ): readonly Outage[] {
   const past = all.filter(({ start }) => start.t <= last.end);
   const during = (span: Span) =>
@@ -65,7 +67,7 @@ export function relevantOutages(
   const certain = past.filter(({ start }) => droppers.has(start.event));
   const active = [...certain, ...during(first), ...during(last)];
   // One of the few faults of a reduced run can matter long after its end.
-  if (certain.length === 0 && past.length <= outagesMax) return past;
+  if (isReduced && certain.length === 0 && past.length <= outagesMax) return past;
   const later = past.filter(({ start }) => start.t > first.end);
   const atNodes = later.filter(({ start }) => nodes.includes(start.from));
   const next =

@@ -167,7 +167,11 @@ class Follower {
     this.#cluster = cluster;
     this.#db = db;
     const { paths, nodes } = cluster;
-    this.#clusterEvents = new ClusterEvents({ epochMs: this.#epochMs, nodes });
+    this.#clusterEvents = new ClusterEvents({
+      epochMs: this.#epochMs,
+      nodes,
+      hasServers: cluster.file.servers !== undefined,
+    });
     this.#file = new Tail({ name: '', path: paths.events });
     this.#passages = new Tail({ name: '', path: paths.passages });
   }
@@ -410,10 +414,17 @@ export class ClusterEvents {
   nodes: readonly string[];
   /** The events that end faults have only their ids. */
   readonly #faults = new Map<string, KnownFault>();
+  /** Servers of the user are started by another command. */
+  readonly #startCommand: string;
 
-  constructor({ epochMs, nodes }: { readonly epochMs: number; readonly nodes: readonly string[] }) {
-    this.epochMs = epochMs;
-    this.nodes = nodes;
+  constructor(options: {
+    readonly epochMs: number;
+    readonly nodes: readonly string[];
+    readonly hasServers?: boolean;
+  }) {
+    this.epochMs = options.epochMs;
+    this.nodes = options.nodes;
+    this.#startCommand = options.hasServers ? 'run' : 'up';
   }
 
   /** Together with the faults that have expired before. */
@@ -437,10 +448,11 @@ export class ClusterEvents {
       return [
         { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
       ];
+    const isStart = kind === 'up' || kind === 'resume';
     const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
     if (node === null)
       return [
-        { t, kind: 'note', node, text: `dsys ${kind === 'resume' ? 'up' : kind}` },
+        { t, kind: 'note', node, text: `dsys ${isStart ? this.#startCommand : kind}` },
         ...stopped.map((each) => conditionOf(t, each, 'stopped')),
       ];
     const command = commands[kind];

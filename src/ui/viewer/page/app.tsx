@@ -48,7 +48,7 @@ export function App(props: AppProps) {
           {cause !== null && <CausePanel state={state} cause={cause} />}
           <Panel {...props} />
         </div>
-        <Timeline {...props} />
+        {!clusterState.opening?.isUntimed && <Timeline {...props} />}
       </main>
     </>
   );

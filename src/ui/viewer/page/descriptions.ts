@@ -123,6 +123,7 @@ export function sideWords(nodes: readonly string[], clusterState: ClusterState):
 
 /** The time of day if the timeline has one, otherwise seconds since its start. */
 export function timeText(t: number, opening: TimelineHeader | null, digits = 2): string {
+  if (opening?.isUntimed) return `#${Math.round(t * 1000)}`;
   if (opening === null || opening.epochMs === null) return `${(t / 1000).toFixed(digits)} s`;
   const date = new Date(opening.epochMs + t);
   const time = [date.getHours(), date.getMinutes(), date.getSeconds()];
