@@ -95,7 +95,8 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
     ...told.flatMap(({ findings }) => findings),
     ...(spread?.findings ?? []),
   ];
-  const since = Math.min(...facts.map((finding) => finding.t));
+  // Without a fault, the elections are all that can explain it.
+  const since = outages.length === 0 ? 0 : Math.min(...facts.map((finding) => finding.t));
   const findings = [
     ...facts,
     ...leaderFindings(past, first ?? { t, node: null }, { since, group }),
