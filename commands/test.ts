@@ -70,7 +70,7 @@ export default class Test extends DsysCommand<typeof Test> {
   static override flags = {
     new: Flags.option({ options: [...languages, 'samples'] as const })({
       description:
-        'write a first program, a complete Raft, the solutions of the Raft course, or all samples into this directory',
+        'write a first program, a complete Raft, the Raft course or all samples into this directory',
       helpValue: 'LANGUAGE',
     }),
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
