@@ -61,7 +61,8 @@ function onFrame(now: number): void {
 }
 
 function draw(now: number, elapsed: number): void {
-  if (now > slowAt + slowMs) {
+  // The slider cannot show a moment outside of its window.
+  if (now > slowAt + slowMs || state.playhead.t > slow.window.end) {
     slowAt = now;
     slow = { version: state.version, window: state.window };
   }
