@@ -125,6 +125,7 @@ export class Node {
     this.#router = new Router({
       ...{ ...parts, hash, partitions, forwarding },
       status: this.#status,
+      featureLevelAtBirth: bootstrap.featureLevel,
     });
     this.#applier = new Applier({
       ...parts,

@@ -39,6 +39,7 @@ import type { Writes } from './writes.ts';
 interface RouterOptions {
   readonly hash: Hash;
   readonly partitions: number;
+  readonly featureLevelAtBirth: number;
   readonly replicas: Replicas;
   readonly calls: Calls;
   readonly liveness: Liveness;
@@ -183,11 +184,12 @@ export class Router {
 
   /** What is wrong with the request itself; null when nothing is. */
   #faultOf(request: Request, operation: GroupOperation) {
-    const { partitions, replicas } = this.#options;
+    const { partitions, replicas, featureLevelAtBirth } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
     const fault = validateRequest(request, operation, { partitions, groupOf });
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
-    const level = replicas.controlRow?.featureLevel ?? 0;
+    // A joining node has no state of the control group yet, but the level is never lowered.
+    const level = replicas.controlRow?.featureLevel ?? featureLevelAtBirth;
     if (!needsCoordination(request)) return null;
     const isLarge = isLargeTransaction(operation);
     if (hasFeature(level, isLarge ? 'largeTransactions' : 'coordination')) return null;

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { features } from '../../../src/core/model/control-row.ts';
 import { clientId, groupId, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import type { TransactionMessage } from '../../../src/core/transactions/coordinator.ts';
-import { World } from '../node/world.ts';
+import { memberOf, World } from '../node/world.ts';
 
 const [anchor, group] = [groupId(1), groupId(2)];
 const issuedAt = { wallMs: 1, logical: 0 };
@@ -50,4 +50,13 @@ it.each([
   const parts = [{ group: anchor, part: { ...part, writes } }];
   const led = world.leaderOf(anchor) as NodeId;
   expect(world.call(led, { kind: 'transact', parts })).toMatchObject(expected);
+});
+
+it('a joining node does not take its missing state for an old feature level', () => {
+  const world = new World({ partitions: 1 });
+  for (const name of world.names) world.kill(name);
+  const node4 = nodeId('node4');
+  world.start(memberOf(node4, 'storage-node4'));
+  const answer = world.call(node4, { kind: 'transact', parts: [{ group: anchor, part }] });
+  expect(answer).toMatchObject({ kind: 'refused', refusal: { reason: 'not-leader' } });
 });

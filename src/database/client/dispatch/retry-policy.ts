@@ -3,7 +3,7 @@
 // if the session prevents a second execution.
 
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
-import type { Refusal } from '../../../core/model/operation.ts';
+import { needsCoordination, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import type { Call } from './call.ts';
 import { isRepeatable, mayHaveEffect } from './call.ts';
@@ -62,13 +62,12 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
     case 'member-exists':
     case 'member-unknown':
     case 'member-needed':
-    case 'feature-missing':
     case 'lease-gone':
     case 'lock-held':
     case 'compacted':
-      return fail(
-        mayHaveEffect(call) ? outcomeUnknown(call, refusal.message) : refused(call, refusal),
-      );
+      return giveUp(attempt);
+    case 'feature-missing':
+      return isKnownToBeSupported(call) ? redirect(attempt) : giveUp(attempt);
     case 'timeout':
       if (!isRepeatable(call)) return fail(outcomeUnknown(call, refusal.message));
       return pause(attempt, backoffMsMax);
@@ -83,6 +82,18 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
         ? pause(attempt, electionBackoffMs(attempt))
         : redirect(attempt);
   }
+}
+
+function giveUp({ call, refusal }: RefusedAttempt): RetryDecision {
+  return fail(mayHaveEffect(call) ? outcomeUnknown(call, refusal.message) : refused(call, refusal));
+}
+
+/**
+ * The client sends these operations only after it has seen their feature level, which is never lowered. So a
+ * node that refuses one has not caught up with the control group yet.
+ */
+function isKnownToBeSupported({ operation, fence }: Call): boolean {
+  return needsCoordination(fence ? { operation, fence } : { operation });
 }
 
 /** The leader that the refusal names, if it is another node and reachable from the refusing one. */

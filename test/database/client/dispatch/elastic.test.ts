@@ -180,3 +180,19 @@ test('a large transaction is not sent to a cluster whose feature level is too lo
   await expect(cluster.db.batch(puts)).rejects.toMatchObject({ code: 'feature-missing' });
   expect(cluster.nodes.flatMap((node) => node.of('transact'))).toEqual([]);
 });
+
+test('a node that has not learned of the feature level yet is asked again', async () => {
+  const control = controlOf(cluster.nodes, 20);
+  if (control.kind !== 'control') throw new Error(control.kind);
+  tell(() => ({ ...control, row: { ...control.row, featureLevel: features.coordination } }));
+  let refusals = 5;
+  for (const node of cluster.nodes) {
+    const before = node.script;
+    node.script = (request, self) =>
+      request.operation.kind === 'put' && refusals-- > 0
+        ? refused({ reason: 'feature-missing' })
+        : before(request, self);
+  }
+  await cluster.db.put('key', 'x', { ttlMs: 1000 });
+  expect(cluster.nodes.flatMap((node) => node.of('put'))).toHaveLength(6);
+});
