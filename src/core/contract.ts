@@ -36,6 +36,8 @@ export type Input =
   /** A frame of this incarnation arrived on a new connection, or a connection was lost. */
   | { readonly kind: 'peer-up'; readonly peer: NodeId; readonly incarnation: Incarnation }
   | { readonly kind: 'peer-down'; readonly peer: NodeId }
+  /** The host has read the cluster file again, because the node wanted it (`wantsMembers`). */
+  | { readonly kind: 'members'; readonly listed: ListedMembers }
   /** A peer reports that this node was removed from the cluster. */
   | { readonly kind: 'removed'; readonly by: NodeId }
   /** The node should stop: transfer leaderships and refuse new requests. */
@@ -58,6 +60,12 @@ export interface Ready {
 export interface MemberLists {
   readonly members: readonly Member[];
   readonly removed: readonly Member[];
+}
+
+/** What the cluster file says. Commands change it after the control group has committed the change. */
+export interface ListedMembers {
+  readonly members: readonly Member[];
+  readonly removed: readonly StorageId[];
 }
 
 /** The initial state of a cluster, written by `dsys up`. Equal on every node, and never changed. */

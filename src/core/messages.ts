@@ -76,9 +76,8 @@ export interface MembershipEnvelope {
 }
 
 /**
- * Sent to every new peer, by the control group's leader to all nodes after a change, and to a peer
- * that hears no leader of that group and may have missed a change. The receiver uses the list with
- * the highest index. It does not influence who may vote.
+ * Sent to every new peer, and by the control group's leader to all nodes after a change. The
+ * receiver uses the list with the highest index. It does not influence who may vote.
  */
 export interface AddressBook {
   readonly kind: 'address-book';

@@ -179,6 +179,9 @@ export class Node {
         this.#onLeaderLost(input.peer);
         this.#detector.onPeerDown(input.peer);
         return;
+      case 'members':
+        this.#rebalancer.onListed(input.listed);
+        return;
       case 'removed':
         this.#rebalancer.onRemoved();
         return;
@@ -244,6 +247,11 @@ export class Node {
   /** True when this node is no longer a member of the cluster. Its process must end. */
   get removed(): boolean {
     return this.#rebalancer.isRemoved;
+  }
+
+  /** True when the host should read the cluster file again, and pass its members as an input. */
+  get wantsMembers(): boolean {
+    return this.#rebalancer.wantsMembers;
   }
 
   /** The response to the query `status`. */

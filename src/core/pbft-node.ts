@@ -160,6 +160,7 @@ export class PbftNode {
         return;
       // The members are fixed, no log is written, and nothing expires.
       case 'advance':
+      case 'members':
       case 'removed':
       case 'persisted':
         return;
@@ -188,6 +189,10 @@ export class PbftNode {
   }
 
   get removed(): boolean {
+    return false;
+  }
+
+  get wantsMembers(): boolean {
     return false;
   }
 

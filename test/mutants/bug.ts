@@ -16,6 +16,7 @@ interface BugFile {
   readonly source: string;
   readonly consensus?: GeneratorOptions['consensus'];
   readonly firstSeed?: number;
+  readonly plan?: string;
   readonly file: string;
   readonly replace: readonly string[];
   readonly by: readonly string[];
@@ -31,6 +32,8 @@ export interface Bug {
   readonly consensus?: GeneratorOptions['consensus'];
   /** The pinned seed, which finds the bug. Default: 1. */
   readonly firstSeed?: number;
+  /** A plan in test/simulation/cluster/regressions, for a bug that generated plans almost never meet. */
+  readonly plan?: string;
   /** Relative to the root of the repository. */
   readonly file: string;
   /** Occurs exactly once in the file. */

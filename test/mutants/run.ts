@@ -11,11 +11,11 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import type { GeneratorOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';
 import { type BugResult, detectionLines, lineOf, problemOf } from './result.ts';
+import type { PlanOptions } from './simulator-worker.ts';
 
 const { values: flags, positionals: wanted } = parseArgs({
   allowPositionals: true,
@@ -43,7 +43,8 @@ const usualSeeds = flags.pin ? '200' : isMeasurement ? '50' : '1';
 const seedCount = positiveInteger('seeds', flags.seeds ?? usualSeeds);
 
 /** What the simulator generates to find the bug. */
-function optionsFor({ consensus }: Bug): GeneratorOptions {
+function optionsFor({ consensus, plan }: Bug): PlanOptions {
+  if (plan !== undefined) return { planFile: `test/simulation/cluster/regressions/${plan}.json` };
   return consensus === undefined ? {} : { consensus };
 }
 
@@ -57,8 +58,8 @@ class RunsWithoutBug {
   }
 
   /** Returns the failure of the seed, or null. */
-  run(seed: number, options: GeneratorOptions): Promise<FoundFailure | null> {
-    const name = `${options.consensus} ${seed}`;
+  run(seed: number, options: PlanOptions): Promise<FoundFailure | null> {
+    const name = `${options.consensus} ${options.planFile} ${seed}`;
     const known = this.#runs.get(name);
     if (known !== undefined) return known;
     const run = findFailure(this.#simulator, { seeds: [seed], options });

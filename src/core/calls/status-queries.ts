@@ -14,7 +14,7 @@ import type {
   PeerStatus,
   ReplicaHash,
 } from '../model/status.ts';
-import { withKnownAddresses } from '../replicas/announcements.ts';
+import { withKnownAddresses } from '../replicas/known-members.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Leases } from './administration.ts';

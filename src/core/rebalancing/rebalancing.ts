@@ -7,17 +7,17 @@
 // Messages of this kind are only sent when every member understands them (model/control-row.ts).
 
 import type { TentativeWrites } from '../calls/tentative-writes.ts';
-import type { MemberLists as HostAddressBook, NodeOptions } from '../contract.ts';
+import type { MemberLists as HostAddressBook, ListedMembers, NodeOptions } from '../contract.ts';
 import type { NotAMember, PeerMessage } from '../messages.ts';
 import { assertNever } from '../model/assert.ts';
 import type { HardState } from '../model/configuration.ts';
 import { type ControlRow, hasFeature } from '../model/control-row.ts';
-import { controlGroup, type GroupId, type LogIndex, type NodeId } from '../model/ids.ts';
+import type { GroupId, LogIndex, NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { RaftMessage, RaftOutput } from '../raft/contract.ts';
-import { KnownMembers } from '../replicas/announcements.ts';
 import type { Durability, Outbox } from '../replicas/durability.ts';
 import type { ReplicaFactory } from '../replicas/factory.ts';
+import { KnownMembers } from '../replicas/known-members.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import { ControlLeaderTasks, Departures, Moves } from './moves.ts';
@@ -34,6 +34,9 @@ export type RebalancingMessage = Extract<
       | 'report-released';
   }
 >;
+
+/** Longer than several elections, so that a usual failover does not make the nodes read a file. */
+const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 export interface RebalancerOptions {
   readonly node: NodeOptions;
@@ -61,6 +64,8 @@ export class Rebalancer {
   /** Terms of the leaders that retired each replica. */
   readonly #retiredIn = new Map<Replica, NotAMember['term']>();
   #isRemoved = false;
+  /** Since this node last heard a leader of the control group, or read the cluster file. */
+  #leaderlessTicks = 0;
 
   constructor(options: RebalancerOptions) {
     this.#options = options;
@@ -102,11 +107,25 @@ export class Rebalancer {
     return this.#addressBook.isNew;
   }
 
+  /** The leader may have joined while this node was cut off, so that the node refuses its connections. */
+  get wantsMembers(): boolean {
+    return this.#leaderlessTicks >= leaderlessTicksMax;
+  }
+
+  onListed(listed: ListedMembers): void {
+    this.#leaderlessTicks = 0;
+    this.#onMembers(this.#addressBook.onListed(listed));
+  }
+
   takeAddressBook(): HostAddressBook | null {
     return this.#addressBook.take();
   }
 
   tick(ticks: number): void {
+    const { replicas, liveness } = this.#options;
+    const leader = replicas.control?.raft.leader ?? null;
+    const hearsLeader = leader !== null && liveness.reachable(leader);
+    this.#leaderlessTicks = hearsLeader ? 0 : this.#leaderlessTicks + ticks;
     this.#controlLeaderTasks.tick(ticks);
     if (!this.maySpeak) return;
     this.#removalCheck.tick(ticks);
@@ -118,13 +137,10 @@ export class Rebalancer {
   onMessage(from: NodeId, message: RebalancingMessage): void {
     switch (message.kind) {
       case 'address-book':
-        this.#onMembers(this.#addressBook.onNews(from, message));
+        this.#onMembers(this.#addressBook.onNews(message));
         return;
       case 'ask-standing':
         this.#removalCheck.onAsk(from, message);
-        // It may hear no leader only because the leader has joined since, and is a stranger to it.
-        if (message.group === controlGroup && this.#addressBook.mayBeAheadOf(from))
-          this.#options.outbox.send(from, this.#addressBook.news);
         return;
       case 'not-a-member':
         this.#removalCheck.onNotAMember(from, message);

@@ -7,7 +7,7 @@
 //   ticks ───────────────┼─► node.step … flush() ───┼─► storage.saveState ─► step(state-saved)
 //   completed writes ────┘                          └─► encode ─► transport
 
-import type { Input, MemberLists, Ready } from '../../core/contract.ts';
+import type { Input, ListedMembers, MemberLists, Ready } from '../../core/contract.ts';
 import type { Member } from '../../core/model/control-row.ts';
 import type {
   ClusterId,
@@ -34,7 +34,7 @@ import { ClientCredits, type Peers } from './peers.ts';
 /** The part of Node that a host uses. The simulator passes a wrapper that checks invariants. */
 export type DrivenNode = Pick<
   Node,
-  'step' | 'takeReady' | 'takeReleasable' | 'hasOutput' | 'removed'
+  'step' | 'takeReady' | 'takeReleasable' | 'hasOutput' | 'removed' | 'wantsMembers'
 >;
 
 export function memberRemoved(node: NodeId): DsysError {
@@ -57,6 +57,8 @@ export interface HostOptions {
   readonly aheadMs?: () => number;
   readonly counters: { drop(reason: string, detail: string): void };
   readonly peers: Peers;
+  /** Reads the cluster file. If that fails, it returns what it read last. */
+  readonly readMembers: () => ListedMembers;
   readonly identity: {
     readonly clusterId: ClusterId;
     readonly self: NodeId;
@@ -105,7 +107,9 @@ export class Host implements TransportEvents {
     if (input.kind === 'tick') this.#options.peers.onTicks(input.ticks);
     this.#guard(() => {
       this.#options.node.step(input);
-      if (input.kind === 'tick') this.#followJumps();
+      if (input.kind !== 'tick') return;
+      this.#followJumps();
+      this.#refreshMembers();
     });
     this.#options.onWork('step');
   }
@@ -185,6 +189,11 @@ export class Host implements TransportEvents {
     const aheadMs = this.#options.aheadMs?.() ?? 0;
     if (aheadMs > this.#aheadMs) this.#options.node.step({ kind: 'advance', aheadMs });
     this.#aheadMs = aheadMs;
+  }
+
+  #refreshMembers(): void {
+    const { node, readMembers } = this.#options;
+    if (node.wantsMembers) node.step({ kind: 'members', listed: readMembers() });
   }
 
   /** A removal is final, so the notice must name this node's storage and come from a member. */

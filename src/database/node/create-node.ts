@@ -37,6 +37,7 @@ import { FaultPlayer } from './fault-player.ts';
 import { openIdentity } from './identity.ts';
 import { Loop } from './loop.ts';
 import { lossesIn } from './loss-counter.ts';
+import { createMemberReader } from './member-reader.ts';
 import type { MonitoringOptions } from './monitoring/http-listener.ts';
 
 interface AssemblyOptions {
@@ -113,6 +114,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
     trace: log,
     counters,
     peers: new Peers(members),
+    readMembers: createMemberReader({ home: options.home, cluster, log: line }),
     identity: { clusterId, self, storageId, incarnation },
     onFatal: options.onFatal,
   });

@@ -102,6 +102,9 @@ export class Recorder {
       get hasOutput() {
         return node.hasOutput;
       },
+      get wantsMembers() {
+        return node.wantsMembers;
+      },
       get removed() {
         return node.removed;
       },

@@ -120,7 +120,7 @@ export class Environment {
       name,
       storageId,
       bootstrap: this.#bootstrap,
-      members: () => this.#file.members,
+      readMembers: () => this.#file.listed,
       makeRoom: (starting) => this.machines.makeRoomFor(starting),
       bounds: { ...limits, ...plan.limits },
       ...(plan.pbft && { pbft: { pbftBounds: plan.pbft, verify: this.#verify } }),

@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../src/core/model/control-row.ts';
-import { logIndex, nodeId } from '../../../src/core/model/ids.ts';
-import { KnownMembers } from '../../../src/core/replicas/announcements.ts';
+import { logIndex, nodeId, storageId } from '../../../src/core/model/ids.ts';
+import { KnownMembers } from '../../../src/core/replicas/known-members.ts';
 import { memberOf } from '../node/world.ts';
 
 const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
@@ -27,28 +27,57 @@ describe('an address book', () => {
   it('accepts information only from nodes that know a newer state of the control group', () => {
     const book = bookOf();
     const third = [...first, memberOf(node3, 'three')];
-    book.onNews(node2, news(9, third));
+    book.onNews(news(9, third));
     expect(book.peers).toEqual([node2, node3]);
     expect(book.take()?.members).toEqual(third);
-    book.onNews(node2, news(8, first));
+    book.onNews(news(8, first));
     expect(book.peers).toEqual([node2, node3]);
     expect(book.take()).toBeNull();
   });
 
-  it('knows which peers may have missed a change', () => {
+  it('learns of members that have joined from the cluster file', () => {
     const book = bookOf();
-    book.onNews(node2, news(5, first));
-    expect(book.mayBeAheadOf(node2)).toBe(false);
-    book.onNews(node3, news(9, [...first, memberOf(node3, 'three')]));
-    expect([node2, node3].map((peer) => book.mayBeAheadOf(peer))).toEqual([true, false]);
+    book.onNews(news(5, first));
+    const third = memberOf(node3, 'three');
+    expect(book.onListed({ members: [...first, third], removed: [] })).toEqual([node3]);
+    expect(book.take()?.members).toEqual([...first, third]);
+    expect(book.onListed({ members: [...first, third], removed: [] })).toEqual([]);
+    expect(book.take()).toBeNull();
+  });
+
+  it('takes a replaced disk from the file, also after an older state of the control group', () => {
+    const book = bookOf();
+    book.onNews(news(5, first));
+    const replaced = [first[0] as Member, memberOf(node2, 'another')];
+    expect(book.onListed({ members: replaced, removed: [storageId('two')] })).toEqual([node2]);
+    book.onNews(news(6, first));
+    expect(book.take()?.members).toEqual(replaced);
+  });
+
+  it('does not go back to a disk of a file that is behind the control group', () => {
+    const book = bookOf();
+    const replaced = [first[0] as Member, memberOf(node2, 'another')];
+    book.onNews(news(5, replaced));
+    expect(book.onListed({ members: first, removed: [] })).toEqual([]);
+    expect(book.take()?.members).toEqual(replaced);
+  });
+
+  it('keeps its own disk when the file has given its name to another one', () => {
+    const book = bookOf();
+    book.onNews(news(5, first));
+    book.onListed({
+      members: [memberOf(node1, 'successor'), first[1] as Member],
+      removed: [storageId('one')],
+    });
+    expect(book.news.members).toEqual(first);
   });
 
   it('keeps members that only the host knows, because a replica may be behind', () => {
     const third = memberOf(node3, 'three');
     const book = bookOf([...first, third]);
-    book.onNews(node2, news(5, first));
+    book.onNews(news(5, first));
     expect(book.peers).toEqual([node2, node3]);
-    book.onNews(node2, news(7, first, [third]));
+    book.onNews(news(7, first, [third]));
     expect(book.peers).toEqual([node2]);
     expect(book.take()).toEqual({ members: first, removed: [third] });
   });
@@ -60,23 +89,19 @@ describe('an address book', () => {
     const moved = first.map(elsewhere);
     const third = memberOf(node3, 'three');
     const book = bookOf(moved);
-    book.onNews(node2, news(5, [...first, third]));
+    book.onNews(news(5, [...first, third]));
     expect(book.take()?.members).toEqual([...moved, third]);
   });
 
   it('reports members that have a different disk now', () => {
     const book = bookOf();
-    expect(book.onNews(node2, news(3, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([
-      node2,
-    ]);
-    expect(book.onNews(node2, news(4, [first[0] as Member, memberOf(node2, 'another')]))).toEqual(
-      [],
-    );
+    expect(book.onNews(news(3, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([node2]);
+    expect(book.onNews(news(4, [first[0] as Member, memberOf(node2, 'another')]))).toEqual([]);
   });
 
   it('is passed on with the index of its state', () => {
     const book = bookOf();
-    book.onNews(node2, news(6, first));
+    book.onNews(news(6, first));
     expect(book.news).toEqual(news(6, first));
   });
 });

@@ -62,6 +62,7 @@ class World {
   losesReplies = false;
   ready: Ready = nothing;
   removed = false;
+  wantsMembers = false;
   readonly host: Host;
 
   constructor() {
@@ -72,6 +73,9 @@ class World {
         takeReady: () => this.ready,
         takeReleasable: () => null,
         hasOutput: false,
+        get wantsMembers() {
+          return world.wantsMembers;
+        },
         get removed() {
           return world.removed;
         },
@@ -98,6 +102,7 @@ class World {
       trace: { event: ({ kind }) => this.actions.push(kind) },
       counters: { drop: (reason) => this.drops.push(reason) },
       peers: new Peers([first, second, third]),
+      readMembers: () => ({ members: [first, second2], removed: [second.storageId] }),
       identity: {
         clusterId: cluster,
         self: node1,
@@ -345,4 +350,14 @@ describe('a client that does not read its replies', () => {
     world.sendValues(1);
     expect(valuesReceived()).toBe(before + 1);
   });
+});
+
+it('reads the cluster file after a tick, and only if the node wants it', () => {
+  const world = new World();
+  const tick = { kind: 'tick', ticks: 1, wallMs: 7 } as const;
+  world.host.step(tick);
+  world.wantsMembers = true;
+  world.host.step(tick);
+  const listed = { members: [first, second2], removed: [second.storageId] };
+  expect(world.inputs).toEqual([{ kind: 'members', listed }]);
 });

@@ -17,22 +17,18 @@ interface Cluster {
 }
 
 /**
- * The machines without those that were removed, were started again, and can connect to no current
- * member. Nothing can tell them that they were removed, so they do not matter.
+ * The machines without removed ones whose name has had another disk since. Members accept only the last disk
+ * of each name, so nothing can tell such a machine that it was removed.
  */
 export function reachableMachines({
   machines,
   partitions,
 }: Omit<Cluster, 'books'>): readonly MachineView[] {
   const { members = [], removed = [] } = newestRow({ machines, partitions }) ?? {};
-  const wanted = new Set(members.map(({ storageId }) => storageId));
-  // Members accept only the last disk of each name.
   const isSuperseded = ({ name, storageId }: MachineView): boolean =>
     removed.some((each) => each.storageId === storageId) &&
     [...removed, ...members].findLast(({ node }) => node === name)?.storageId !== storageId;
-  return machines.filter(
-    (machine) => !isSuperseded(machine) && (machine.isMember || canLearnOfRemoval(machine, wanted)),
-  );
+  return machines.filter((machine) => !isSuperseded(machine));
 }
 
 /** What is not in place yet; null: nothing. */
@@ -105,24 +101,13 @@ function machinesOutside(
     machines.some((machine) => machine.storageId === storageId);
   const missing = members.find(({ storageId }) => !isKnown(storageId));
   if (missing !== undefined) return `${missing.node} is a member, but was never started`;
-  const stray = machines.find(
-    (machine) =>
-      machine.node !== null && !wanted.has(machine.storageId) && canLearnOfRemoval(machine, wanted),
-  );
+  const stray = machines.find((machine) => machine.node !== null && !wanted.has(machine.storageId));
   if (stray !== undefined) return `${stray.name} still runs, although it was removed`;
   const isAllUp = members.every(({ storageId }) =>
     machines.some((machine) => machine.storageId === storageId && machine.state === 'up'),
   );
   if (!isAllUp || featureLevel === featureLevelOfThisBuild) return null;
   return `all members run, but the feature level is still ${featureLevel}`;
-}
-
-/** Does the machine know a current member, which can tell it that it was removed? */
-function canLearnOfRemoval(
-  { membersAtStart }: MachineView,
-  members: ReadonlySet<StorageId>,
-): boolean {
-  return membersAtStart.some(({ storageId }) => members.has(storageId));
 }
 
 function unknownTo({ machines, books }: Cluster, { members }: ControlRow): string | null {

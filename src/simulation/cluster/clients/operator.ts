@@ -242,15 +242,11 @@ class MembershipChange {
   async join({ node, zone }: Pick<Join, 'node' | 'zone'>): Promise<void> {
     const { file, machines, db, newMember, refused } = this.#context;
     const member = newMember(node, zone);
-    if (file.member(node) === null) file.add(member);
     const error = await this.#request((options) => db.join(member, options));
     if (error === null) {
       file.add(member);
       await machines.add(member).start();
-    } else {
-      file.remove(member);
-      refused.add(member.storageId);
-    }
+    } else refused.add(member.storageId);
   }
 
   async leave({ node, force }: Pick<Leave, 'node' | 'force'>): Promise<void> {
@@ -368,7 +364,7 @@ export class QuorumGuard implements Observer {
     }
   }
 
-  /** Would every group keep a majority that can connect without the disk of `node`? */
+  /** Would every group keep a majority without the disk of `node`? */
   mayLose(node: NodeId, machines: Machines): boolean {
     const isIntact = (voter: NodeId) => voter !== node && machines.of(voter)?.diskSurvived === true;
     for (let number = 0; number <= this.#partitions; number++) {
@@ -379,7 +375,7 @@ export class QuorumGuard implements Observer {
         }
       }
     }
-    return !isOnlyLink(node, machines.current);
+    return true;
   }
 
   /** The last committed configuration, all later ones, and the next one, which may begin at any time. */
@@ -396,17 +392,4 @@ export class QuorumGuard implements Observer {
     const present = written.filter(({ index }) => index >= first);
     return [...present.map((each) => each.configuration), ...next];
   }
-}
-
-/**
- * A node learns of new members only from those that it knows (docs/reference/limits.md). True if some member
- * could learn of another one only from `node`.
- */
-function isOnlyLink(node: NodeId, machines: readonly Machine[]): boolean {
-  const others = machines.filter(
-    (each) => each.name !== node && each.isMember && each.diskSurvived && each.knows(each),
-  );
-  const canLearn = (one: Machine, other: Machine): boolean =>
-    others.some((source) => one.knows(source) && source.knows(one) && source.knows(other));
-  return others.some((one) => others.some((other) => !canLearn(one, other)));
 }

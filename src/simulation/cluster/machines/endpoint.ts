@@ -50,10 +50,6 @@ export class Endpoint implements Transport, FabricEndpoint {
     return this.#place;
   }
 
-  memberNamed(node: NodeId): Member | undefined {
-    return this.#members.get(node);
-  }
-
   start(events: TransportEvents): Promise<void> {
     this.#events = events;
     this.#place = this.#members.get(this.self) ?? null;

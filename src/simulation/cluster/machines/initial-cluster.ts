@@ -1,6 +1,6 @@
 // The simulated cluster: its id, its initial members, and its cluster file.
 
-import type { Bootstrap } from '../../../core/contract.ts';
+import type { Bootstrap, ListedMembers } from '../../../core/contract.ts';
 import type { Member, Settings } from '../../../core/model/control-row.ts';
 import {
   type ClusterId,
@@ -72,10 +72,11 @@ export function bootstrapOf(
 
 /**
  * The members as the operator knows them, like cluster.json of a real cluster. Nodes read it when
- * they start. The initial members are stored separately and never change.
+ * they start, and while they hear no leader. The initial members are stored separately and never change.
  */
 export class SimulatedClusterFile {
   readonly #members = new Map<NodeId, Member>();
+  readonly #removed: StorageId[] = [];
 
   constructor(members: readonly Member[]) {
     for (const member of members) this.#members.set(member.node, member);
@@ -86,17 +87,25 @@ export class SimulatedClusterFile {
     return [...this.#members.values()].sort((a, b) => compareIds(a.node, b.node));
   }
 
+  get listed(): ListedMembers {
+    return { members: this.members, removed: [...this.#removed] };
+  }
+
   member(node: NodeId): Member | null {
     return this.#members.get(node) ?? null;
   }
 
   /** Replaces a member of the same name. */
   add(member: Member): void {
+    const old = this.member(member.node);
+    if (old !== null && old.storageId !== member.storageId) this.remove(old);
     this.#members.set(member.node, member);
   }
 
   /** Does nothing when another member has the name. */
   remove({ node, storageId }: { readonly node: NodeId; readonly storageId: StorageId }): void {
-    if (this.#members.get(node)?.storageId === storageId) this.#members.delete(node);
+    if (this.#members.get(node)?.storageId !== storageId) return;
+    this.#members.delete(node);
+    this.#removed.push(storageId);
   }
 }

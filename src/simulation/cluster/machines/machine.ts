@@ -16,13 +16,10 @@ import type { NetworkEffect } from '../../../database/faults/fault.ts';
 import type { EndReason, MachineState, MachineView } from '../observers/observers.ts';
 import type { Pace } from '../plans/plan.ts';
 import type { CrashOptions } from './disk.ts';
-import type { Endpoint } from './endpoint.ts';
 import type { SimulatedNetwork } from './network.ts';
 import { createProcess, openDisk, type Process, type ProcessOptions } from './process.ts';
 
 interface MachineOptions extends ProcessOptions {
-  /** The members in the cluster file. */
-  readonly members: () => readonly Member[];
   /** Stops other machines of this name. */
   readonly makeRoom: (machine: Machine) => void;
   readonly network: SimulatedNetwork;
@@ -66,8 +63,6 @@ export class Machine implements MachineView {
   /** False: the node was removed or replaced. It may still start, and must then learn that. */
   #isMember = true;
   #membersAtStart: readonly Member[] = [];
-  /** Of its latest process. */
-  #endpoint: Endpoint | null = null;
 
   constructor(options: MachineOptions) {
     this.name = options.name;
@@ -82,11 +77,6 @@ export class Machine implements MachineView {
 
   get membersAtStart(): readonly Member[] {
     return this.#membersAtStart;
-  }
-
-  /** True if its latest process has learned of the other's disk, and so accepts its connections. */
-  knows({ name, storageId }: Machine): boolean {
-    return this.#endpoint?.memberNamed(name)?.storageId === storageId;
   }
 
   get isMember(): boolean {
@@ -181,7 +171,7 @@ export class Machine implements MachineView {
     if (this.#isMember) await this.#start();
   }
 
-  /** Starts the process of a former member, which knows only the members of its time. */
+  /** Starts the process of a former member, which at first knows only the members of its time. */
   async revive(): Promise<void> {
     if (this.mayRevive) await this.#start();
   }
@@ -208,11 +198,10 @@ export class Machine implements MachineView {
     const opened = await openDisk(this.#options);
     // Another machine of the name may have started in the meantime.
     this.#options.makeRoom(this);
-    const listed = this.#options.members();
+    const listed = this.#options.readMembers().members;
     if (listed.some((each) => each.storageId === this.storageId)) this.#membersAtStart = listed;
     const members = this.#membersAtStart;
     const endpoint = network.transport({ self: name, members });
-    this.#endpoint = endpoint;
     const process = createProcess(this.#options, {
       opened,
       members,

@@ -2,7 +2,7 @@
 // simulated disk and network. It refuses to start as a real node does: a wiped or damaged disk must
 // not vote.
 
-import type { Bootstrap, NodeOptions } from '../../../core/contract.ts';
+import type { Bootstrap, ListedMembers, NodeOptions } from '../../../core/contract.ts';
 import type { Member } from '../../../core/model/control-row.ts';
 import {
   type ConnectionId,
@@ -98,6 +98,9 @@ function observed(
       return ready;
     },
     takeReleasable: () => node.takeReleasable(),
+    get wantsMembers() {
+      return node.wantsMembers;
+    },
     get removed() {
       return node.removed;
     },
@@ -116,6 +119,8 @@ export interface ProcessOptions {
   /** For a PBFT cluster. */
   readonly pbft?: Pick<PbftNodeOptions, 'pbftBounds'> & Pick<SealOptions, 'verify'>;
   readonly seed: string;
+  /** Reads the cluster file. */
+  readonly readMembers: () => ListedMembers;
   readonly disk: SimulatedDisk;
   readonly observer: Required<Observer>;
 }
@@ -224,6 +229,7 @@ export function createProcess(options: ProcessOptions, start: StartOptions): Pro
     aheadMs: start.aheadMs,
     counters: { drop: (reason) => observer.onDrop(machine, reason) },
     peers: new Peers(members),
+    readMembers: options.readMembers,
     identity: { clusterId: bootstrap.clusterId, self, storageId, incarnation },
     onWork,
     onFatal,

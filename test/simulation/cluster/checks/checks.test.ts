@@ -212,7 +212,7 @@ describe('the end of a run', () => {
     checkLastReads([machine(node1, { state: 'refused' })], last);
   });
 
-  test('does not wait for removed nodes that know no current member', () => {
+  test('also waits for a removed node that knew no current member when it started', () => {
     const control = {
       ...replica([]),
       machine: { kind: 'control', control: { row: { members: [memberOf(node1)] } as never } },
@@ -222,7 +222,7 @@ describe('the end of a run', () => {
     const told = machine(node2, { isMember: false, membersAtStart: [memberOf(node1)] });
     const lonely = machine(node3, { isMember: false, membersAtStart: [memberOf(node3)] });
     const machines = [member, told, lonely];
-    expect(reachableMachines({ machines, partitions: 1 })).toEqual([member, told]);
+    expect(reachableMachines({ machines, partitions: 1 })).toEqual(machines);
   });
 
   test('does not wait for a removed node whose name has had another disk since', () => {

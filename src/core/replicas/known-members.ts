@@ -1,0 +1,130 @@
+// The members that a node talks to. It has two sources, and either of them may be out of date:
+//
+//   the control group    through this node's replica, or through the address book of a peer
+//   the cluster file     read by the host at the start, and again while this node hears no leader
+//
+// Peers only help a node that can still connect to one of them. The file also helps a node that was cut off
+// while all the members that it knew were exchanged. The list does not decide who may vote.
+
+import type { ListedMembers, MemberLists } from '../contract.ts';
+import type { AddressBook } from '../messages.ts';
+import type { ControlRow, Member } from '../model/control-row.ts';
+import { compareIds, type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
+
+interface KnownMembersOptions {
+  readonly self: NodeId;
+  /** The members in the cluster file when the node started, including this node. */
+  readonly members: readonly Member[];
+}
+
+/** The methods that take in a source return the names whose data directory was not known before. */
+export class KnownMembers {
+  readonly #self: NodeId;
+  /** Invariant: includes this node, with its own data directory. */
+  #listed: ListedMembers;
+  /** The newest state of the control group that this node has heard of. */
+  #committed: Omit<AddressBook, 'kind'> = { index: logIndex(0), members: [], removed: [] };
+  #lists: MemberLists;
+  #isNew = false;
+
+  constructor({ self, members }: KnownMembersOptions) {
+    this.#self = self;
+    this.#listed = { members, removed: [] };
+    this.#lists = { members, removed: [] };
+  }
+
+  /** All other members, sorted. */
+  get peers(): readonly NodeId[] {
+    return this.#lists.members.map(({ node }) => node).filter((node) => node !== this.#self);
+  }
+
+  /** True when `take` will return a change. */
+  get isNew(): boolean {
+    return this.#isNew;
+  }
+
+  get news(): AddressBook {
+    return { kind: 'address-book', index: this.#committed.index, ...this.#lists };
+  }
+
+  /** For the host: null when nothing changed since the last call. */
+  take(): MemberLists | null {
+    if (!this.#isNew) return null;
+    this.#isNew = false;
+    return this.#lists;
+  }
+
+  /** As onNews, from this node's own replica. */
+  onRow({ members, removed }: ControlRow, index: LogIndex): readonly NodeId[] {
+    return this.onNews({ index, members, removed });
+  }
+
+  onNews(news: Omit<AddressBook, 'kind'>): readonly NodeId[] {
+    if (news.index <= this.#committed.index) return [];
+    this.#committed = news;
+    return this.#update();
+  }
+
+  /** This node keeps its own entry, because only a member may tell it that it was removed. */
+  onListed({ members, removed }: ListedMembers): readonly NodeId[] {
+    const own = this.#listed.members.filter(({ node }) => node === this.#self);
+    const others = members.filter(({ node }) => node !== this.#self);
+    this.#listed = { members: [...own, ...others], removed };
+    return this.#update();
+  }
+
+  #update(): readonly NodeId[] {
+    const before = this.#lists;
+    const members = combine(this.#committed, this.#listed);
+    const { removed } = this.#committed;
+    if (isSame(members, before.members) && isSame(removed, before.removed)) return [];
+    this.#lists = { members, removed };
+    this.#isNew = true;
+    return newDisks(before.members, members);
+  }
+}
+
+/**
+ * The members of both sources. A removal is final, so if they name different data directories for a member,
+ * the file is the newer source only if it lists the other directory as removed.
+ */
+function combine(committed: MemberLists, listed: ListedMembers): readonly Member[] {
+  const known = withKnownAddresses(committed.members, listed.members);
+  const byName = new Map(known.map((member) => [member.node, member]));
+  const gone = new Set(committed.removed.map(({ storageId }) => storageId));
+  for (const member of listed.members) {
+    if (gone.has(member.storageId)) continue;
+    const other = byName.get(member.node);
+    if (other === undefined || listed.removed.includes(other.storageId))
+      byName.set(member.node, member);
+  }
+  return [...byName.values()].sort((a, b) => compareIds(a.node, b.node));
+}
+
+/**
+ * Replaces addresses by those in the cluster file: `dsys up` may have moved the stopped cluster to other
+ * ports, and the control group still has the old ones.
+ */
+export function withKnownAddresses(
+  members: readonly Member[],
+  known: readonly Member[],
+): readonly Member[] {
+  const addressesOf = new Map(known.map(({ storageId, addresses }) => [storageId, addresses]));
+  return members.map((member) => {
+    const addresses = addressesOf.get(member.storageId);
+    return addresses === undefined ? member : { ...member, addresses };
+  });
+}
+
+function isSame(some: readonly Member[], others: readonly Member[]): boolean {
+  return some.length === others.length && some.every((member, i) => isEqual(member, others[i]));
+}
+
+function isEqual(one: Member, other: Member | undefined): boolean {
+  return one.node === other?.node && one.storageId === other.storageId;
+}
+
+function newDisks(before: readonly Member[], after: readonly Member[]): readonly NodeId[] {
+  const storages = new Map(before.map(({ node, storageId }) => [node, storageId]));
+  return after.flatMap(({ node, storageId }) => (storages.get(node) === storageId ? [] : [node]));
+}
