@@ -62,6 +62,8 @@ export const linkArgument = Args.string({
   description: 'a node for all its links, or two for those between them; then the amount',
 });
 
+type Lines = readonly string[];
+
 export interface FaultInput {
   readonly flags: {
     readonly name: string | undefined;
@@ -76,7 +78,7 @@ export interface FaultInput {
   readonly acceptsGateway?: boolean;
   readonly effects: (drawn: SelectedNodes, cluster: Cluster) => readonly LiveEffect[];
   /** Additional lines of the output. */
-  readonly notes?: (effects: readonly LiveEffect[], cluster: Cluster) => readonly string[];
+  readonly notes?: (effects: readonly LiveEffect[], cluster: Cluster) => Lines | Promise<Lines>;
 }
 
 export async function runFault({
@@ -101,6 +103,7 @@ export async function runFault({
   const { endedFaultLine, faultLine } = await import('../terminal/status-view.ts');
   const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
   const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
+  const noted = (await notes?.(wanted, cluster)) ?? [];
   return {
     json: {
       cluster: { name: cluster.paths.name },
@@ -112,7 +115,7 @@ export async function runFault({
       ...(drawn.seed === null ? [] : [`selected at random (seed ${drawn.seed})`]),
       ...started.map(faultLine),
       ...replaced.map(endedFaultLine),
-      ...(notes?.(wanted, cluster) ?? []),
+      ...noted,
     ],
     names: started.map(({ id }) => id),
     warnings: faultWarnings(cluster, result.started).filter(

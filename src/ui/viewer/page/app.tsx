@@ -4,7 +4,7 @@ import type { PageFacts } from '../../../database/timeline/packed-events.ts';
 import { CausePanel } from './cause.tsx';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type Run } from './commands.tsx';
-import { timeText } from './descriptions.ts';
+import { groupCaption, timeText } from './descriptions.ts';
 import { DetailsPanel } from './details.tsx';
 import { Header } from './header.tsx';
 import { KeysPanel } from './keys.tsx';
@@ -12,8 +12,9 @@ import { LessonPanel, type Reply } from './lesson.tsx';
 import { EventsPanel, FaultsPanel, NodesPanel } from './panels.tsx';
 import type { Range } from './playhead.ts';
 import { useMemo } from './preact.ts';
-import { Replicas } from './replicas.tsx';
+import { Replicas, shownKey } from './replicas.tsx';
 import { Sequence } from './sequence.tsx';
+import { groupToShow, hasPartitions } from './shown-group.ts';
 import type { State, Tab } from './shown-state.ts';
 import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
 import { Violation } from './violation.tsx';
@@ -21,7 +22,7 @@ import { Violation } from './violation.tsx';
 interface AppProps {
   readonly state: State;
   readonly facts: PageFacts;
-  readonly cluster: Omit<ClusterProps, 'selected' | 'onSelect'>;
+  readonly cluster: Omit<ClusterProps, 'group' | 'selected' | 'onSelect'>;
   /** Changes a few times a second. */
   readonly slow: { readonly version: number; readonly window: Range };
   readonly run: Run | null;
@@ -58,6 +59,7 @@ function ClusterView({ state, cluster, run }: AppProps) {
   const { selected } = state;
   const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
   const isShown = state.view === 'cluster';
+  const group = groupToShow(state.tab === 'keys' ? shownKey(state) : '', cluster.clusterState);
   const onSelect = (name: string): void => {
     state.selected = selected === name ? null : name;
     if (state.selected === null) return;
@@ -67,16 +69,17 @@ function ClusterView({ state, cluster, run }: AppProps) {
   return (
     <section class="cluster" hidden={!isShown} aria-label="Cluster">
       <div class="picture">
-        {isShown && <Cluster {...cluster} selected={selected} onSelect={onSelect} />}
+        {isShown && <Cluster {...cluster} group={group} selected={selected} onSelect={onSelect} />}
         {opening === null && <p class="empty">Waiting for the first events…</p>}
       </div>
       <ul class="legend">
+        {hasPartitions(cluster.clusterState) && <li class="caption">{groupCaption(group)}</li>}
         {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
         <li>{isForeign ? 'node' : words.follower}</li>
         {(!isForeign || state.diagram.kinds.has('state')) && (
           <li class="candidate">{words.candidate}</li>
         )}
-        {!isPbft && !isForeign && <li class="ring">partitions it leads</li>}
+        {!isPbft && !isForeign && group.key === null && <li class="ring">partitions it leads</li>}
         <li class="message">message</li>
         {selected === null && (
           <li class="tip">

@@ -15,6 +15,7 @@ import {
   type Size,
   signShare,
 } from './layout.ts';
+import type { ShownGroup } from './shown-group.ts';
 
 export interface ClusterProps {
   readonly clusterState: ClusterState;
@@ -25,12 +26,13 @@ export interface ClusterProps {
   /** Pixels for each unit of `size` and `places`. */
   readonly scale: number;
   readonly traffic: Traffic;
+  readonly group: ShownGroup;
   readonly selected: string | null;
   readonly onSelect: (name: string) => void;
 }
 
 export function Cluster(props: ClusterProps) {
-  const { clusterState, layout, places, size, scale, traffic, selected, onSelect } = props;
+  const { clusterState, layout, places, size, scale, traffic, group, selected, onSelect } = props;
   const stateOf = linkStates(clusterState);
   return (
     <>
@@ -53,14 +55,15 @@ export function Cluster(props: ClusterProps) {
         />
         {clusterState.sortedNodes.map((node) => {
           const place = places.get(node.name);
-          const shown = { node, clusterState, selected };
+          const shown = { node, clusterState, group, selected };
           return place === undefined ? null : <NodeMark key={node.name} place={place} {...shown} />;
         })}
       </svg>
-      <Sides sides={layout.sides} clusterState={clusterState} scale={scale} />
+      <Sides sides={layout.sides} clusterState={clusterState} group={group} scale={scale} />
       <Choices
         scale={scale}
         clusterState={clusterState}
+        group={group}
         places={places}
         selected={selected}
         onSelect={onSelect}
@@ -78,9 +81,11 @@ function SideArea({ x, y, width, height }: Point & Size) {
 
 /** One sentence for each side of a split. */
 function Sides(
-  props: Pick<ClusterProps, 'clusterState' | 'scale'> & { readonly sides: readonly Side[] },
+  props: Pick<ClusterProps, 'clusterState' | 'group' | 'scale'> & {
+    readonly sides: readonly Side[];
+  },
 ) {
-  const { sides, clusterState, scale } = props;
+  const { sides, clusterState, group, scale } = props;
   if (sides.length < 2) return null;
   return (
     <ul class="sides">
@@ -93,7 +98,7 @@ function Sides(
             width: `${(box.width - 2 * gap) * scale}px`,
           }}
         >
-          <span>{sideWords(nodes, clusterState)}</span>
+          <span>{sideWords(nodes, clusterState, group)}</span>
         </li>
       ))}
     </ul>
@@ -102,9 +107,12 @@ function Sides(
 
 /** Buttons over the nodes, for the mouse, the keyboard and screen readers. */
 function Choices(
-  props: Pick<ClusterProps, 'clusterState' | 'places' | 'scale' | 'selected' | 'onSelect'>,
+  props: Pick<
+    ClusterProps,
+    'clusterState' | 'group' | 'places' | 'scale' | 'selected' | 'onSelect'
+  >,
 ) {
-  const { clusterState, places, scale, selected, onSelect } = props;
+  const { clusterState, group, places, scale, selected, onSelect } = props;
   return (
     <ul class="choices" aria-label="Nodes">
       {clusterState.sortedNodes.map((node) => {
@@ -113,7 +121,7 @@ function Choices(
           <li key={node.name} style={{ transform: `scale(${scale}) translate(${x}px, ${y}px)` }}>
             <button
               type="button"
-              aria-label={describeNode(node, clusterState)}
+              aria-label={describeNode(node, clusterState, group)}
               aria-pressed={selected === node.name}
               onClick={() => onSelect(node.name)}
             />
@@ -214,18 +222,20 @@ const around = 2 * Math.PI * ring;
 function NodeMark(props: {
   readonly node: ObservedNode;
   readonly clusterState: ClusterState;
+  readonly group: ShownGroup;
   readonly place: Point;
   readonly selected: string | null;
 }) {
-  const { node, clusterState, place, selected } = props;
+  const { node, clusterState, group, place, selected } = props;
   const { name, condition } = node;
-  const { role, term, leads, words, isDown } = standingOf(node, clusterState);
-  const partitions = clusterState.opening?.partitions ?? 0;
+  const { role, term, leads, words, isDown } = standingOf(node, clusterState, group);
+  // With a key, the picture is about its partition alone.
+  const partitions = group.key === null ? (clusterState.opening?.partitions ?? 0) : 0;
   const share = partitions === 0 ? 0 : leads / partitions;
   const texts = [
     words,
     clusterState.isCorrupt(name) ? 'corrupt' : '',
-    leads === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
+    share === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
   ].filter(Boolean);
   const isSelected = selected === name;
   const isEmpty = clusterState.isForeign && term === null && !isDown && condition !== 'paused';

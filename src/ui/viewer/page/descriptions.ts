@@ -5,7 +5,9 @@ import type { NodeCondition, TimelineHeader } from '../../../database/timeline/e
 import { clientLane } from '../../../database/timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../database/timeline/format-event.ts';
 import { clusterLane, fieldOf, shortened } from '../../../database/timeline/program-events.ts';
+import { shortText } from '../../../database/timeline/replica-event.ts';
 import { linkStates } from './layout.ts';
+import { controlGroup, hasPartialCopies, type ShownGroup } from './shown-group.ts';
 
 /** A suspected node answers us, but not the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];
@@ -18,10 +20,11 @@ export function summaryOf(clusterState: ClusterState): string {
   const { words, isForeign, leaders } = clusterState;
   const leader = isForeign && leaders.length > 1 ? null : clusterState.leaderOf(0);
   const claims = leaders.length === 0 ? '' : leadersText(leaders);
+  const names = leadershipWords(clusterState, controlGroup);
   const leads =
     leader === null
-      ? `No ${words.leader}`
-      : `${leader.node} ${words.leads} in ${words.term} ${leader.term}`;
+      ? `No ${names.leader}`
+      : `${leader.node} ${names.leads} in ${words.term} ${leader.term}`;
   const all = up === 1 ? 'The node is up' : `All ${up} nodes are up`;
   const count = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
   const cutOff = leader === null ? [] : cutOffFrom(leader.node, clusterState);
@@ -34,6 +37,13 @@ export function summaryOf(clusterState: ClusterState): string {
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');
+}
+
+/** The control group is named only where its leader may be taken for the leader of everything. */
+function leadershipWords(clusterState: ClusterState, group: ShownGroup) {
+  const { leader, leads } = clusterState.words;
+  if (group.key !== null || !hasPartialCopies(clusterState)) return { leader, leads };
+  return { leader: `${leader} of the control group`, leads: `${leads} the control group` };
 }
 
 /** Running nodes that the leader cannot reach, or that it believes to have failed. */
@@ -61,38 +71,46 @@ interface Standing {
 }
 
 const down = ['stopped', 'killed', 'crashed'];
+const notRunning = [...down, 'paused'];
 
-/** What a node is in the control group, in words. */
+/** What a node is in a group, in words. */
 export function standingOf(
   { condition, replicas, published }: ObservedNode,
   clusterState: ClusterState,
+  shown = controlGroup,
 ): Standing {
-  const control = replicas.get(0);
-  const leader = clusterState.leaderOf(0);
+  const replica = replicas.get(shown.id);
+  const leader = clusterState.leaderOf(shown.id);
   const hasTerm = !clusterState.isForeign || /^\d+$/.test(fieldOf(published, 'term') ?? '');
-  const isFormer = control?.role === 'leader' && hasTerm && control.term < (leader?.term ?? 0);
-  const role = isFormer ? 'former' : (control?.role ?? 'none');
+  const isFormer = replica?.role === 'leader' && hasTerm && replica.term < (leader?.term ?? 0);
+  const role = isFormer ? 'former' : (replica?.role ?? 'none');
   const leads = [...replicas].filter(
     ([group, { role: each }]) => group > 0 && each === 'leader',
   ).length;
   const isDown = down.includes(condition);
   const named =
     role === 'former' ? `former ${clusterState.words.leader}` : clusterState.words[role];
-  const roleWords = role === 'none' ? shortened(fieldOf(published, 'role') ?? '', 20) : named;
+  const hasOthersOnly = shown.key !== null && replicas.size > 0;
+  const unnamed = hasOthersOnly ? 'no replica' : shortened(fieldOf(published, 'role') ?? '', 20);
+  const roleWords = role === 'none' ? unnamed : named;
   const words =
     condition === 'up'
       ? roleWords
       : isDown
         ? condition
         : [condition, roleWords].filter(Boolean).join(', ');
-  const known = clusterState.isForeign ? Number(fieldOf(published, 'term')) : control?.term;
+  const known = clusterState.isForeign ? Number(fieldOf(published, 'term')) : replica?.term;
   const term = hasTerm ? (known ?? null) : null;
   return { role, term, leads, words, isDown };
 }
 
 /** For example `node1: leader, term 3, leads 4 partitions`. */
-export function describeNode(node: ObservedNode, clusterState: ClusterState): string {
-  const { words, term, leads } = standingOf(node, clusterState);
+export function describeNode(
+  node: ObservedNode,
+  clusterState: ClusterState,
+  shown: ShownGroup,
+): string {
+  const { words, term, leads } = standingOf(node, clusterState, shown);
   const facts = [
     words,
     clusterState.isCorrupt(node.name) ? 'corrupt' : '',
@@ -102,23 +120,43 @@ export function describeNode(node: ObservedNode, clusterState: ClusterState): st
   return `${node.name}: ${facts.filter(Boolean).join(', ') || node.condition}`;
 }
 
-/** For example `3 of 5 nodes: node1 leads in term 3`. */
-export function sideWords(nodes: readonly string[], clusterState: ClusterState): string {
-  const leader = nodes
-    .flatMap((name) => {
-      const replica = clusterState.nodes.get(name)?.replicas.get(0);
-      return replica?.role === 'leader' ? [{ name, term: replica.term }] : [];
-    })
-    .sort((a, b) => b.term - a.term)[0];
-  const size = `${nodes.length} of ${clusterState.nodes.size} nodes`;
-  const { words } = clusterState;
-  const leaders = clusterState.leaders.filter((name) => nodes.includes(name));
-  if (clusterState.isForeign)
+/** For example `3 of 5 nodes: node1 leads in term 3`, or `1 replica of user:1001: no leader`. */
+export function sideWords(
+  nodes: readonly string[],
+  clusterState: ClusterState,
+  shown: ShownGroup,
+): string {
+  const live = clusterState.sortedNodes.filter(
+    ({ name, condition }) => nodes.includes(name) && !notRunning.includes(condition),
+  );
+  const replicas = live.flatMap(({ name, replicas }) => {
+    const replica = replicas.get(shown.id);
+    return replica === undefined ? [] : [{ name, ...replica }];
+  });
+  const size =
+    shown.key === null
+      ? `${live.length} of ${clusterState.nodes.size} nodes${live.length < nodes.length ? ' running' : ''}`
+      : `${replicas.length} ${replicas.length === 1 ? 'replica' : 'replicas'} of ${keyName(shown.key)}`;
+  if (clusterState.isForeign) {
+    const leaders = clusterState.leaders.filter((name) => nodes.includes(name));
     return leaders.length === 0 ? size : `${size}: ${leadersText(leaders)}`;
-  if (leader === undefined) return `${size}: no ${words.leader}`;
-  const isNewest = clusterState.leaderOf(0)?.node === leader.name;
-  const leads = isNewest ? words.leads : `believes it ${words.leads}`;
-  return `${size}: ${leader.name} ${leads} in ${words.term} ${leader.term}`;
+  }
+  const [leader] = replicas.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term);
+  const names = leadershipWords(clusterState, shown);
+  if (leader === undefined) return `${size}: no ${names.leader}`;
+  const isNewest = clusterState.leaderOf(shown.id)?.node === leader.name;
+  const leads = isNewest ? names.leads : `believes it ${names.leads}`;
+  return `${size}: ${leader.name} ${leads} in ${clusterState.words.term} ${leader.term}`;
+}
+
+/** For example `Roles in partition 7, which has user:1001`. */
+export function groupCaption({ id, key }: ShownGroup): string {
+  if (key === null) return 'Roles in the control group:';
+  return `Roles in partition ${id}, which has ${keyName(key)}:`;
+}
+
+function keyName(key: string): string {
+  return visible(shortText(key, 24));
 }
 
 /** The time of day if the timeline has one, otherwise seconds since its start. */

@@ -1,0 +1,94 @@
+// What `dsys split` says about the sides that it has made, and the commands with which to try them.
+
+import type { NetworkEffect } from '../../database/faults/fault.ts';
+import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
+import { advice, dsys } from '../../foundation/errors.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import type { Service } from '../../foundation/wire/server-facts.ts';
+import {
+  chooseTrial,
+  findSides,
+  overlap,
+  type Side,
+  type Trial,
+  type Voters,
+} from '../../lab/cluster/faults/sides.ts';
+import type { ClusterReport, NodeState } from '../../lab/cluster/status/report.ts';
+import { nodesOfService } from '../../lab/servers/layout.ts';
+
+export interface SplitFacts {
+  readonly report: Pick<ClusterReport, 'nodes' | 'consensus'>;
+  /** Empty unless the nodes are servers of the user. */
+  readonly services: readonly Pick<Service, 'name' | 'count'>[];
+  /** The ids of the other active faults. */
+  readonly otherFaults: readonly string[];
+}
+
+const notRunning: readonly NodeState[] = ['paused', 'stopped', 'killed', 'crashed'];
+
+export function splitLines(effect: NetworkEffect, facts: SplitFacts): readonly string[] {
+  const { services, otherFaults } = facts;
+  const voters = votersIn(facts);
+  const sides = findSides(effect, voters);
+  if (services.length > 1) return sides.flatMap((side) => serviceLines(side, services));
+  const lines = sides.flatMap((side) => sideLines(side, voters, facts.report));
+  if (overlap(sides))
+    lines.push('the sides overlap, so it also matters which of them reach a leader');
+  else lines.push(...trialLines(chooseTrial(sides, voters), voters));
+  if (otherFaults.length > 0)
+    lines.push(`other active faults may change this: ${otherFaults.join(' ')}`);
+  return lines;
+}
+
+function votersIn({ report: { nodes, consensus }, services }: SplitFacts): Voters {
+  const running = nodes.filter(({ state }) => !notRunning.includes(state));
+  return {
+    nodes: nodes.map(({ name }) => name),
+    running: running.map(({ name }) => name),
+    consensus: consensus.algorithm,
+    control: consensus.control.voters,
+    partitions: services.length > 0 ? [] : consensus.partitions.map(({ replicas }) => replicas),
+  };
+}
+
+function sideLines(side: Side, voters: Voters, report: SplitFacts['report']): readonly string[] {
+  const { enough } = vocabularyOf(voters.consensus);
+  const missing = report.nodes
+    .filter(({ name }) => side.nodes.includes(name) && !side.running.includes(name))
+    .map(({ name, state }) => `${name} ${state}`);
+  const share = `${side.running.length} of ${voters.nodes.length} nodes`;
+  const size = missing.length === 0 ? share : `${share} (${missing.join(', ')})`;
+  const line = `${side.nodes.join(' ')}: ${size}, ${side.hasQuorum ? 'a' : 'no'} ${enough}`;
+  if (votesEverywhere(voters)) return [line];
+  const partitions = `${side.partitions} of ${voters.partitions.length} partitions`;
+  return [`${line} in the control group`, `  has most of the replicas of ${partitions}`];
+}
+
+/** True if every node votes in every group, so that one count holds for all of them. */
+function votesEverywhere({ nodes, control, partitions }: Voters): boolean {
+  return [control, ...partitions].every(({ length }) => length === 0 || length === nodes.length);
+}
+
+function trialLines(trial: Trial | null, voters: Voters): readonly string[] {
+  if (trial === null) return [];
+  const { key, replicas, puts } = trial;
+  const where = votesEverywhere(voters) ? '' : `; ${key} has its replicas on ${replicas.join(' ')}`;
+  return [
+    `try both sides${where}:`,
+    ...puts.map(({ via, reached, hasQuorum }) => {
+      const label = `${reached} of ${replicas.length} replicas, ${hasQuorum ? 'succeeds:' : 'fails:   '}`;
+      return formatAdvice(advice`  ${label} ${dsys`put ${key} ${via} --via ${via}`}`);
+    }),
+  ];
+}
+
+/** Nodes of different services do not vote together, and a service of one node does not vote at all. */
+function serviceLines(side: Side, services: SplitFacts['services']): readonly string[] {
+  const shares = services
+    .filter(({ count }) => count > 1)
+    .map((service) => {
+      const present = nodesOfService(service).filter((node) => side.running.includes(node));
+      return `${present.length} of ${service.count} ${service.name} nodes`;
+    });
+  return shares.length === 0 ? [] : [`${side.nodes.join(' ')}: ${shares.join(', ')}`];
+}
