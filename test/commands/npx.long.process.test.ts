@@ -1,6 +1,6 @@
-// npx installs the current folder as a package and runs `prepare` for that. In a repository that
-// `npm ci` has already built, this must not build everything again. Uses the package.json of dsys
-// with a build that only creates a marker.
+// A clone is built by `npm ci` and `npm pack`, but only if its source has changed. That happens in `postprepare`
+// and `prepack`, because npm takes a `prepare` script in a package for an install script. Uses the package.json of
+// dsys with a build that only creates a marker.
 
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,7 +44,13 @@ it('npm and npx use the existing build, unless there is none or the source has c
   expect(await run('npm', 'install')).toMatchObject({ built: false });
   write('src/changed.ts', '');
   expect(await run('npm', 'install')).toMatchObject({ built: true });
-  rmSync(join(folder, 'cache'), { recursive: true });
+  expect(await run('npm', 'pack')).toMatchObject({ built: false });
   rmSync(join(folder, 'dist'), { recursive: true });
-  expect(await run('npx', 'dsys')).toEqual({ output: 'dsys ran', built: true });
+  expect(await run('npm', 'pack')).toMatchObject({ built: true });
+});
+
+it('the package has no script that npm would run, or ask to run, when it is installed', () => {
+  const { scripts } = JSON.parse(readFileSync(source, 'utf8'));
+  for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
+    expect(scripts).not.toHaveProperty(name);
 });
