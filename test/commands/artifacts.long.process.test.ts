@@ -115,7 +115,9 @@ test('test --simulate: the replay file works in a checkout at another path', asy
 
 test('the commands of the workflow in the guide pass, and leave only their reports', async () => {
   const guide = readFileSync(inProject('docs/guide/ci.md'), 'utf8');
-  const commands = [...guide.matchAll(/- run: npx (dsys .*)/g)].map(([, command]) => command);
+  const commands = [...guide.matchAll(/- run: npx --no -- (dsys .*)/g)].map(
+    ([, command]) => command,
+  );
   const project = mkdtempSync(join(lab.home, 'project.'));
   cpSync(inProject('templates/samples'), project, { recursive: true });
   const script = [`cd ${project}`, 'export DSYS_ARTIFACTS=artifacts', ...commands].join(' && ');
