@@ -1,5 +1,5 @@
 // `npm run bench:classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the default
-// faults. Nine must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
+// faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
 
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -14,7 +14,6 @@ import { type Outcome, runProgram } from './program.ts';
 type Twins = (isFixed: boolean) => [SimulateOptions, Program];
 
 const seedsMax = 200;
-const missingMax = 1;
 
 const modules: Record<string, Twins>[] = await Promise.all(
   ['sockets', 'files', 'redis'].map(
@@ -39,6 +38,7 @@ await runProgram({
     const out = mkdtempSync(join(tmpdir(), 'dsys-classic-bugs-'));
     cleanup(() => rm(out, { recursive: true }));
     const bugs = modules.flatMap(Object.entries<Twins>).filter(([name]) => name.startsWith(only));
+    if (bugs.length === 0) throw new Error(`no bug has a name that begins with ${only}`);
     const seedsNeeded: Record<string, number | null> = {};
     const broken: string[] = [];
     for (const [name, twins] of bugs) {
@@ -46,15 +46,14 @@ await runProgram({
       const isFound = found?.details.verdict === 'invalid';
       seedsNeeded[name] = isFound ? Number(found.details.seeds) : null;
       say(`${name}: ${found?.message ?? 'not found'}`);
+      if (!isFound) broken.push(`${name} was not found in ${seedsMax} seeds`);
       const wrong = await failureOf(twins(true), { seed, seeds: rounds, out });
       if (wrong !== null) broken.push(`the corrected ${name} fails: ${wrong.message}`);
     }
-    const missing = Object.values(seedsNeeded).filter((seeds) => seeds === null).length;
     const lines = Object.entries(seedsNeeded).map(
       ([name, seeds]) =>
         `${name.padEnd(22)}${seeds === null ? 'not found' : `found in ${seeds} seeds`}`,
     );
-    if (missing > missingMax) broken.push(`${missing} bugs were not found`);
     return { json: { seedsNeeded }, text: lines.join('\n'), broken, missed: [] };
   },
 });

@@ -1,5 +1,6 @@
-// `npm run samples`: tests the programs in templates/samples under faults. A false positive is an error.
-// Whether a real run meets a bug depends on timing, so catching each within 30 seconds is only a goal.
+// `npm run samples`: tests the programs in templates/samples under faults. A false positive is an error,
+// and so is a bug that no attempt catches. Whether one real run meets a bug depends on timing, so catching
+// it at the first attempt and within 30 seconds is only a goal.
 // Needs python3, go and rustc.
 
 import { execFile, execFileSync } from 'node:child_process';
@@ -38,6 +39,7 @@ const wrong = [
 ];
 
 const secondsMax = 30;
+const attemptsMax = 5;
 
 interface Tested {
   /** Absent if dsys itself has failed. */
@@ -62,9 +64,27 @@ async function test(words: string, command: readonly string[]): Promise<Tested> 
   return JSON.parse(output) as Tested;
 }
 
+async function catchBug({ bug, command, words }: (typeof wrong)[number], seed: string) {
+  const startedAt = performance.now();
+  for (let attempt = 1; ; attempt++) {
+    const ownSeed = attempt === 1 ? seed : `${seed}/${attempt}`;
+    const {
+      verdict,
+      why,
+      witness = [],
+    } = await test(`${words} --seed ${ownSeed}`, [...command, bug]);
+    const isCaught = verdict === 'invalid' && witness.length > 0;
+    if (!isCaught && attempt < attemptsMax) continue;
+    const seconds = Math.round((performance.now() - startedAt) / 1000);
+    const facts = `${witness.length} operations, attempt ${attempt}, ${seconds} s`;
+    const line = `${bug}: ${isCaught ? why : 'not caught'} (${facts})`;
+    return { bug, line, isCaught, isInTime: attempt === 1 && seconds <= secondsMax };
+  }
+}
+
 await runProgram({
   defaults: { seconds: 10, rounds: 20, seed: '1', nodes: 5 },
-  async run({ seconds, rounds, seed, nodes, hasGoals }, { say, cleanup }): Promise<Outcome> {
+  async run({ seconds, rounds, seed, nodes }, { say, cleanup }): Promise<Outcome> {
     cleanup(() => rm(home, { recursive: true, force: true }));
     const env = { ...process.env, GOCACHE: join(home, 'go') };
     execFileSync('go', ['build', '-o', ...ids, sample('ids.go')], { env });
@@ -90,12 +110,12 @@ await runProgram({
       if (valid === 0) broken.push(`${name} was not valid in any run`);
     };
     await Promise.all(right.map(testRight));
-    for (const { bug, command, words } of hasGoals ? wrong : []) {
-      const startedAt = performance.now();
-      const { why, witness = [] } = await test(`${words} --seed ${seed}`, [...command, bug]);
-      const took = Math.round((performance.now() - startedAt) / 1000);
-      lines.push(`${bug}: ${why ?? 'not caught'} (${witness.length} operations, ${took} s)`);
-      if (witness.length === 0 || took > secondsMax) missed.push(`${bug} was not caught in time`);
+    for (const { bug, line, isCaught, isInTime } of await Promise.all(
+      wrong.map((each) => catchBug(each, seed)),
+    )) {
+      lines.push(line);
+      if (!isCaught) broken.push(`${bug} was not caught in ${attemptsMax} attempts`);
+      else if (!isInTime) missed.push(`${bug} was not caught in time`);
     }
     return { json: { lines }, text: lines.join('\n'), broken, missed };
   },

@@ -1,5 +1,6 @@
-// Test data of other projects. It is expected next to the repository or in DSYS_EXTERNAL_DATA.
-// Tests that need it are skipped if it is missing, and say so.
+// Test data of other projects; docs/CONTRIBUTING.md says where each set comes from. Without
+// DSYS_EXTERNAL_DATA, it is expected next to the repository, and its tests are skipped if it is not there.
+// With that variable, which CI sets, they are never skipped, so missing data makes them fail.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 const beside = fileURLToPath(new URL('../../shared/data', import.meta.url));
 
 export const externalData = process.env.DSYS_EXTERNAL_DATA ?? beside;
-export const hasExternalData = existsSync(externalData);
+export const hasExternalData = process.env.DSYS_EXTERNAL_DATA !== undefined || existsSync(beside);
 
 export function readExternal(...path: readonly string[]): string {
   return readFileSync(join(externalData, ...path), 'utf8');

@@ -1,5 +1,5 @@
-// Configuration of vitest. It runs all *.test.ts files in test/, except for those with .long unless
-// DSYS_TEST_ALL is set (`npm run test:all`). docs/CONTRIBUTING.md explains the suffixes.
+// Configuration of vitest. It runs the quick tests in test/. DSYS_TESTS selects others: `long`, `slow` or `all`.
+// docs/CONTRIBUTING.md explains the suffixes.
 //
 // Loading the modules takes longer than most test files, so the files share their processes. A test must
 // therefore undo what it changes in the process; test/setup.ts does that for the environment and for timers.
@@ -9,11 +9,15 @@ import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 
 const root = join(import.meta.dirname, '..');
-const isLong = (path: string): boolean => path.includes('.long.');
+const selected = process.env.DSYS_TESTS ?? 'quick';
+if (!['quick', 'long', 'slow', 'all'].includes(selected))
+  throw new Error(`DSYS_TESTS must be quick, long, slow or all, not ${selected}`);
+
+const durationOf = (path: string): string => /\.(long|slow)\./.exec(path)?.[1] ?? 'quick';
 
 const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith('.test.ts') && !/^(peers|browser)\//.test(path))
-  .filter((path) => process.env.DSYS_TEST_ALL !== undefined || !isLong(path))
+  .filter((path) => selected === 'all' || selected === durationOf(path))
   .map((path) => `test/${path}`);
 
 /**
@@ -22,7 +26,7 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
  */
 const isolated = files.filter(
   (path) =>
-    isLong(path) ||
+    durationOf(path) !== 'quick' ||
     /^test\/(simulation\/(runtime|api|files|network)|database\/transport)\//.test(path) ||
     /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8')),
 );

@@ -1,8 +1,6 @@
 // Tests the hybrid clock with published test vectors, and its guarantees with random physical
 // clocks.
 
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HybridClock } from '../../../src/core/clocks/hlc.ts';
@@ -13,6 +11,7 @@ import {
   type Timestamp,
 } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
+import { hasExternalData, readExternal } from '../../external-data.ts';
 
 /** Sets the physical clock to `wallMs`. */
 function at(clock: HybridClock, wallMs: number): HybridClock {
@@ -35,11 +34,10 @@ interface Vectors {
   }[];
 }
 
-const root = new URL('../../..', import.meta.url).pathname;
-const folder = process.env.DSYS_EXTERNAL_DATA ?? join(root, '..', 'shared', 'data');
-const path = join(folder, 'vectors', 'hlc.json');
-const vectors = existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as Vectors) : null;
-const why = vectors === null ? ` (skipped: ${path} not found; set DSYS_EXTERNAL_DATA)` : '';
+const vectors = hasExternalData
+  ? (JSON.parse(readExternal('vectors', 'hlc.json')) as Vectors)
+  : null;
+const why = vectors === null ? ' (skipped without external test data)' : '';
 
 describe.skipIf(vectors === null)(`the published test vectors of hybrid clocks${why}`, () => {
   it('give the same reading at every step', () => {

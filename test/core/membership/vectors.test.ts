@@ -2,8 +2,6 @@
 // memberlist, the values in Akka's specification, and the exact normal distribution where Akka only
 // approximates it.
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { suspicionTimeout } from '../../../src/core/membership/beliefs.ts';
 import {
@@ -12,7 +10,7 @@ import {
   transmissionsMax,
 } from '../../../src/core/membership/contract.ts';
 import { Arrivals, phiOf, statistics } from '../../../src/core/membership/phi.ts';
-import { externalData, readExternal } from '../../external-data.ts';
+import { externalData, hasExternalData, readExternal } from '../../external-data.ts';
 
 interface SwimVectors {
   readonly remainingSuspicionTime: readonly {
@@ -48,13 +46,14 @@ interface PhiVectors {
   }[];
 }
 
-const has = existsSync(join(externalData, 'vectors', 'swim-memberlist.json'));
-const why = has ? '' : ` (skipped: no test data in ${externalData}; set DSYS_EXTERNAL_DATA)`;
+const why = hasExternalData
+  ? ''
+  : ` (skipped: no test data in ${externalData}; set DSYS_EXTERNAL_DATA)`;
 const read = <Vectors>(file: string): Vectors =>
   JSON.parse(readExternal('vectors', file)) as Vectors;
 
-describe.skipIf(!has)(`the tables of memberlist${why}`, () => {
-  const vectors = has ? read<SwimVectors>('swim-memberlist.json') : ({} as SwimVectors);
+describe.skipIf(!hasExternalData)(`the tables of memberlist${why}`, () => {
+  const vectors = hasExternalData ? read<SwimVectors>('swim-memberlist.json') : ({} as SwimVectors);
 
   it('give the same remaining time of a suspicion after some confirmations', () => {
     for (const row of vectors.remainingSuspicionTime) {
@@ -89,8 +88,8 @@ describe.skipIf(!has)(`the tables of memberlist${why}`, () => {
   });
 });
 
-describe.skipIf(!has)(`phi accrual${why}`, () => {
-  const vectors = has ? read<PhiVectors>('phi-accrual.json') : ({} as PhiVectors);
+describe.skipIf(!hasExternalData)(`phi accrual${why}`, () => {
+  const vectors = hasExternalData ? read<PhiVectors>('phi-accrual.json') : ({} as PhiVectors);
   const normal = () => ({ mean: vectors.phi_mean, deviation: vectors.phi_sd });
 
   it('equals the exact normal distribution', () => {

@@ -1,6 +1,6 @@
 // Compares quorum calculations with the test vectors of etcd-io/raft (quorum/testdata).
 
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import {
@@ -11,7 +11,7 @@ import {
   majorityVote,
 } from '../../../src/core/model/configuration.ts';
 import { logIndex, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import { externalData } from '../../external-data.ts';
+import { externalData, hasExternalData } from '../../external-data.ts';
 
 interface Vector {
   readonly command: string;
@@ -79,7 +79,7 @@ function check(vector: Vector): void {
 }
 
 const folder = join(externalData, 'etcd-raft', 'quorum-testdata');
-const absent = existsSync(folder) ? '' : ` (skipped: ${folder} not found; set DSYS_EXTERNAL_DATA)`;
+const absent = hasExternalData ? '' : ` (skipped: ${folder} not found; set DSYS_EXTERNAL_DATA)`;
 
 describe.skipIf(absent !== '')(`the test vectors of etcd-io/raft${absent}`, () => {
   test.each([

@@ -8,11 +8,8 @@ import { type CheckOptions, checkText } from '../../../src/verification/checkers
 import type { CheckerResult } from '../../../src/verification/checkers/result.ts';
 import { externalData, hasExternalData, readExternal } from '../../external-data.ts';
 
-const limitMs = 20_000;
-
 function checked(path: string, options: Omit<CheckOptions, 'budget'>): CheckerResult {
-  const endsAt = performance.now() + limitMs;
-  const budget = { memoryBytesMax: 500e6, isOver: () => performance.now() > endsAt };
+  const budget = { memoryBytesMax: 500e6, isOver: () => false };
   const result = checkText(readExternal(path), { ...options, budget });
   if ('kind' in result) throw new Error(`${path}: ${JSON.stringify(result)}`);
   return result;
@@ -47,15 +44,8 @@ describe.skipIf(!hasExternalData)(
       });
       expect(differing(found)).toEqual([]);
       expect(found.length).toBeGreaterThan(50);
-    });
-
-    it('Porcupine: histories of 50 clients', () => {
-      for (const file of ['c50-ok.txt', 'c50-bad.txt']) {
-        const startedAt = performance.now();
-        checked(`porcupine/kv/${file}`, {});
-        const ms = performance.now() - startedAt;
-        console.info(`${file}: ${ms.toFixed(0)} ms`);
-      }
+      expect(found).toContainEqual(['kv/c50-ok.txt', 'valid', 'valid']);
+      expect(found).toContainEqual(['kv/c50-bad.txt', 'invalid', 'invalid']);
     });
 
     it('Knossos: registers and multi-registers with initial value 0, and a lock with two holders', () => {
@@ -81,6 +71,7 @@ describe.skipIf(!hasExternalData)(
         return [file, comparable(result), expectedVerdict(expected)] as const;
       });
       expect(differing(found)).toEqual([]);
+      expect(found.length).toBeGreaterThan(115);
     });
 
     it('elle-cli: all models, with its own options', () => {

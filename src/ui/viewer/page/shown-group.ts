@@ -24,7 +24,10 @@ export function hasPartitions({ elected, isPbft }: ClusterState): boolean {
   return !isPbft && [...elected.keys()].some((group) => group > 0);
 }
 
-/** True if some node lacks a partition. A side of a split can then lead partitions but not the control group. */
+/**
+ * True if some node lacks a partition. A side of a split can then lead partitions although it has no
+ * majority in the control group.
+ */
 export function hasPartialCopies(clusterState: ClusterState): boolean {
   const groups = 1 + (clusterState.opening?.partitions ?? 0);
   const sizes = clusterState.sortedNodes.map(({ replicas }) => replicas.size);

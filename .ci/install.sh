@@ -1,0 +1,68 @@
+# shellcheck shell=bash
+# Installs the programs that stages need, from Debian's packages and from conda-forge. Does nothing for those that
+# are there already.
+
+as_root() {
+  if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+apt_install() {
+  [ -f "$work/apt-updated" ] || { as_root apt-get update -qq && touch "$work/apt-updated"; }
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"
+}
+
+# The tests start servers of their own, so a service that a package has started is stopped again.
+stop_service() {
+  as_root service "$1" stop >/dev/null 2>&1 || true
+}
+
+# `need PROGRAM…`
+need() {
+  local program
+  # Debian puts nats-server and ip into /usr/sbin.
+  PATH=$PATH:/usr/sbin:$work/mongodb/bin
+  for program in "$@"; do
+    is_installed "$program" || install_program "$program"
+    is_installed "$program" || { echo "cannot install $program" >&2; return 1; }
+  done
+}
+
+# A compiler is started, because the PATH may have only its launcher.
+is_installed() {
+  case $1 in
+    postgres) compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null ;;
+    go) go version >/dev/null 2>&1 ;;
+    python3 | rustc | javac) "$1" --help >/dev/null 2>&1 ;;
+    *) command -v "$1" >/dev/null ;;
+  esac
+}
+
+install_program() {
+  case $1 in
+    etcd) apt_install etcd-server || apt_install etcd ;;
+    ip) apt_install iproute2 ;;
+    postgres) apt_install postgresql && stop_service postgresql ;;
+    promtool) apt_install prometheus && stop_service prometheus ;;
+    redis-server | nats-server) apt_install "$1" && stop_service "$1" ;;
+    mongod) install_mongodb ;;
+    go) apt_install golang-go && prefer_debian go ;;
+    python3 | rustc) apt_install "$1" && prefer_debian "$1" ;;
+    javac) apt_install default-jdk-headless && prefer_debian javac java ;;
+    *) apt_install "$1" ;;
+  esac
+}
+
+# Debian has no MongoDB.
+install_mongodb() {
+  command -v micromamba >/dev/null || { echo 'install mongod or micromamba first' >&2; return 1; }
+  micromamba create -y -q -p "$work/mongodb" -c conda-forge mongodb
+}
+
+# Puts Debian's programs before a launcher without its compiler.
+prefer_debian() {
+  local program
+  mkdir -p "$work/languages"
+  for program in "$@"; do ln -sf "/usr/bin/$program" "$work/languages"; done
+  PATH=$work/languages:$PATH
+  hash -r
+}

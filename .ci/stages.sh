@@ -1,0 +1,243 @@
+# shellcheck shell=bash
+# The stages of .ci/run. To add one, give it a row in list_stages and a function stage_NAME. The workflow in
+# .github/workflows/ci.yml reads the same list.
+
+source .ci/install.sh
+
+# `commit` stages run without arguments, and `nightly` ones only by name or with `all`.
+list_stages() {
+  cat <<'STAGES'
+tests        commit   npm test: build, types, linter and the quick tests
+long         commit   the long tests, most of them with real processes
+package      commit   the README's first commands, from a clone and a package
+redis        commit   the gateway and its Lua, compared with a real Redis
+page         commit   the page in Chromium
+programs     commit   bugs in users' programs are found, and correct ones pass
+seeds        commit   the simulator, with seeds that are new for each commit
+mutants      commit   the simulator finds every mutant
+recipe       commit   one anomaly of a real server, and its control
+torture      commit   real clusters under load, faults and random commands
+slow         nightly  the slowest of our own tests, and the large benchmarks
+known-seeds  nightly  300 fixed seeds, which must cover every rare event
+peers        nightly  etcd, PostgreSQL, Prometheus, shells and languages
+npm-packages nightly  published bugs of npm packages, and their fixes
+versions     nightly  tests and equal traces on Node.js 22, 24 and 26
+archive      nightly  the archive for classrooms, without npm and network
+recipes      nightly  every recipe, with all anomalies and controls
+load         nightly  failover, recovery, resizing and restarts under load
+STAGES
+}
+
+# `start_stage NAME WORK`. WORK is a temporary directory that all stages share.
+start_stage() {
+  stage=$1 work=$2 root=$PWD
+  "stage_${stage//-/_}"
+}
+
+# Keeps the output of vitest, from which the summary counts the tests.
+counted() {
+  "$@" 2>&1 | tee -a "$work/$stage.tests"
+}
+
+vitest() {
+  counted node node_modules/vitest/vitest.mjs run --config "$@"
+}
+
+bench() {
+  printf '\n-- bench/%s\n' "$*"
+  node "dist/bench/$1.js" --no-goals "${@:2}"
+}
+
+# With this variable, tests fail instead of being skipped when their data is missing.
+need_external_data() {
+  export DSYS_EXTERNAL_DATA=${DSYS_EXTERNAL_DATA:-$root/../shared/data}
+  [ ! -d "$DSYS_EXTERNAL_DATA" ] || return 0
+  echo "the external test data is not in $DSYS_EXTERNAL_DATA; see docs/CONTRIBUTING.md" >&2
+  return 1
+}
+
+stage_tests() {
+  need_external_data
+  counted npm test
+}
+
+stage_long() {
+  need_external_data
+  need lsof
+  DSYS_TESTS=long vitest test/vitest.config.ts
+}
+
+# The package is made from the clone, so one build serves both.
+stage_package() {
+  git clone --quiet "$root" "$work/clone"
+  cd "$work/clone"
+  npm ci --no-audit --no-fund
+  DSYS_HOME=$work/home-clone main_job npx dsys
+  local tarball
+  tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
+  npm install --global --no-audit --no-fund --prefix "$work/prefix" "$tarball"
+  cd "$work"
+  DSYS_HOME=$work/home-tarball main_job "$work/prefix/bin/dsys"
+  DSYS_HOME=$work/home-demo "$work/prefix/bin/dsys" demo
+  node "$root/test/lab/testing/examples.mjs" "$tarball"
+}
+
+# What the README promises first: a value survives the loss of the leader. The arguments are the dsys command.
+main_job() {
+  "$@" up --nodes 3
+  "$@" put user:1001 '{"name":"Alice"}'
+  "$@" kill leader
+  "$@" status
+  "$@" status --json | node -e '
+    const { nodes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
+    require("node:assert").equal(nodes.filter(({ state }) => state === "up").length, 2);
+  '
+  local value
+  value=$("$@" get user:1001 --timeout 1m)
+  diff <(echo '{"name":"Alice"}') - <<<"$value"
+  "$@" down
+}
+
+redis_tests=(test/peers/redis/contract.test.ts test/peers/redis/lua-numbers.test.ts)
+
+stage_redis() {
+  need redis-server
+  vitest test/peers/vitest.config.ts "${redis_tests[@]}"
+}
+
+stage_page() {
+  need chromium
+  vitest test/browser/vitest.config.ts
+}
+
+stage_programs() {
+  need python3 go rustc
+  bench classic-bugs --rounds 30
+  bench samples --rounds 1 --seconds 6
+  bench packages --rounds 5 --only correct/express
+  same_traces first
+  same_traces again
+}
+
+stage_seeds() {
+  .ci/simulate new
+}
+
+stage_mutants() {
+  npm run --silent test:mutants
+}
+
+stage_recipe() {
+  need redis-server lsof
+  bench recipes --rounds 1 --only redis-sentinel
+}
+
+stage_torture() {
+  local seed
+  seed=$(.ci/simulate --print-seed)
+  bench torture --seconds 30 --seed "${CI_SEED:-1}"
+  bench command-sequences --rounds 4 --seed "$seed"
+}
+
+stage_slow() {
+  need_external_data
+  need lsof chromium python3 go rustc
+  DSYS_TESTS=slow vitest test/vitest.config.ts
+  bench viewer --rounds 1
+  bench simulate --rounds 100
+  bench services --rounds 300
+  bench samples --rounds 4 --seconds 6
+}
+
+stage_known_seeds() {
+  .ci/simulate known
+}
+
+stage_peers() {
+  need_external_data
+  need etcd redis-server postgres promtool lsof zsh fish curl python3 go rustc javac
+  vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts "${redis_tests[@]/#/--exclude=}"
+  npm run etcd:messages
+  git diff --exit-code -- src/database/etcd
+}
+
+stage_npm_packages() {
+  bench packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write
+}
+
+# Checks that a few seeds give exactly the same traces as in the first run, also on other versions of Node.js.
+same_traces() {
+  local seed
+  for seed in 1 2 3 4; do
+    node bin/dsys.js sim --seed "$seed" --trace "$work/trace-$seed-$1" --quiet
+    cmp "$work/trace-$seed-first" "$work/trace-$seed-$1"
+  done
+  DSYS_HOME=$work/home-traces node test/simulation/api/traces.mjs >"$work/trace-programs-$1"
+  diff "$work/trace-programs-first" "$work/trace-programs-$1"
+}
+
+# Each version runs the traces, the demo and the contract tests of sockets and files. The newest one also runs the
+# quick tests.
+stage_versions() {
+  need_external_data
+  same_traces first
+  local version tests newest=26 path=$PATH
+  for version in 22 24 "$newest"; do
+    PATH=$path npm install --no-save --no-audit --no-fund --prefix "$work/node-$version" "node@$version"
+    PATH=$work/node-$version/node_modules/.bin:$path
+    node --version
+    tests=(test/simulation/network/ test/simulation/files/contract)
+    if [ "$version" = "$newest" ]; then
+      vitest test/vitest.config.ts --project shared --reporter=dot
+      tests+=(test/simulation/runtime/ test/commands/simulate.)
+    fi
+    DSYS_TESTS=all vitest test/vitest.config.ts --reporter=dot "${tests[@]}"
+    same_traces "$version"
+    DSYS_HOME=$work/home-node-$version node bin/dsys.js demo
+  done
+}
+
+stage_archive() {
+  need ip
+  npm run --silent bundle -- "$work"
+  .ci/try-archive "$work"/dsys-*.tar.gz
+}
+
+# PostgreSQL refuses to run as root, so root becomes nobody. That user may be unable to read the project, Node.js or
+# the settings of npm, and therefore gets copies and installed drivers.
+stage_recipes() {
+  need etcd redis-server postgres mongod nats-server lsof curl
+  local copy=$work/recipes as=() drivers tests code=0
+  mkdir -p "$copy/dsys" "$copy/bin"
+  cp -R .oclif.manifest.json bench bin dist node_modules package.json src templates test tsconfig*.json "$copy/dsys"
+  drivers=$(node -e 'import("./dist/bench/recipes-drivers.js")
+    .then(({ projectWithDrivers }) => console.log(projectWithDrivers(process.argv[1])))' "$copy")
+  if [ "$(id -u)" -eq 0 ]; then
+    DSYS_TEST_DRIVERS=$drivers vitest test/peers/vitest.config.ts recipes.test -t 'as root'
+    cp "$(node -p process.execPath)" "$copy/bin"
+    chmod a+x "$work"
+    chown -R 65534:65534 "$copy"
+    as=(setpriv --reuid=65534 --regid=65534 --clear-groups)
+  fi
+  as+=(env "HOME=$copy" "PATH=$copy/bin:$PATH" "DSYS_TEST_DRIVERS=$drivers")
+  cd "$copy/dsys"
+  # Both spend most of their time waiting, so they run side by side.
+  "${as[@]}" node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test \
+    >"$work/recipes.log" 2>&1 &
+  tests=$!
+  "${as[@]}" node dist/bench/recipes.js --no-goals --rounds 1 || code=$?
+  wait "$tests" || code=$?
+  counted cat "$work/recipes.log"
+  return "$code"
+}
+
+stage_load() {
+  need redis-server
+  bench put --seconds 3
+  bench failover --rounds 10
+  bench recovery --seconds 1
+  bench redis --rounds 400
+  bench proxy --rounds 2 --seconds 0.1
+  bench elastic
+  bench rolling
+}

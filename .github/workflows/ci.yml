@@ -1,0 +1,69 @@
+# Runs the stages of .ci/run side by side: those for commits on each push, and all of them at night.
+# The variable EXTERNAL_DATA_REPOSITORY names a repository with the external test data; see docs/CONTRIBUTING.md.
+name: ci
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        env:
+          ALL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+        run: |
+          stages=$(.ci/run --list | awk -v all="$ALL" 'all == "true" || $2 == "commit" { print $1 }' | jq -Rnc '[inputs]')
+          echo "stages=$stages" >>"$GITHUB_OUTPUT"
+
+  stage:
+    needs: list
+    name: ${{ matrix.stage }}
+    runs-on: ubuntu-latest
+    # The stages install Debian's packages. In Ubuntu, Chromium is a snap.
+    container:
+      image: node:20-bookworm
+      # Tests wait until processes are gone, so something must reap those that have lost their parent.
+      options: --init
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.list.outputs.stages) }}
+    env:
+      STAGE: ${{ matrix.stage }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          path: dsys
+          persist-credentials: false
+      - uses: actions/checkout@v5
+        if: vars.EXTERNAL_DATA_REPOSITORY != ''
+        with:
+          repository: ${{ vars.EXTERNAL_DATA_REPOSITORY }}
+          path: shared/data
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.stage == 'recipes'
+      - name: Run the stage
+        working-directory: dsys
+        run: |
+          git config --global --add safe.directory '*'
+          .ci/run "$STAGE"
