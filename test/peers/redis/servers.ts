@@ -20,6 +20,12 @@ export function useServers(): { readonly dsys: number; readonly redis: number } 
     ports.dsys = Number(new URL(cluster.redisUrl ?? '').port);
     return () => cluster.stop();
   });
+  useRedis(ports);
+  return ports;
+}
+
+/** Only the real Redis. */
+export function useRedis(ports: { redis: number }): void {
   beforeAll(async () => {
     const directory = await mkdtemp(join(tmpdir(), 'dsys-redis-'));
     ports.redis = await randomBlock();
@@ -36,5 +42,4 @@ export function useServers(): { readonly dsys: number; readonly redis: number } 
       await rm(directory, { recursive: true });
     };
   });
-  return ports;
 }

@@ -1,32 +1,35 @@
 // The libraries `bit` and `struct`, and numbers as bytes.
 
+import { castToUnsignedLong } from './c-numbers.ts';
 import { type Arguments, libraryOf } from './conversions.ts';
 import type { LuaValue } from './machine.ts';
 
 export type NumberKind = 'unsigned' | 'signed' | 'float';
 
-const float = Buffer.alloc(8);
+const scratch = Buffer.alloc(8);
 
 /** With the highest byte first. */
 export function numberToBytes(number: number, kind: NumberKind, size: number): string {
   if (kind === 'float')
-    return float.toString(
+    return scratch.toString(
       'latin1',
       0,
-      size === 4 ? float.writeFloatBE(number) : float.writeDoubleBE(number),
+      size === 4 ? scratch.writeFloatBE(number) : scratch.writeDoubleBE(number),
     );
-  let bytes = '';
-  for (let rest = Math.trunc(number); bytes.length < size; rest = Math.floor(rest / 256))
-    bytes = String.fromCharCode(rest & 255) + bytes;
-  return bytes;
+  scratch.writeBigUInt64BE(castToUnsignedLong(number));
+  return scratch.toString('latin1', Math.max(0, 8 - size)).padStart(size, '\0');
 }
 
+/** Of an integer with more than 8 bytes, only the lowest 8 count, as in Redis. */
 export function numberFromBytes(bytes: string, kind: NumberKind): number {
   if (kind === 'float')
-    return float.write(bytes, 'latin1') === 4 ? float.readFloatBE() : float.readDoubleBE();
-  let number = kind === 'signed' && bytes.charCodeAt(0) >= 128 ? -1 : 0;
-  for (let at = 0; at < bytes.length; at++) number = number * 256 + bytes.charCodeAt(at);
-  return number;
+    return scratch.write(bytes, 'latin1') === 4 ? scratch.readFloatBE() : scratch.readDoubleBE();
+  scratch.write(bytes.slice(-8).padStart(8, '\0'), 'latin1');
+  const bits = scratch.readBigUInt64BE();
+  if (kind === 'unsigned' || bytes === '') return Number(bits);
+  // The position of the sign wraps around in the same way.
+  const sign = -1n << BigInt((bytes.length * 8 - 1) % 64);
+  return Number(BigInt.asIntN(64, (bits & sign) === 0n ? bits : bits | sign));
 }
 
 function reversed(bytes: string): string {
@@ -35,7 +38,12 @@ function reversed(bytes: string): string {
 
 /** Adding it leaves no room for a fraction, so the number is rounded to the even neighbor. */
 const rounder = 2 ** 52 + 2 ** 51;
-const bitsAt = (args: Arguments, at: number): number => (args.number(at) + rounder) | 0;
+
+/** The lower 32 bits of the sum, as it is stored. From 2^51 on, they are no longer those of the number. */
+function bitsAt(args: Arguments, at: number): number {
+  scratch.writeDoubleBE(args.number(at) + rounder);
+  return scratch.readInt32BE(4);
+}
 
 type Operator = (a: number, b: number) => number;
 const ofTwo = (operate: Operator) => (args: Arguments) => [
@@ -62,7 +70,7 @@ export const bitLibrary = libraryOf({
     numberFromBytes(reversed(numberToBytes(bitsAt(args, 0), 'signed', 4)), 'signed'),
   ],
   tohex(args) {
-    const count = args.number(1, 8);
+    const count = args.values.length > 1 ? bitsAt(args, 1) : 8;
     const digits = (bitsAt(args, 0) >>> 0)
       .toString(16)
       .padStart(8, '0')
@@ -121,12 +129,14 @@ function pack(args: Arguments): string {
 
 function unpack(args: Arguments): LuaValue[] {
   const [data, values]: [string, LuaValue[]] = [args.text(1), []];
-  let at = args.number(2, 1) - 1;
-  if (at < 0) args.refuse(2, 'offset must be 1 or greater');
+  let at = args.long(2, 1) - 1;
+  if (at === -1) args.refuse(2, 'offset must be 1 or greater');
   for (const { kind, size, turn } of fieldsOf(args)) {
     // The size of `c0` is the number before it.
-    const length = kind === 's' ? data.indexOf('\0', at) - at : size || Number(values.pop());
-    if (!(length >= 0 && at + length <= data.length)) args.refuse(1, 'data string too short');
+    const length =
+      kind === 's' ? data.indexOf('\0', at) - at : size || Math.trunc(Number(values.pop()));
+    if (!(at >= 0 && length >= 0 && at + length <= data.length))
+      args.refuse(1, 'data string too short');
     const bytes = data.slice(at, at + length);
     at += kind === 's' ? length + 1 : length;
     if (kind === 'c' || kind === 's') values.push(bytes);

@@ -1,8 +1,9 @@
 // How replies look in Lua, how the result of a script looks to its client, and how libraries read their
 // arguments (redis.io/docs/latest/develop/programmability/lua-api).
 
-import { doubleReply, formatDouble, longMax, parseDouble } from '../numbers.ts';
+import { doubleReply, formatDouble, parseDouble } from '../numbers.ts';
 import { inProtocol, type Protocol, type Reply } from '../resp.ts';
+import { castToInt, castToLong, readDouble } from './c-numbers.ts';
 import { itemsOf, LuaError, type LuaTable, type LuaValue, listOf, tableOf } from './machine.ts';
 
 /** `protocol`: what the script has chosen with `redis.setresp`. */
@@ -28,16 +29,11 @@ const depthMax = 1000;
 
 export function fromLua(value: LuaValue, protocol: Protocol, depth = 0): Reply {
   if (typeof value === 'string') return value;
-  if (typeof value === 'number') return longFrom(value);
+  if (typeof value === 'number') return castToLong(value);
   if (typeof value === 'boolean' && protocol === 3) return value;
   if (!(value instanceof Map)) return value === true ? 1 : null;
   if (depth > depthMax) return { error: 'ERR reached lua stack limit' };
   return fromTable(value, (each) => fromLua(each, protocol, depth + 1));
-}
-
-/** As a cast in C on x86. */
-function longFrom(number: number): bigint {
-  return Math.abs(number) <= longMax ? BigInt(Math.trunc(number)) : -longMax - 1n;
 }
 
 const specialFields = ['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'];
@@ -66,6 +62,12 @@ export function textOf(value: LuaValue | undefined): string | null {
   return typeof value === 'string' ? value : null;
 }
 
+/** Lua also takes a string wherever it wants a number. */
+export function numberOf(value: LuaValue | undefined): number | null {
+  if (typeof value === 'string') return readDouble(value);
+  return typeof value === 'number' ? value : null;
+}
+
 export function typeNameOf(value: LuaValue | undefined): string {
   if (value === undefined) return 'no value';
   if (value instanceof Map) return 'table';
@@ -88,12 +90,18 @@ export class Arguments {
   }
 
   number(at: number, usual?: number): number {
-    const value = this.values[at] ?? usual;
-    if (typeof value === 'number') return value;
-    const number = parseDouble(textOf(value)?.trim() ?? '');
-    return Number.isNaN(number)
-      ? this.refuse(at, `number expected, got ${typeNameOf(this.values[at])}`)
-      : number;
+    const number = numberOf(this.values[at] ?? usual);
+    return number ?? this.refuse(at, `number expected, got ${typeNameOf(this.values[at])}`);
+  }
+
+  /** An argument that is a `long` in C. */
+  long(at: number, usual?: number): number {
+    return Number(castToLong(this.number(at, usual)));
+  }
+
+  /** An argument that is an `int` in C. */
+  int(at: number, usual?: number): number {
+    return castToInt(this.number(at, usual));
   }
 
   refuse(at: number, why: string): never {

@@ -1,7 +1,8 @@
 // The library `cjson`. JSON.parse cannot serve: strings are bytes here, and keys keep their order.
 
 import { bytesOf } from '../../../foundation/wire/key-pattern.ts';
-import { formatDouble, parseDouble } from '../numbers.ts';
+import { formatDouble } from '../numbers.ts';
+import { doublePattern, intMax, readDouble } from './c-numbers.ts';
 import { type Arguments, libraryOf, luaDigits, textOf, typeNameOf } from './conversions.ts';
 import { jsonNull, LuaError, type LuaTable, type LuaValue } from './machine.ts';
 
@@ -21,7 +22,7 @@ export function jsonLibrary(): LuaTable {
     const isSwitch = typeof settings[name] === 'boolean';
     if (given !== null)
       Object.assign(settings, {
-        [name]: isSwitch ? given === true || given === 'on' : args.number(0),
+        [name]: isSwitch ? given === true || given === 'on' : readSetting(args, name),
       });
     return [settings[name]];
   };
@@ -34,6 +35,14 @@ export function jsonLibrary(): LuaTable {
     encode: (args) => [encode(only(args).values[0] ?? null, settings, 1)],
     decode: (args) => [new Decoder(only(args).text(0), settings.decode_max_depth).document()],
   }).set('null', jsonNull);
+}
+
+function readSetting(args: Arguments, name: keyof Settings): number {
+  const max = name === 'encode_number_precision' ? luaDigits : intMax;
+  const number = args.int(0);
+  return number >= 1 && number <= max
+    ? number
+    : args.refuse(0, `expected integer between 1 and ${max}`);
 }
 
 function cannotEncode(value: LuaValue, why: string): never {
@@ -57,16 +66,19 @@ function encode(value: LuaValue, settings: Settings, depth: number): string {
   const length = arrayLengthOf(value);
   if (length > 0) return `[${Array.from({ length }, (_, at) => inner(value.get(at + 1)))}]`;
   const nameOf = (key: LuaValue) =>
-    textOf(key) ?? cannotEncode(key, 'table key must be a number or string');
+    typeof key === 'number'
+      ? inner(key)
+      : (textOf(key) ?? cannotEncode(key, 'table key must be a number or string'));
   return `{${[...value].map(([key, field]) => `${inner(nameOf(key))}:${inner(field)}`)}}`;
 }
 
-/** 0: the table is an object. */
+/** 0 or less: the table is an object. */
 function arrayLengthOf(table: LuaTable): number {
   let length = 0;
   for (const key of table.keys()) {
-    if (typeof key !== 'number' || !Number.isInteger(key) || key < 1) return 0;
-    length = Math.max(length, key);
+    if (typeof key !== 'number' || Math.floor(key) !== key || key < 1) return 0;
+    // Redis keeps the length in an `int`, so a table whose keys are times in milliseconds is an object.
+    if (key > length) length = key > intMax ? -1 : key;
   }
   return length > Math.max(10, 2 * table.size)
     ? cannotEncode(table, 'excessively sparse array')
@@ -91,8 +103,8 @@ const fixedTokens: Readonly<Record<string, Token>> = {
   false: { name: 'T_BOOLEAN', value: false },
   null: { name: 'T_NULL', value: jsonNull },
 };
-const tokenStart =
-  /([ \t\r\n]*)([{}[\]:,"]|true|false|null|[+-]?(?:\d+\.?\d*(?:[eE][+-]?\d+)?|inf|nan))?/y;
+const tokenStart = /([ \t\r\n]*)([{}[\]:,"]|true|false|null)?/y;
+const numberToken = new RegExp(`(?!\\.)${doublePattern.source}`, 'iy');
 const stringPart = /[^"\\]+|\\["\\/bfnrt]|(?:\\u[\da-fA-F]{4})+/y;
 
 class Decoder {
@@ -148,12 +160,17 @@ class Decoder {
 
   #advance(): void {
     tokenStart.lastIndex = this.#end;
-    const [, space = '', text = ''] = tokenStart.exec(this.#text) ?? [];
+    const [, space = '', fixed] = tokenStart.exec(this.#text) ?? [];
     this.#start = this.#end + space.length;
+    numberToken.lastIndex = this.#start;
+    const text = fixed ?? numberToken.exec(this.#text)?.[0] ?? '';
     this.#end = this.#start + text.length;
     if (text === '"') this.#token = this.#string();
-    else if (text === '' && this.#end < this.#text.length) this.#token = { name: 'invalid token' };
-    else this.#token = fixedTokens[text] ?? { name: 'T_NUMBER', value: parseDouble(text) };
+    else if (text === '' && this.#end < this.#text.length)
+      this.#token = {
+        name: /[+-]/.test(this.#text.charAt(this.#end)) ? 'invalid number' : 'invalid token',
+      };
+    else this.#token = fixedTokens[text] ?? { name: 'T_NUMBER', value: readDouble(text) };
   }
 
   #string(): Token {

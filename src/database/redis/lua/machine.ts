@@ -10,6 +10,18 @@ export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction
 export type LuaTable = Map<LuaValue, LuaValue>;
 export type LuaFunction = (args: LuaValue[]) => LuaValue[];
 
+/** The arguments of a call, counted from 0. They stay in Lua, so large strings and tables cost nothing. */
+export interface Stack {
+  readonly count: number;
+  /** null: Lua cannot convert the argument. */
+  number(at: number): number | null;
+  text(at: number): string | null;
+  set(at: number, value: LuaValue): void;
+}
+
+/** Runs before a function of Lua's own library. It returns the results, or null to call that function. */
+export type Correction = (stack: Stack) => LuaValue[] | null;
+
 /** A value that cannot be copied out of Lua. */
 interface Opaque {
   readonly type: string;
@@ -60,8 +72,9 @@ declare const WebAssembly: {
 type CFunction = (...args: number[]) => number;
 type CName =
   | `lua_${'gettop' | 'settop' | 'checkstack' | 'type' | 'next' | 'pcall' | 'error' | 'concat'}`
-  | `lua_${'createtable' | 'rawset'}`
-  | `lua_to${'boolean' | 'number' | 'lstring' | 'pointer'}`
+  | `lua_${'createtable' | 'rawset' | 'getfield' | 'setfield' | 'replace' | 'objlen'}`
+  | `lua_is${'number' | 'string'}`
+  | `lua_to${'boolean' | 'number' | 'lstring' | 'pointer' | 'cfunction'}`
   | `lua_push${'nil' | 'boolean' | 'number' | 'lstring' | 'value' | 'cclosure' | 'lightuserdata'}`
   | `luaL_${'newstate' | 'openlibs' | 'loadbuffer' | 'where'}`
   | ('malloc' | 'free' | 'stackSave' | 'stackRestore' | 'setThrew')
@@ -79,6 +92,7 @@ interface CApi extends Record<CName, CFunction> {
 const typeNames = 'nil boolean lightuserdata number string table function userdata thread'.split(
   ' ',
 );
+const globals = -10_002;
 const firstUpvalue = -10_003;
 const allResults = -1;
 
@@ -107,15 +121,18 @@ export class Machine {
   readonly #state: number;
   /** A C function for all of `#functions`. Its upvalue says which one is meant. */
   readonly #dispatcher: number;
-  readonly #functions: LuaFunction[] = [];
+  readonly #functions: ((state: number) => number)[] = [];
   /** Where C writes the length of a string. */
   readonly #length: number;
   readonly #context = createContext({});
   readonly #callWork = new Script('work()');
   #memory: Buffer;
 
-  /** `program` gets `given`, and returns the function that `call` calls. */
-  constructor(program: string, given: LuaValue) {
+  /**
+   * `program` gets `given`, and returns the function that `call` calls. The keys of `corrections` are names
+   * such as `string.sub`.
+   */
+  constructor(program: string, given: LuaValue, corrections: Readonly<Record<string, Correction>>) {
     const env = this.#imports();
     const c = new WebAssembly.Instance<CApi>(loadInterpreter(), {
       env,
@@ -132,6 +149,7 @@ export class Machine {
     this.#length = c.malloc(4);
     this.#state = c.luaL_newstate();
     c.luaL_openlibs(this.#state);
+    for (const [name, correction] of Object.entries(corrections)) this.#correct(name, correction);
     c.luaL_loadbuffer(
       this.#state,
       this.#allocate(program),
@@ -210,11 +228,7 @@ export class Machine {
   #dispatch(state: number): number {
     const c = this.#c;
     try {
-      const results =
-        this.#functions[c.lua_tonumber(state, firstUpvalue)]?.(this.#valuesFrom(state, 1)) ?? [];
-      c.lua_settop(state, 0);
-      for (const result of results) this.#push(state, result);
-      return results.length;
+      return this.#functions[c.lua_tonumber(state, firstUpvalue)]?.(state) ?? 0;
     } catch (cause) {
       if (!(cause instanceof LuaError)) throw cause;
       c.lua_settop(state, 0);
@@ -223,6 +237,54 @@ export class Machine {
       if (typeof cause.value === 'string') c.lua_concat(state, 2);
       return c.lua_error(state);
     }
+  }
+
+  #pushResults(state: number, results: readonly LuaValue[]): number {
+    this.#c.lua_settop(state, 0);
+    for (const result of results) this.#push(state, result);
+    return results.length;
+  }
+
+  #pushFunction(state: number, run: (state: number) => number): void {
+    this.#c.lua_pushnumber(state, this.#functions.push(run) - 1);
+    this.#c.lua_pushcclosure(state, this.#dispatcher, 1);
+  }
+
+  /** A wrapper in Lua would not do: errors would name the wrapper's line instead of the script's. */
+  #correct(path: string, correction: Correction): void {
+    const c = this.#c;
+    const [library = 0, name = 0] = path.split('.').map((word) => this.#allocate(`${word}\0`));
+    c.lua_getfield(this.#state, globals, library);
+    c.lua_getfield(this.#state, 1, name);
+    const original = c.__indirect_function_table.get(c.lua_tocfunction(this.#state, 2));
+    this.#pushFunction(this.#state, (state) => {
+      const results = correction(this.#openStack(state));
+      return results === null ? original(state) : this.#pushResults(state, results);
+    });
+    c.lua_setfield(this.#state, 1, name);
+    c.lua_settop(this.#state, 0);
+  }
+
+  #openStack(state: number): Stack {
+    const c = this.#c;
+    const count = c.lua_gettop(state);
+    return {
+      count,
+      number: (at) =>
+        at < count && c.lua_isnumber(state, at + 1) ? c.lua_tonumber(state, at + 1) : null,
+      text: (at) =>
+        at < count && c.lua_isstring(state, at + 1) ? this.#readString(state, at + 1) : null,
+      set: (at, value) => {
+        this.#push(state, value);
+        c.lua_replace(state, at + 1);
+      },
+    };
+  }
+
+  #readString(state: number, index: number): string {
+    const pointer = this.#c.lua_tolstring(state, index, this.#length);
+    const length = this.#memory.readUInt32LE(this.#length);
+    return this.#memory.toString('latin1', pointer, pointer + length);
   }
 
   #allocate(text: string): number {
@@ -240,10 +302,11 @@ export class Machine {
       c.free(pointer);
     } else if (typeof value === 'number') c.lua_pushnumber(state, value);
     else if (typeof value === 'boolean') c.lua_pushboolean(state, Number(value));
-    else if (typeof value === 'function') {
-      c.lua_pushnumber(state, this.#functions.push(value) - 1);
-      c.lua_pushcclosure(state, this.#dispatcher, 1);
-    } else if (value instanceof Map) {
+    else if (typeof value === 'function')
+      this.#pushFunction(state, (caller) =>
+        this.#pushResults(caller, value(this.#valuesFrom(caller, 1))),
+      );
+    else if (value instanceof Map) {
       c.lua_createtable(state, 0, 0);
       for (const [key, field] of value) {
         this.#push(state, key);
@@ -260,11 +323,9 @@ export class Machine {
     const tables = new Map<number, LuaTable>();
     let bytes = 0;
     const stringAt = (index: number): string => {
-      const pointer = c.lua_tolstring(state, index, this.#length);
-      const length = this.#memory.readUInt32LE(this.#length);
-      bytes += length;
+      bytes += c.lua_objlen(state, index);
       if (bytes > copiedBytesMax) throw tooLarge();
-      return this.#memory.toString('latin1', pointer, pointer + length);
+      return this.#readString(state, index);
     };
     const tableAt = (index: number): LuaTable => {
       const table: LuaTable = new Map();

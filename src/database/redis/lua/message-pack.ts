@@ -2,6 +2,7 @@
 // choose other encodings for numbers than Redis does.
 
 import { type NumberKind, numberFromBytes, numberToBytes } from './binary.ts';
+import { castToInt } from './c-numbers.ts';
 import { type Arguments, libraryOf } from './conversions.ts';
 import { itemsOf, LuaError, type LuaTable, type LuaValue } from './machine.ts';
 
@@ -99,8 +100,12 @@ class Decoder {
   #head(first: number): [Kind, number] {
     for (const [zero, kind, min, max] of shortForms)
       if (first >= zero + min && first <= zero + max) return [kind, first - zero];
-    for (const [tag, kind, size] of longForms)
-      if (tag === first) return [kind, numberFromBytes(this.#take(size), numberKindOf(kind))];
+    for (const [tag, kind, size] of longForms) {
+      if (tag !== first) continue;
+      // Redis passes an unsigned integer of 64 bits to Lua as a signed one.
+      const readAs = kind === 'unsigned' && size === 8 ? 'signed' : numberKindOf(kind);
+      return [kind, numberFromBytes(this.#take(size), readAs)];
+    }
     throw new LuaError('Bad data format in input.');
   }
 
@@ -114,10 +119,16 @@ class Decoder {
 /** Returns where the next value begins, or -1, and then the values. */
 function decode(args: Arguments, limit: number, offset: number): LuaValue[] {
   const data = args.text(0);
+  // The message of Redis has the length of the data in place of the limit.
   if (offset < 0 || limit < 0)
-    throw new LuaError(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
+    throw new LuaError(
+      `Invalid request to unpack with offset of ${castToInt(offset)} and limit of ${data.length}.`,
+    );
+  if (limit === 0 && offset === 0) return decode(args, Infinity, 0).slice(1);
   if (offset > data.length)
-    throw new LuaError(`Start offset ${offset} greater than input length ${data.length}.`);
+    throw new LuaError(
+      `Start offset ${castToInt(offset)} greater than input length ${data.length}.`,
+    );
   const [decoder, values]: [Decoder, LuaValue[]] = [new Decoder(data, offset), []];
   while (decoder.at < data.length && values.length < limit) values.push(decoder.value());
   return [decoder.at < data.length ? decoder.at : -1, ...values];
@@ -129,6 +140,6 @@ export const messagePackLibrary = libraryOf({
       ? [encodeAll(args.values, 0)]
       : args.refuse(-1, 'MessagePack pack needs input.'),
   unpack: (args) => decode(args, Infinity, 0).slice(1),
-  unpack_one: (args) => decode(args, 1, args.number(1, 0)),
-  unpack_limit: (args) => decode(args, args.number(1), args.number(2, 0)),
+  unpack_one: (args) => decode(args, 1, args.long(1, 0)),
+  unpack_limit: (args) => decode(args, args.long(1), args.long(2, 0)),
 });

@@ -32,6 +32,7 @@ for name in ([[_VERSION assert collectgarbage error gcinfo getmetatable ipairs n
 end
 globals.rawset, globals.setmetatable = guarded(rawset), guarded(setmetatable)
 table.insert = guarded(table.insert)
+math.random, math.randomseed = libraries.math.random, libraries.math.randomseed
 for name in ('coroutine math string table'):gmatch('%S+') do libraries[name] = _G[name] end
 for name, library in pairs(libraries) do globals[name] = readonly(library) end
 getmetatable('').__metatable = readonly({__index = globals.string})

@@ -11,7 +11,7 @@ import {
   type Words,
 } from '../resp.ts';
 import { bitLibrary, structLibrary } from './binary.ts';
-import { fromLua, textOf, toLua } from './conversions.ts';
+import { fromLua, numberOf, textOf, toLua } from './conversions.ts';
 import { jsonLibrary } from './json.ts';
 import {
   itemsOf,
@@ -24,6 +24,7 @@ import {
 } from './machine.ts';
 import { messagePackLibrary } from './message-pack.ts';
 import { sandbox } from './sandbox.ts';
+import { corrections, randomLibrary } from './standard-library.ts';
 
 interface Code {
   readonly hash: string;
@@ -169,12 +170,14 @@ export class Scripts {
     if (this.#lua !== null) return this.#lua;
     const libraries = tableOf({
       redis: this.#redisLibrary(),
+      math: randomLibrary(),
       cjson: jsonLibrary(),
       cmsgpack: messagePackLibrary,
       bit: bitLibrary,
       struct: structLibrary,
     });
-    this.#lua = { machine: new Machine(sandbox, libraries), hashes: new Set(), bytes: 0 };
+    const machine = new Machine(sandbox, libraries, corrections);
+    this.#lua = { machine, hashes: new Set(), bytes: 0 };
     return this.#lua;
   }
 
@@ -196,7 +199,8 @@ export class Scripts {
         if (result instanceof Map && result.has('err')) throw new LuaError(result);
         return [result];
       },
-      setresp([version]) {
+      setresp([given]) {
+        const version = Math.trunc(numberOf(given) ?? 0);
         running().protocol =
           version === 2 || version === 3 ? version : fail('RESP version must be 2 or 3.');
         return [];
@@ -221,10 +225,15 @@ const plainFunctions: Readonly<Record<string, LuaValue>> = {
     const text = given.replace(/^-/, '');
     return [tableOf({ err: text.includes(' ') ? text : `ERR ${text}` })];
   },
-  log([level, ...parts]) {
+  log([given, ...parts]) {
     if (parts.length === 0) fail('redis.log() requires two arguments or more.');
+    const level = Math.trunc(
+      numberOf(given) ?? fail('First argument must be a number (log level).'),
+    );
+    if (!(level >= logLevels.LOG_DEBUG && level <= logLevels.LOG_WARNING))
+      fail('Invalid debug level.');
     const line = Buffer.from(parts.map(textOf).join(' '), 'latin1');
-    if (Number(level) >= logLevels.LOG_NOTICE) queueMicrotask(() => console.log(`script: ${line}`));
+    if (level >= logLevels.LOG_NOTICE) queueMicrotask(() => console.log(`script: ${line}`));
     return [];
   },
   // The cluster always replicates the effects of a script, and all of them.
