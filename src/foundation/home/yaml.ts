@@ -44,6 +44,11 @@ export async function parseYaml(
   const isProse = (parent: unknown): boolean =>
     isPair(parent) && proseKeys.includes(String(parent.key));
   visit(document, {
+    Alias: (_, alias, parents) => {
+      const target = alias.resolve(document);
+      if (target !== undefined && parents.includes(target))
+        throw circularAlias(alias.source, file, lines.linePos(alias.range?.[0] ?? 0).line);
+    },
     Scalar: (role, scalar, parents) => {
       scalar.value = asTyped(scalar.value, scalar.source);
       if (scalar.type !== 'PLAIN' || (role !== 'key' && parents.some(isProse))) return;
@@ -74,6 +79,34 @@ export async function parseYaml(
   };
 }
 
+/**
+ * Returns the file with other texts in its values and comments, and with everything else as it was.
+ * `change` gets the key to which a value belongs, or null for a comment.
+ */
+export async function replaceYamlTexts(
+  text: string,
+  change: (value: string, key: string | null) => string,
+): Promise<string> {
+  const { isPair, parseDocument, visit } = await import('yaml');
+  const inComments = (part: string) => part.replace(/#.*/g, (comment) => change(comment, null));
+  let result = '';
+  let copied = 0;
+  visit(parseDocument(text), {
+    Scalar: (role, scalar, parents) => {
+      const [start = 0, end = 0] = scalar.range ?? [];
+      const value = scalar.source ?? '';
+      const key = String(parents.findLast(isPair)?.key ?? '');
+      const changed = role === 'key' ? value : change(value, key);
+      const typed = text.slice(start, end);
+      // A block of several lines includes its last line break.
+      const quoted = JSON.stringify(changed) + (typed.endsWith('\n') ? '\n' : '');
+      result += inComments(text.slice(copied, start)) + (changed === value ? typed : quoted);
+      copied = end;
+    },
+  });
+  return result + inComments(text.slice(copied));
+}
+
 /** An alias without its anchor is only noticed here. */
 function resolvedValue(document: Document, file: string, hint: string): unknown {
   try {
@@ -87,6 +120,15 @@ function invalidYaml(cause: Error, file: string, hint: string): DsysError {
   const [reason = ''] = cause.message.split('\n');
   const message = `${file}: invalid YAML: ${reason.replace(/:$/, '')}`;
   return new DsysError({ code: 'config-invalid', message, hint, cause });
+}
+
+function circularAlias(name: string, file: string, line: number): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `${file}, line ${line}: *${name} is used inside &${name}, so that value would contain itself`,
+    hint: 'put the shared part under a key of its own, such as `x-common: &common`, and refer to that',
+    details: { file, line },
+  });
 }
 
 function strayInYaml({ name }: StrayCharacter, file: string, line: number): DsysError {

@@ -1,5 +1,6 @@
 // A client of a program under test. It always talks to the same node, and checks the form of every response.
 
+import { shortened } from '../../database/timeline/program-events.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { canonical, type Json, type JsonMap } from '../../verification/checkers/history/json.ts';
 import { BaseClient, type BaseClientOptions } from '../../verification/workloads/workloads.ts';
@@ -62,7 +63,7 @@ export class ProgramClient extends BaseClient {
     const { body: answer, line } = reply.message;
     const { type, code = null, text = '' } = answer;
     if (type === 'error' && !isFinding(body, code)) {
-      const message = `${reply.from} answered with error ${code} ${String(text).slice(0, 80)}`;
+      const message = `${reply.from} answered with error ${code} ${shortened(String(text), 80)}`;
       return fail(message.trim(), certainErrors.includes(code) ? 'failed' : 'unknown');
     }
     count.answered += 1;

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { seededRandom } from '../../core/model/random.ts';
 import { rounded } from '../../database/timeline/event.ts';
 import { percentile } from '../../database/timeline/operations.ts';
+import { shortened } from '../../database/timeline/program-events.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
 import { checkText } from '../../verification/checkers/check.ts';
@@ -412,7 +413,8 @@ export function failureOf(
 ): DsysError {
   const log = logOf(run, node);
   const ending = lastLines(log, logLines);
-  const quoted = (text: string) => `  ${text.slice(0, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;
+  const quoted = (text: string) =>
+    `  ${shortened(text, shownLengthMax).replaceAll(/\p{Cc}/gu, ' ')}`;
   const lines = [
     `${node} ${what}`,
     ...(line === undefined ? [] : [quoted(line)]),

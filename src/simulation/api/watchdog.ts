@@ -2,6 +2,7 @@
 // and time that is skipped does not count at all.
 
 import { timeOf } from '../../database/faults/description.ts';
+import { shortened } from '../../database/timeline/program-events.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import { formatProgramEvent } from '../trace/format-step.ts';
 import type { Step } from '../trace/steps.ts';
@@ -90,7 +91,7 @@ export class Watchdog {
 export function loopIn(steps: readonly Step[]): string {
   const counts = new Map<string, number>();
   for (const { who, event } of steps.slice(-1000).filter((step) => step.event.kind !== 'log')) {
-    const text = `${who} ${formatProgramEvent(event, 'trace')}`.slice(0, 100);
+    const text = shortened(`${who} ${formatProgramEvent(event, 'trace')}`, 100);
     counts.set(text, (counts.get(text) ?? 0) + 1);
   }
   const [[text, count] = ['', 0]] = [...counts].sort(([, a], [, b]) => b - a);

@@ -11,14 +11,15 @@ import { stripVTControlCharacters } from 'node:util';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { offlinePage } from '../../database/timeline/offline-page.ts';
 import { withVerdict } from '../../database/timeline/verdict.ts';
-import { hasCode, jsonObjectIn, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
+import { hasCode, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { formatCheckedFile } from '../../foundation/wire/json-file.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
 import { type HistoryText, wholeText } from '../checkers/history/history.ts';
 import type { RunFindings } from '../checkers/result.ts';
 import { formatJunit, type TestSuite } from './junit.ts';
+import { maskEvents, maskJsonReplay, maskScenario, maskSummary } from './masked-formats.ts';
+import { maskHistory } from './masked-history.ts';
 import { Secrets } from './secrets.ts';
 
 /** Anything but a pass. A kind of run leaves out the parts that it does not have. */
@@ -107,12 +108,17 @@ export function writeJunit(
   suite: TestSuite,
   configuration: unknown,
 ): WrittenArtifacts {
-  const plain = suite.cases.map((each) => ({ ...each, text: stripVTControlCharacters(each.text) }));
-  const masked = secretsOf(configuration).maskData({ ...suite, cases: plain });
+  const secrets = secretsOf(configuration);
+  const cases = suite.cases.map(({ name, result, message, text }) => ({
+    name: secrets.mask(name),
+    result,
+    message: secrets.mask(message),
+    text: secrets.mask(stripVTControlCharacters(text)),
+  }));
   try {
-    const path = createUnique(directory, masked.name, (name) => {
+    const path = createUnique(directory, secrets.mask(suite.name), (name) => {
       const file = join(directory, `junit-${name}.xml`);
-      writeFileSync(file, formatJunit({ ...masked, name: `dsys.${name}` }), { flag: 'wx' });
+      writeFileSync(file, formatJunit({ ...suite, name: `dsys.${name}`, cases }), { flag: 'wx' });
       return file;
     });
     return { path, warnings: [] };
@@ -181,9 +187,12 @@ function filesOf(failure: FailureReport, secrets: Secrets): Files {
   files.set('failure.txt', () => `${verdict.toUpperCase()}  ${secrets.mask(title)}\n${text}\n`);
   if (history !== undefined) {
     files.set(historyFile, () => maskHistory(wholeText(history.text), secrets));
-    files.set(summaryFile, () => `${secrets.maskJson(JSON.stringify(history.summary))}\n`);
+    files.set(summaryFile, () => `${JSON.stringify(maskSummary(history.summary, secrets))}\n`);
   }
-  if (replay !== undefined) files.set(`replay.${replay.format}`, () => maskReplay(replay, secrets));
+  if (replay !== undefined) {
+    const mask = replay.format === 'yaml' ? maskScenario : maskJsonReplay;
+    files.set(`replay.${replay.format}`, () => mask(replay.text, secrets));
+  }
   if (trace !== undefined) files.set('trace.txt', () => `${secrets.mask(trace)}\n`);
   for (const [name, log] of Object.entries(logs))
     files.set(`logs/${name.replace(/[^\w.-]/g, '_')}.log`, () =>
@@ -191,7 +200,10 @@ function filesOf(failure: FailureReport, secrets: Secrets): Files {
     );
   return files.set('report.html', async () => {
     const events = (await failure.events?.()) ?? eventsOfText(failure, text);
-    return offlinePage(secrets.maskData({ title: `${title}: ${verdict}`, events }));
+    return offlinePage({
+      title: `${secrets.mask(title)}: ${verdict}`,
+      events: maskEvents(events, secrets),
+    });
   });
 }
 
@@ -199,20 +211,6 @@ function eventsOfText({ title, verdict }: FailureReport, text: string): readonly
   const [why = '', ...story] = text.split('\n');
   const opening = { t: 0, source: 'recorded', cluster: title, epochMs: null } as const;
   return withVerdict([{ ...opening, kind: 'opening', partitions: 0 }], { verdict, why, story });
-}
-
-/** `dsys check` also reads histories that are not JSON. */
-function maskHistory(text: string, secrets: Secrets): string {
-  const mask = (line: string) => (jsonObjectIn(line) ? secrets.maskJson(line) : secrets.mask(line));
-  return text.split('\n').map(mask).join('\n');
-}
-
-/** A file with a checksum gets a new one. */
-function maskReplay({ format, text }: FailureReport['replay'] & {}, secrets: Secrets): string {
-  if (format === 'yaml') return secrets.mask(text);
-  const masked = secrets.maskJson(text);
-  const { checksum, ...content } = jsonObjectIn(masked) ?? {};
-  return masked === text || checksum === undefined ? masked : formatCheckedFile(content);
 }
 
 function endOfLog(path: string): string {
@@ -223,8 +221,11 @@ function endOfLog(path: string): string {
     const buffer = Buffer.alloc(size - position);
     const text = buffer.toString('utf8', 0, readSync(file, buffer, { position }));
     if (position === 0) return text;
-    // The first line is incomplete, and could begin in the middle of a secret.
-    return text.replace(/^.*/, `(only the last ${logBytesMax >> 20} MiB of this log are kept)`);
+    // The first line is incomplete, and could begin in the middle of a secret. If it is the only line,
+    // only its first word is left out.
+    const lineEnd = text.search(/\n./s);
+    const start = lineEnd >= 0 ? lineEnd : text.search(/\s|$/);
+    return `(only the last ${logBytesMax >> 20} MiB of this log are kept)${text.slice(start)}`;
   } finally {
     closeSync(file);
   }

@@ -1,5 +1,5 @@
-// Finds the secrets in an environment or a configuration, and masks them in what is written as an artifact.
-// Different secrets get different masks, so a masked history keeps its verdict. Masking takes linear time.
+// Finds the secrets in an environment or a configuration, and masks them in the text of an artifact.
+// Different secrets get different masks. Masking takes linear time, and is only meant for free text.
 
 import { unescape as unescapeUrl } from 'node:querystring';
 
@@ -21,10 +21,15 @@ const placeName = /[_.-](file|path|dir|sock)$/i;
 /** `HOST:PORT/` is no login. The password ends at the last `@` before the host, and never spans two URLs. */
 const urlPassword =
   /(:\/\/[^\s:/"[]*:)(?!\d{1,5}[/?,…])((?:(?!:\/\/)[^\s"])+?)(?=@(?![^\s/"@]*@)|…)/g;
-const labeledPassword = /(passw(?:or)?d(?:=['"]?|\\?":\s?\\?"))([^\s'"\\&]+)/gi;
+/** Such as `name: `, `"name":`, `'name' => ` or `name=`. In a JSON string, the quotes are escaped. */
+const fieldLabel = /(?<![\w.-])([\w.-]+)(?:\\*["'])?(?: ?=> ?| = |[:=] ?)/g;
+/** Python puts `b` before bytes. A value that has no end was cut off. */
+const quotedValue = /(b?(\\{0,3})(["'`]))((?:(?!\2\3)(?:\\.|[^\n…])){1,4096})/y;
+const bareValue = /(?:(?:Bearer|Basic) )?([^\s'"`\\&,;…(){}[\]<>=][^\s'"`\\&…]*)/y;
+const noValue = /^(?:null|nil|none|undefined|true|false|\*+)$/i;
+const passwordName = /pass(?:word|wd|phrase)$/i;
 /** `NAME=`, `NAME: '` or `"NAME":"`, as programs print their environment. */
 const variableLabel = /(?<!\w)(\w+)(?:\\?"|')?[=:] ?(?:\\?"|')?/g;
-const jsonString = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 
 export class Secrets {
   /** With their encoded forms; the longest first, because one may contain another. */
@@ -42,31 +47,63 @@ export class Secrets {
   }
 
   mask(text: string): string {
+    return this.#mask(text, this.#values);
+  }
+
+  /** For a text that must match another one later. Secrets that are plain words stay in it. */
+  maskName(text: string): string {
+    const unusual = this.#values.filter((value) => !isWord(value));
+    return this.#mask(text, unusual);
+  }
+
+  maskField(name: string, value: string): string {
+    return isSecretField(name, value) ? this.maskWhole(value) : this.mask(value);
+  }
+
+  /** Letters and digits need no quotes in JSON, YAML or a URL. */
+  maskWhole(secret: string): string {
+    if (/^REDACTED\d*$/.test(secret)) return secret;
+    const { size } = this.#masks;
+    if (!this.#masks.has(secret)) this.#masks.set(secret, `REDACTED${size === 0 ? '' : size + 1}`);
+    return this.#masks.get(secret) ?? '';
+  }
+
+  #mask(text: string, values: readonly string[]): string {
     if (text.length < lengthMin) return text;
-    const masked = (_: string, label: string, password: string) => label + this.#maskOf(password);
-    return this.#values
+    const masked = values
       .reduce((rest, value) => this.#without(value, rest), this.#withoutVariables(text))
-      .replace(urlPassword, masked)
-      .replace(labeledPassword, masked);
+      .replace(
+        urlPassword,
+        (_, label: string, password: string) => label + this.maskWhole(password),
+      );
+    return this.#withoutFields(this.#withoutEndings(masked, values));
   }
 
-  /** Changes only the strings, so the text stays JSON, and its numbers keep all their digits. */
-  maskJson(text: string): string {
-    return text.replace(jsonString, (literal) => {
-      const value: string = literal.includes('\\') ? JSON.parse(literal) : literal.slice(1, -1);
-      const masked = this.mask(value);
-      return masked === value ? literal : JSON.stringify(masked);
+  /** Masks the fields with secret names in what programs log: objects, JSON, `name=value` and headers. */
+  #withoutFields(text: string): string {
+    if (!/[=:]/.test(text)) return text;
+    let result = '';
+    let copied = 0;
+    for (const { 0: label, 1: name = '', index } of text.matchAll(fieldLabel)) {
+      if (index < copied || !isSecretName(name)) continue;
+      const found = findValue(text, index + label.length, label.endsWith(': '));
+      if (found === null || !isSecretField(name, found.value)) continue;
+      result += text.slice(copied, found.at) + this.maskWhole(found.value);
+      copied = found.at + found.value.length;
+    }
+    return result + text.slice(copied);
+  }
+
+  /** Checkers shorten a long value in its middle, so the end of a secret may follow `… `. */
+  #withoutEndings(text: string, values: readonly string[]): string {
+    return text.replace(/(?<=… )[^\n…]{6,40}/g, (rest) => {
+      for (let length = rest.length; length >= lengthMin; length--) {
+        const ending = rest.slice(0, length);
+        if (values.some((value) => value.endsWith(ending)))
+          return this.maskWhole(ending) + rest.slice(length);
+      }
+      return rest;
     });
-  }
-
-  /** Returns a copy. Field names and kinds are part of the format, and stay. */
-  maskData<Data>(data: Data): Data {
-    if (typeof data === 'string') return this.mask(data) as Data;
-    if (typeof data !== 'object' || data === null) return data;
-    if (Array.isArray(data)) return data.map((each) => this.maskData(each)) as Data;
-    const copy = { ...data } as Record<string, unknown>;
-    for (const name in copy) if (name !== 'kind') copy[name] = this.maskData(copy[name]);
-    return copy as Data;
   }
 
   /** The value of any variable is masked where it follows its name. */
@@ -77,7 +114,7 @@ export class Secrets {
       const [at, value = ''] = [index + label.length, this.#environment.get(name)];
       const length = at < copied ? 0 : lengthAt(text, at, value);
       if (length === 0) continue;
-      result += text.slice(copied, at) + this.#maskOf(value.slice(0, length));
+      result += text.slice(copied, at) + this.maskWhole(value.slice(0, length));
       copied = at + length;
     }
     return result + text.slice(copied);
@@ -90,29 +127,56 @@ export class Secrets {
       const length = lengthAt(text, at, secret);
       if (length === 0) at += 1;
       else {
-        result += text.slice(copied, at) + this.#maskOf(secret.slice(0, length));
+        result += text.slice(copied, at) + this.maskWhole(secret.slice(0, length));
         at += length;
         copied = at;
       }
     }
     return result + text.slice(copied);
   }
-
-  /** Letters and digits need no quotes in JSON, YAML or a URL. */
-  #maskOf(secret: string): string {
-    if (/^REDACTED\d*$/.test(secret)) return secret;
-    const { size } = this.#masks;
-    if (!this.#masks.has(secret)) this.#masks.set(secret, `REDACTED${size === 0 ? '' : size + 1}`);
-    return this.#masks.get(secret) ?? '';
-  }
 }
 
-/** How much of the secret is at this place: all, its beginning if the line was shortened there, or 0. */
+/** How much of the secret is at this place: all, its beginning if the text was cut there, or 0. */
 function lengthAt(text: string, at: number, secret: string): number {
   let length = 0;
   while (length < secret.length && text[at + length] === secret[length]) length += 1;
-  const isEnd = length === secret.length || '…\n'.includes(text.charAt(at + length));
+  const isEnd = length === secret.length || /^ ?…/.test(text.slice(at + length, at + length + 2));
   return isEnd && length >= lengthMin ? length : 0;
+}
+
+/** `mayBeProse`: the label ends with a colon and a space, as in `wrong password: please try again`. */
+function findValue(
+  text: string,
+  at: number,
+  mayBeProse: boolean,
+): { at: number; value: string } | null {
+  quotedValue.lastIndex = at;
+  const [, opening, , , quoted] = quotedValue.exec(text) ?? [];
+  if (opening !== undefined && quoted !== undefined)
+    return { at: at + opening.length, value: quoted };
+  bareValue.lastIndex = at;
+  const [whole, bare] = bareValue.exec(text) ?? [];
+  if (whole === undefined || bare === undefined) return null;
+  const value = withoutPunctuation(bare);
+  const isProse = mayBeProse && whole === value && isWord(value) && text[at + whole.length] === ' ';
+  return isProse || noValue.test(value) ? null : { at: at + whole.length - bare.length, value };
+}
+
+function withoutPunctuation(value: string): string {
+  let end = value.length;
+  while (end > 1 && ',;)}]'.includes(value.charAt(end - 1))) end -= 1;
+  return value.slice(0, end);
+}
+
+/** Other fields than passwords are often harmless, such as the number of a fencing token. */
+export function isSecretField(name: string, value: string): boolean {
+  if (passwordName.test(name)) return value !== '';
+  return isSecretName(name) && value.length >= lengthMin && !/^[\d.]+$/.test(value);
+}
+
+/** The words of formats look like this, and generated secrets do not. */
+export function isWord(text: string): boolean {
+  return /^[a-z][a-z_?-]*$/i.test(text);
 }
 
 function isSecretName(name: string): boolean {

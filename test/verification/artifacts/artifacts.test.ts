@@ -9,6 +9,7 @@ import {
   artifactsDirectory,
   type FailureReport,
   writeArtifacts,
+  writeJunit,
 } from '../../../src/verification/artifacts/artifacts.ts';
 import { filesIn, filesWith, verdictOfPage } from './files.ts';
 
@@ -77,7 +78,7 @@ test('no file has a secret of the environment or the configuration', async () =>
     events: () => withVerdict([{ t: 0, kind: 'log', node: 'n1', text }], { verdict: 'invalid' }),
     history: { text: `${JSON.stringify({ text })}\n{:value "${text}"}`, summary: { doubt: text } },
     logs: { n1: { path: join(root, 'log') } },
-    replay: { format: 'yaml', text },
+    replay: { format: 'yaml', text: `steps:\n  - say: ${text} # ${text}\n` },
     configuration: { password: 'planted2' },
   });
   expect(warnings).toEqual([]);
@@ -85,3 +86,15 @@ test('no file has a secret of the environment or the configuration', async () =>
   expect(filesWith('REDACTED', path ?? '')).toHaveLength(7);
   expect(readFileSync(join(path ?? '', 'logs/n1.log'), 'utf8')).toMatch(/ x:\/\/u:REDACTED3@h$/);
 });
+
+test.each(['invalid', 'invalid-token'])(
+  'the secret %s changes no verdict or count',
+  async (secret) => {
+    vi.stubEnv('SOME_TOKEN', secret);
+    const cases = [{ name: 'check', result: 'invalid', message: 'wrong', text: 'wrong' } as const];
+    const junit = writeJunit(root, { name: 'check', startedAt: 0, elapsedMs: 1, cases }, null);
+    expect(readFileSync(junit.path ?? '', 'utf8')).toMatch(/failures="1" errors="0".*<failure /s);
+    const { path } = await writeArtifacts(root, failure);
+    expect(verdictOfPage(path ?? '')).toMatchObject({ verdict: 'invalid' });
+  },
+);

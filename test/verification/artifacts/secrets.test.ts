@@ -37,13 +37,28 @@ test.each([
   ['x://u:short…', 'x://u:REDACTED…'],
   ['host=h password=pw user=u', 'host=h password=REDACTED user=u'],
   ['{"password":"pw"}', '{"password":"REDACTED"}'],
+  ["{ user: 'shop', password: 'a b' }", "{ user: 'shop', password: 'REDACTED' }"],
+  ['{ password: "it\'s", n: 1 }', '{ password: "REDACTED", n: 1 }'],
+  ["{'apiKey': b'made-up', 'n': 1}", "{'apiKey': b'REDACTED', 'n': 1}"],
+  ['{"client_secret": "a\\"b c d"}', '{"client_secret": "REDACTED"}'],
+  ['"{\\"password\\":\\"pw\\"}"', '"{\\"password\\":\\"REDACTED\\"}"'],
+  ["Map(1) { 'token' => 'made-up' }", "Map(1) { 'token' => 'REDACTED' }"],
+  ['{:password=>"pw"}', '{:password=>"REDACTED"}'],
+  ['{User:shop Password:pw}', '{User:shop Password:REDACTED}'],
+  ['Login(password=pw, user=u)', 'Login(password=REDACTED, user=u)'],
+  ['db:\n  password: pw\n', 'db:\n  password: REDACTED\n'],
+  ['Authorization: Bearer made-up', 'Authorization: Bearer REDACTED'],
+  ["{ password: 'was cu…", "{ password: 'REDACTED…"],
+  ['{ token: 1234567, password: null }', '{ token: 1234567, password: null }'],
+  ["{ password: '', user: 'u' }", "{ password: '', user: 'u' }"],
+  ['wrong password: please try again', 'wrong password: please try again'],
   ['http://host:80/users/a@b.example', 'http://host:80/users/a@b.example'],
   ['["http://host:80","a@b.example"]', '["http://host:80","a@b.example"]'],
 ])('%s becomes %s', (text, masked) => {
   expect(new Secrets({}).mask(text)).toBe(masked);
 });
 
-test('a secret is found when it is escaped, or cut off at the end of a line', () => {
+test('a secret is found when it is escaped, or where a text was cut', () => {
   const secret = 'a"b\\c d/é-0123456789';
   const secrets = new Secrets({ TOKEN: secret });
   const forms = [
@@ -51,9 +66,9 @@ test('a secret is found when it is escaped, or cut off at the end of a line', ()
     JSON.stringify(JSON.stringify(secret)),
     encodeURIComponent(secret),
     `${secret.slice(0, 12)}…`,
-    `${secret.slice(0, 12)}\n`,
+    `${secret.slice(0, 12)} … ${secret.slice(-8)}`,
   ];
-  for (const form of forms) expect(secrets.mask(form)).toMatch(/^["\\]*REDACTED\d?["\\…\n]*$/);
+  for (const form of forms) expect(secrets.mask(form)).toMatch(/^(["\\… ]|REDACTED\d?)+$/);
 });
 
 test.each(['REGION=X', "REGION: 'X',", '{"REGION":"X"}', "{'REGION': 'X'}"])(
@@ -66,14 +81,12 @@ test.each(['REGION=X', "REGION: 'X',", '{"REGION":"X"}', "{'REGION': 'X'}"])(
   },
 );
 
-test('JSON keeps its numbers, and different secrets stay different', () => {
-  const secrets = new Secrets({ A_TOKEN: '123456', B_TOKEN: 'first"one', C_TOKEN: 'second' });
-  expect(secrets.maskJson('[12345678901234567890,"first\\"one","second","first\\"one"]')).toBe(
-    '[12345678901234567890,"REDACTED","REDACTED2","REDACTED"]',
-  );
+test('a text that only begins like a secret stays', () => {
+  const text = 'invalid\nis invalid';
+  expect(new Secrets({ TOKEN: 'invalid-token' }).mask(text)).toBe(text);
 });
 
-test.each(['x://a:', 'x://a:b,', '://', 'a', '"\\', 'password'])(
+test.each(['x://a:', 'x://a:b,', '://', 'a', '"\\', 'password', 'token==', '… '])(
   'a megabyte of %s stays as it is',
   (piece) => {
     const text = piece.repeat(1e6 / piece.length);

@@ -2,6 +2,7 @@
 // look like a violation of the server, or hide one.
 
 import { inspect } from 'node:util';
+import { shortened } from '../../../database/timeline/program-events.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import type { AdapterWorkloads, ClientAdapter } from './adapter.ts';
 import type { AdapterDescription } from './messages.ts';
@@ -133,5 +134,5 @@ function areStepsDone(done: unknown, [steps]: readonly unknown[]): boolean {
 }
 
 function shown(value: unknown): string {
-  return inspect(value, { breakLength: Number.POSITIVE_INFINITY, depth: 2 }).slice(0, 80);
+  return shortened(inspect(value, { breakLength: Number.POSITIVE_INFINITY, depth: 2 }), 80);
 }

@@ -6,6 +6,7 @@ import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever } from '../../../core/model/assert.ts';
+import { shortened } from '../../../database/timeline/program-events.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
 import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
@@ -138,5 +139,5 @@ function textOf(cause: unknown): string {
   const inner =
     cause instanceof Error && cause.cause instanceof Error ? `: ${cause.cause.message}` : '';
   const text = cause instanceof Error && cause.name === 'Error' ? cause.message : String(cause);
-  return `${text}${inner}`.replaceAll(/\s+/g, ' ').slice(0, messageLengthMax);
+  return shortened(`${text}${inner}`.replaceAll(/\s+/g, ' '), messageLengthMax);
 }

@@ -3,6 +3,7 @@
 // write that it must have seen, judging by values and times, and repeated values get the line of their
 // write as a label. A read that may have seen several writes is left to the check of its key.
 
+import { shortened } from '../../../database/timeline/program-events.ts';
 import type { Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';
 import type { Budget, CheckerResult } from '../result.ts';
@@ -97,7 +98,7 @@ function initialLabel(value: Json): Json {
 }
 
 const plain = (value: Json): string =>
-  typeof value === 'string' ? value.slice(0, 60) : show(value);
+  typeof value === 'string' ? shortened(value, 60) : show(value);
 
 /** What an increment without a response writes. No value has this canonical text. */
 const anyNumber = '';
