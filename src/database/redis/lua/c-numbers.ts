@@ -1,6 +1,6 @@
-// How C converts numbers on x86-64, where a `long` has 64 bits. The libraries of Redis's Lua are written in C,
-// so these rules decide what a script gets. C leaves a cast undefined if the number does not fit; the results
-// here are those of x86-64.
+// How C converts numbers on x86-64, where a `long` has 64 bits. The libraries of Redis's Lua are written in
+// C, so these rules decide what a script gets. C leaves a cast undefined if the number does not fit; the
+// results here are those of x86-64.
 
 import { longMax } from '../numbers.ts';
 
@@ -22,14 +22,13 @@ export function castToInt(number: number): number {
   return Math.abs(number) < 2 ** 63 ? number | 0 : 0;
 }
 
-/** What `strtod` accepts, without the spaces before it. */
-export const doublePattern =
-  /[+-]?(?:0x(?:[\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/i;
+const hexadecimal = /0x(?:[\da-f]+(?:\.[\da-f]*)?|\.[\da-f]+)(?:p[+-]?\d+)?/;
+const decimal = /(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/;
 
-const wholeDouble = new RegExp(
-  `^[ \\t-\\r]*(?=(${doublePattern.source}))\\1[ \\t-\\r]*(?:\0|$)`,
-  'i',
-);
+/** What `strtod` accepts, without the spaces before it. It needs the flag `i`. */
+export const doublePattern = `[+-]?(?:${hexadecimal.source}|${decimal.source}|inf(?:inity)?|nan)`;
+
+const wholeDouble = new RegExp(`^[ \\t-\\r]*(?=(${doublePattern}))\\1[ \\t-\\r]*(?:\0|$)`, 'i');
 
 /** Like `strtod`. Returns null unless the whole text is a number. */
 export function readDouble(text: string): number | null {

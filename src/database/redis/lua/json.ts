@@ -104,7 +104,7 @@ const fixedTokens: Readonly<Record<string, Token>> = {
   null: { name: 'T_NULL', value: jsonNull },
 };
 const tokenStart = /([ \t\r\n]*)([{}[\]:,"]|true|false|null)?/y;
-const numberToken = new RegExp(`(?!\\.)${doublePattern.source}`, 'iy');
+const numberToken = new RegExp(`(?!\\.)${doublePattern}`, 'iy');
 const stringPart = /[^"\\]+|\\["\\/bfnrt]|(?:\\u[\da-fA-F]{4})+/y;
 
 class Decoder {

@@ -35,8 +35,9 @@ const format: Correction = (stack) => {
   const template = stack.text(0);
   if (template === null) return null;
   let at = 0;
-  const replace = (whole: string, flags: string, width: string, places?: string, letter = '') => {
+  const replace = (whole: string, ...parts: (string | undefined)[]) => {
     if (whole === '%%') return whole;
+    const [flags = '', width, places, letter = ''] = parts;
     at += 1;
     const number = 'diouxX'.includes(letter) ? stack.number(at) : null;
     if (number === null) return whole;
