@@ -2,8 +2,8 @@
 // also syncs the file and its directory, because otherwise a power failure can leave an empty file
 // or none.
 
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { open, readdir } from 'node:fs/promises';
+import { fsync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DsysError } from './errors.ts';
 import { decodeText } from './input/text-file.ts';
@@ -50,10 +50,17 @@ export async function syncTree(directory: string): Promise<void> {
   await syncAll([directory, ...entries.map((entry) => join(entry.parentPath, entry.name))]);
 }
 
+/** Under Yarn's Plug'n'Play, `FileHandle.sync` is replaced by a method that throws. */
+export function syncHandle({ fd }: FileHandle): Promise<void> {
+  return new Promise((resolve, reject) =>
+    fsync(fd, (error) => (error ? reject(error) : resolve())),
+  );
+}
+
 async function syncOne(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

@@ -10,6 +10,7 @@ import {
   type NodeId,
   type StorageId,
 } from '../../core/model/ids.ts';
+import { syncHandle } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
 import {
   formatIdentityFile,
@@ -148,7 +149,7 @@ async function writeDurably(path: string, text: string): Promise<void> {
   const handle = await open(draft, 'w');
   try {
     await handle.writeFile(text);
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

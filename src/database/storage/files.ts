@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { syncHandle } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { monotonicMs } from '../node/clock.ts';
 
@@ -81,7 +82,7 @@ function noneIfMissing(error: NodeJS.ErrnoException): string[] {
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }
@@ -94,9 +95,9 @@ async function createFile(path: string, head: Uint8Array, size: number): Promise
     for (let at = 0; at < size; at += zeros.length) {
       await writeAll(handle, zeros.subarray(0, Math.min(zeros.length, size - at)), at);
     }
-    await handle.sync();
+    await syncHandle(handle);
     await writeAll(handle, head, 0);
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }
@@ -119,7 +120,7 @@ class SyncedFile implements DurableFile {
       writeAllSync(this.#handle, bytes, position);
     } else {
       await writeAll(this.#handle, bytes, position);
-      if (!syncsOnWrite) await this.#handle.sync();
+      if (!syncsOnWrite) await syncHandle(this.#handle);
     }
     this.#isFast = monotonicMs() - began < fastMs;
   }

@@ -8,7 +8,16 @@ const calls = vi.hoisted((): string[] => []);
 vi.mock('node:fs/promises', async (original) => ({
   ...(await original<object>()),
   rm: async () => calls.push('rm'),
-  open: async () => ({ sync: async () => calls.push('sync'), close: async () => undefined }),
+  open: async () => ({ close: async () => undefined }),
+}));
+
+// The handle has no `sync`, because that method throws under Yarn's Plug'n'Play.
+vi.mock('node:fs', async (original) => ({
+  ...(await original<object>()),
+  fsync: (_: number, done: (error: null) => void) => {
+    calls.push('sync');
+    done(null);
+  },
 }));
 
 test.each([

@@ -3,7 +3,6 @@
 // synced. Works only on Linux, where the path of an open file can be read.
 
 import fs, { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { vi } from 'vitest';
@@ -21,15 +20,12 @@ export class SyncedDisk {
   /** Records every sync of this process until `vi.restoreAllMocks()`. */
   static async watch(): Promise<SyncedDisk> {
     const disk = new SyncedDisk();
-    const handle = await open('/dev/null');
-    vi.spyOn(Object.getPrototypeOf(handle) as FileHandle, 'sync').mockImplementation(
-      async function (this: FileHandle) {
-        disk.#onSync(this.fd);
-      },
-    );
+    vi.spyOn(fs, 'fsync').mockImplementation((fd, done) => {
+      disk.#onSync(fd);
+      done(null);
+    });
     vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => disk.#onSync(fd));
     syncBuiltinESMExports();
-    await handle.close();
     return disk;
   }
 
