@@ -5,7 +5,13 @@ const variant = process.argv[2];
 const [seen, logs, commits] = [new Set(), {}, {}];
 let [self, nodes, ids, polls] = ['', [], 0, 0];
 
-const send = (dest, body) => console.log(JSON.stringify({ src: self, dest, body }));
+// With `large-offsets`, the offset 7 is 1750000000000000007 in messages.
+const isLarge = variant === 'large-offsets';
+const shown = (offset) => (isLarge ? `#${1750000000000000000n + BigInt(offset)}` : offset);
+const parse = (line) => JSON.parse(isLarge ? line.replace(/\b1750{9}0*(?=\d)/g, '') : line);
+const format = (message) => JSON.stringify(message).replace(/"#(\d+)"/g, '$1');
+
+const send = (dest, body) => console.log(format({ src: self, dest, body }));
 
 function spread(message) {
   if (seen.has(message)) return;
@@ -14,7 +20,7 @@ function spread(message) {
 }
 
 function page(key, from) {
-  const all = (logs[key] ?? []).map((msg, offset) => [offset, msg]);
+  const all = (logs[key] ?? []).map((msg, offset) => [shown(offset), msg]);
   if (variant === 'empty-polls') return ++polls % 3 === 0 ? [] : all.slice(from, from + 5);
   return all.slice(from, variant === 'loses-last' ? -1 : undefined);
 }
@@ -34,19 +40,21 @@ const respond = {
   }),
   send({ key, msg }) {
     logs[key] ??= [];
-    return { offset: logs[key].push(msg) - 1 };
+    return { offset: shown(logs[key].push(msg) - 1) };
   },
   poll: ({ offsets }) => ({
     msgs: Object.fromEntries(Object.entries(offsets).map(([key, from]) => [key, page(key, from)])),
   }),
-  commit_offsets: ({ offsets }) => void Object.assign(commits, offsets),
+  commit_offsets({ offsets }) {
+    for (const key in offsets) commits[key] = shown(offsets[key]);
+  },
   list_committed_offsets: () => ({ offsets: variant === 'drops-commits' ? {} : commits }),
 };
 
 require('node:readline')
   .createInterface({ input: process.stdin })
   .on('line', (line) => {
-    const { src, body } = JSON.parse(line);
+    const { src, body } = parse(line);
     if (body.type === 'pass') return spread(body.message);
     if (variant === 'central' && body.type === 'generate' && self !== 'n0')
       return console.log(JSON.stringify({ src, dest: 'n0', body }));

@@ -72,6 +72,13 @@ test('polls that are sometimes empty lose nothing, and dropped commits are named
   expect((await lab.run(['check', run])).stdout).toContain('no committed offset was ever listed');
 });
 
+test('offsets beyond 2^53 are exact in messages and in the history', async () => {
+  const line = `-w kafka --node-count 1 --time-limit 5 --rate 100 --bin ${bin} large-offsets`;
+  const { verdict, run } = await simulated(line);
+  expect(verdict).toBe('valid');
+  expect((await lab.json(['check', run])).json.at('verdict')).toBe('valid');
+});
+
 test('a list under a wrong name is a wrong form, and an extra field a warning', async () => {
   const line = `-w broadcast --node-count 1 --time-limit 5 --bin ${bin}`;
   expect((await simulated(`${line} wrong-name`)).error.hint).toMatch(/^read_ok needs "messages"/);

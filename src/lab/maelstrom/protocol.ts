@@ -5,7 +5,12 @@
 
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { parseExactJson } from '../../foundation/input/exact-json.ts';
-import { isMap, type Json, type JsonMap } from '../../verification/checkers/history/json.ts';
+import {
+  isList,
+  isMap,
+  type Json,
+  type JsonMap,
+} from '../../verification/checkers/history/json.ts';
 
 export interface Message {
   readonly src: string;
@@ -46,6 +51,20 @@ const wrappedInteger = /\{"\$integer":"(-?\d+)"\}/g;
 /** Large integers are wrapped, so that `messageOf` can write them as numbers again. */
 function parsedExactly(line: string): JsonMap {
   return parseExactJson(line, (digits) => ({ $integer: digits })) as JsonMap;
+}
+
+/** For a history: each large integer of a message becomes its digits. */
+export function unwrapIntegers(value: Json): Json {
+  if (isList(value)) return value.map(unwrapIntegers);
+  if (!isMap(value)) return value;
+  if (typeof value.$integer === 'string') return value.$integer;
+  const entries = Object.entries(value).map(([name, each]) => [name, unwrapIntegers(each)]);
+  return Object.fromEntries(entries);
+}
+
+/** For a message: digits become an integer. */
+export function wrapInteger(integer: number | string): Json {
+  return typeof integer === 'string' ? { $integer: integer } : integer;
 }
 
 /** A program has broken the protocol, so its test ends. */

@@ -8,9 +8,17 @@ import {
   type Json,
   type JsonMap,
 } from '../../verification/checkers/history/json.ts';
-import { isPolled, type Polled } from '../../verification/checkers/message-logs.ts';
+import {
+  exactOffset,
+  isOffset,
+  isPolled,
+  larger,
+  type Offset,
+  type Polled,
+} from '../../verification/checkers/message-logs.ts';
 import type { Workload } from '../../verification/workloads/workloads.ts';
 import type { Field, ProgramClient } from './program-client.ts';
+import { unwrapIntegers, wrapInteger } from './protocol.ts';
 
 export interface MaelstromWorkload extends Omit<Workload<ProgramClient>, 'setUp'> {
   /** What every node is told after `init`. */
@@ -45,7 +53,11 @@ export const maelstromWorkloads = {
 export type MaelstromWorkloadName = keyof typeof maelstromWorkloads;
 
 const anything = (name: string): Field => ({ name, shape: 'any value', fits: () => true });
-const whole = (name: string): Field => ({ name, shape: 'a whole number', fits: Number.isInteger });
+const total: Field = {
+  name: 'value',
+  shape: 'a whole number within ±(2^53 - 1)',
+  fits: Number.isSafeInteger,
+};
 
 function echo(): MaelstromWorkload {
   const step: MaelstromWorkload['step'] = (client, number) => {
@@ -135,9 +147,7 @@ function growingSet(
 
 function counter(deltaMin: number): MaelstromWorkload {
   const read = (client: ProgramClient, isFinal: boolean) =>
-    client.execute({ f: 'read', input: null, isFinal }, () =>
-      client.ask({ type: 'read' }, whole('value')),
-    );
+    client.execute({ f: 'read', input: null, isFinal }, () => client.ask({ type: 'read' }, total));
   const step: MaelstromWorkload['step'] = (client) => {
     if (client.random.chance(0.4)) return read(client, false);
     const delta = client.random.between(deltaMin, 5);
@@ -211,18 +221,23 @@ function transactions(write: 'w' | 'append', setting: WorkloadContext): Maelstro
   return { format: 'events', model: write === 'w' ? 'rw-register' : 'list-append', step };
 }
 
-type Offsets = Record<string, number>;
+type Offsets = Record<string, Offset>;
 
+const assigned: Field = {
+  name: 'offset',
+  shape: 'a whole number',
+  fits: (value) => isOffset(unwrapIntegers(value)),
+};
 const polled: Field = {
   name: 'msgs',
   shape: '{KEY: [[OFFSET, MESSAGE], …], …}',
-  fits: isPolled,
+  fits: (value) => isPolled(unwrapIntegers(value)),
   empty: {},
 };
 const committed: Field = {
   name: 'offsets',
   shape: '{KEY: OFFSET, …}',
-  fits: (value) => isMap(value) && Object.values(value).every(Number.isInteger),
+  fits: (value) => isMap(value) && Object.values(value).every(assigned.fits),
   empty: {},
 };
 
@@ -231,7 +246,7 @@ function kafka(setting: WorkloadContext): MaelstromWorkload {
   const keyAt = keyChooser(setting, { stepsPerKey: 200, stepsPerWrite: 2 });
   const keys = setting.shape?.keys ?? keysDefault;
   /** The highest acknowledged offset of each key that was used; -1: none. */
-  const highest = new Map<string, number>();
+  const highest = new Map<string, bigint>();
   /** For each client, where it polls next. */
   const positions = new Map<ProgramClient, Offsets>();
   let sent = 0;
@@ -239,12 +254,13 @@ function kafka(setting: WorkloadContext): MaelstromWorkload {
     const key = String(keyAt(msg, client.random));
     const offsets = positions.get(client) ?? {};
     if (client.random.chance(0.5)) {
-      highest.set(key, highest.get(key) ?? -1);
+      highest.set(key, highest.get(key) ?? -1n);
       sent += 1;
       const done = await client.execute({ f: 'send', input: { key, msg } }, () =>
-        client.ask({ type: 'send', key, msg }, whole('offset')),
+        client.ask({ type: 'send', key, msg }, assigned).then(unwrapIntegers),
       );
-      highest.set(key, Math.max(highest.get(key) ?? -1, Number(done?.output ?? -1)));
+      const offset = exactOffset((done?.output ?? -1) as Offset);
+      highest.set(key, larger(highest.get(key) ?? -1n, offset));
     } else if (key in offsets)
       positions.set(client, { ...offsets, ...(await consume(client, offsets)) });
     else positions.set(client, await resume(client, [...Object.keys(offsets), key].slice(-keys)));
@@ -261,20 +277,23 @@ function kafka(setting: WorkloadContext): MaelstromWorkload {
 async function resume(client: ProgramClient, keys: readonly string[]): Promise<Offsets> {
   const type = 'list_committed_offsets';
   const found = await client.execute({ f: type, input: keys }, () =>
-    client.ask({ type, keys }, committed),
+    client.ask({ type, keys }, committed).then(unwrapIntegers),
   );
   const offsets = (found?.output ?? {}) as Offsets;
-  return Object.fromEntries(keys.map((key) => [key, Math.max(0, offsets[key] ?? 0)]));
+  const start = (key: string) => toOffset(larger(0n, exactOffset(offsets[key] ?? 0)));
+  return Object.fromEntries(keys.map((key) => [key, start(key)]));
 }
 
 /** Returns where to poll next, for the keys that had messages. */
 async function consume(client: ProgramClient, from: Offsets): Promise<Offsets> {
   const found = await client.execute({ f: 'poll', input: from }, () => poll(client, from));
-  const offsets = lastOffsets(found?.output ?? {}, 0);
+  const offsets = lastOffsets(found?.output ?? {}, 0n);
   const type = 'commit_offsets';
   if (Object.keys(offsets).length > 0 && client.random.chance(0.3))
-    await client.execute({ f: type, input: offsets }, () => client.ask({ type, offsets }));
-  return lastOffsets(found?.output ?? {}, 1);
+    await client.execute({ f: type, input: offsets }, () =>
+      client.ask({ type, offsets: wrapOffsets(offsets) }),
+    );
+  return lastOffsets(found?.output ?? {}, 1n);
 }
 
 const emptyPollsMax = 20;
@@ -286,23 +305,23 @@ const emptyPollsMax = 20;
  */
 async function pollToEnd(
   client: ProgramClient,
-  highest: ReadonlyMap<string, number>,
+  highest: ReadonlyMap<string, bigint>,
   sent: number,
 ): Promise<Polled> {
   const all = new Map<string, NonNullable<Polled[string]>>();
-  const open = new Map([...highest.keys()].map((key) => [key, { from: 0, emptyPolls: 0 }]));
+  const open = new Map([...highest.keys()].map((key) => [key, { from: 0n, emptyPolls: 0 }]));
   for (let left = sent; open.size > 0 && left >= 0; ) {
     const found = await poll(
       client,
-      Object.fromEntries([...open].map(([key, { from }]) => [key, from])),
+      Object.fromEntries([...open].map(([key, { from }]) => [key, toOffset(from)])),
     );
     for (const [key, { from, emptyPolls }] of open) {
       const pairs = found[key] ?? [];
       const [last] = pairs.at(-1) ?? [];
       if (last !== undefined) all.set(key, [...(all.get(key) ?? []), ...pairs]);
       left -= pairs.length;
-      const isBehind = from <= (highest.get(key) ?? -1) && emptyPolls < emptyPollsMax;
-      if (last !== undefined) open.set(key, { from: last + 1, emptyPolls: 0 });
+      const isBehind = from <= (highest.get(key) ?? -1n) && emptyPolls < emptyPollsMax;
+      if (last !== undefined) open.set(key, { from: exactOffset(last) + 1n, emptyPolls: 0 });
       else if (isBehind) open.set(key, { from, emptyPolls: emptyPolls + 1 });
       else open.delete(key);
     }
@@ -311,12 +330,22 @@ async function pollToEnd(
 }
 
 async function poll(client: ProgramClient, offsets: Offsets): Promise<Polled> {
-  return (await client.ask({ type: 'poll', offsets }, polled)) as Polled;
+  const found = await client.ask({ type: 'poll', offsets: wrapOffsets(offsets) }, polled);
+  return unwrapIntegers(found) as Polled;
 }
 
-function lastOffsets(found: Polled, plus: number): Offsets {
+function toOffset(offset: bigint): Offset {
+  return Number.isSafeInteger(Number(offset)) ? Number(offset) : String(offset);
+}
+
+function wrapOffsets(offsets: Offsets): JsonMap {
+  const entries = Object.entries(offsets).map(([key, offset]) => [key, wrapInteger(offset)]);
+  return Object.fromEntries(entries);
+}
+
+function lastOffsets(found: Polled, plus: bigint): Offsets {
   const last = Object.entries(found).flatMap(([key, pairs]) =>
-    (pairs ?? []).slice(-1).map(([offset]) => [key, offset + plus]),
+    (pairs ?? []).slice(-1).map(([offset]) => [key, toOffset(exactOffset(offset) + plus)]),
   );
   return Object.fromEntries(last);
 }

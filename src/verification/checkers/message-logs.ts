@@ -5,17 +5,34 @@
 //   send {key, msg} → offset                poll {key: offset} → {key: [[offset, msg], …]}
 //   commit_offsets {key: offset}            list_committed_offsets [key] → {key: offset}
 
+import { isLargeInteger } from '../../foundation/input/exact-json.ts';
 import type { Operation } from './history/history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap } from './history/json.ts';
 import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
 
+/** An offset beyond 2^53, such as a time in nanoseconds, is kept as its digits. */
+export type Offset = number | string;
+
+export function isOffset(value: Json | undefined): value is Offset {
+  return Number.isInteger(value) || isLargeInteger(value);
+}
+
+/** A number beyond 2^53 stands for the digits with which it is printed, not for its binary value. */
+export function exactOffset(offset: Offset): bigint {
+  return BigInt(Math.abs(Number(offset)) < 1e21 ? String(offset) : offset);
+}
+
+export function larger(a: bigint, b: bigint): bigint {
+  return a > b ? a : b;
+}
+
 /** null is an empty list. */
 export type Polled = Readonly<
-  Record<string, readonly (readonly [offset: number, msg: Json])[] | null>
+  Record<string, readonly (readonly [offset: Offset, msg: Json])[] | null>
 >;
 
 export function isPolled(value: Json): value is Polled {
-  const isPair = (pair: Json) => isList(pair) && pair.length === 2 && Number.isInteger(pair[0]);
+  const isPair = (pair: Json) => isList(pair) && pair.length === 2 && isOffset(pair[0]);
   const isPairs = (pairs: Json) => pairs === null || (isList(pairs) && pairs.every(isPair));
   return isMap(value) && Object.values(value).every(isPairs);
 }
@@ -55,14 +72,13 @@ export function checkMessageLogs(operations: readonly Operation[]): CheckerResul
 const fieldsOf = (value: Json): JsonMap => (isMap(value) ? value : {});
 
 function isUnderstood({ f, input, output, outcome }: Operation): boolean {
-  if (f === 'send')
-    return 'msg' in fieldsOf(input) && (outcome !== 'ok' || Number.isInteger(output));
+  if (f === 'send') return 'msg' in fieldsOf(input) && (outcome !== 'ok' || isOffset(output));
   return f !== 'poll' || (isMap(input) && (outcome !== 'ok' || isPolled(output)));
 }
 
 /** An operation has shown that the message has this offset. */
 interface Sighting {
-  readonly offset: number;
+  readonly offset: bigint;
   readonly msg: string;
   readonly by: Operation;
 }
@@ -74,7 +90,7 @@ class MessageLog {
   /** By message, unless they have failed. */
   readonly #sends = new Map<string, Operation>();
   readonly #polls: Operation[] = [];
-  readonly #byOffset = new Map<number, Sighting>();
+  readonly #byOffset = new Map<bigint, Sighting>();
   readonly #byMessage = new Map<string, Sighting>();
   readonly #lastOfClient = new Map<string | null, Sighting>();
 
@@ -86,7 +102,7 @@ class MessageLog {
     const msg = canonical(fieldsOf(by.input).msg ?? null);
     if (by.outcome !== 'fail') this.#sends.set(msg, by);
     if (by.outcome !== 'ok') return;
-    const sighting = { offset: Number(by.output), msg, by };
+    const sighting = { offset: exactOffset(by.output as Offset), msg, by };
     const last = this.#lastOfClient.get(by.client);
     this.#see(sighting);
     this.#lastOfClient.set(by.client, sighting);
@@ -118,16 +134,16 @@ class MessageLog {
           by,
         );
       this.#see({ offset, msg, by });
-      least = offset + 1;
+      least = offset + 1n;
     }
   }
 
   /** A consumer that begins behind the next offset would miss messages. */
   onList(by: Operation): void {
     const earlier = this.commits.filter(({ call }) => call < (by.return ?? 0));
-    const most = earlier.reduce((max, { input }) => Math.max(max, this.#offsetIn(input)), 0);
+    const most = earlier.reduce((max, { input }) => larger(max, this.#offsetIn(input)), 0n);
     const offset = this.#offsetIn(by.output);
-    if (offset > most + 1)
+    if (offset > most + 1n)
       this.#report(
         'uncommitted-offset',
         `offset ${offset} is listed, but nobody has committed it`,
@@ -140,7 +156,7 @@ class MessageLog {
       const offsets = this.#pairsOf(poll).map(([offset]) => offset);
       const [from, to, found] = [
         this.#offsetIn(poll.input),
-        offsets.at(-1) ?? -1,
+        offsets.at(-1) ?? -1n,
         new Set(offsets),
       ];
       for (const { offset, msg, by } of this.#byOffset.values()) {
@@ -178,12 +194,13 @@ class MessageLog {
       );
   }
 
-  #pairsOf({ output }: Operation): NonNullable<Polled[string]> {
-    return (output as Polled)[this.#key] ?? [];
+  #pairsOf({ output }: Operation): readonly (readonly [offset: bigint, msg: Json])[] {
+    return ((output as Polled)[this.#key] ?? []).map(([offset, msg]) => [exactOffset(offset), msg]);
   }
 
-  #offsetIn(offsets: Json): number {
-    return Number(fieldsOf(offsets)[this.#key] ?? 0);
+  #offsetIn(offsets: Json): bigint {
+    const offset = fieldsOf(offsets)[this.#key];
+    return isOffset(offset) ? exactOffset(offset) : 0n;
   }
 
   #report(name: string, why: string, ...operations: readonly Operation[]): void {

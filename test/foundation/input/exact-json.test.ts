@@ -85,7 +85,6 @@ describe('a history', () => {
       ),
     ],
     [odd, edn(['read', 'nil', `{0 ${odd}}`], ['read', 'nil', `{0 ${even}}`])],
-    [even, edn(['send', '{:key 1 :msg 1}', even])],
   ])('is refused if the checker would have to calculate with %s', (found, history) => {
     expect(check(history)).toMatchObject({ expected: expect.stringContaining('2^53'), found });
   });

@@ -27,7 +27,7 @@ function judge(given: readonly Given[]): string {
   return 'kind' in result ? result.kind : (result.anomalies?.[0]?.name ?? result.verdict);
 }
 
-const send = (msg: string, output: number, more: Partial<Given> = {}) => ({
+const send = (msg: string, output: number | string, more: Partial<Given> = {}) => ({
   f: 'send',
   input: { key: 'k', msg },
   output,
@@ -52,6 +52,9 @@ it.each<[string, Given[]]>([
   ['unknown', [...both, poll(0, '0a', false)]],
   ['unknown', [{ f: 'send', input: [['send', 'k', 1]], output: null }]],
   ['offset-twice', [send('a', 0), send('b', 0)]],
+  ['unknown', [send('a', '1750000000000000001'), send('b', '1750000000000000002')]],
+  ['offset-twice', [send('a', '1750000000000000001'), send('b', '1750000000000000001')]],
+  ['send-order', [send('a', '9007199254740993'), send('b', 2 ** 53, { client: 0 })]],
   ['message-twice', [send('a', 0), poll(0, '0a 1a')]],
   ['send-order', [send('a', 5), send('b', 0, { client: 0 })]],
   ['poll-order', [...both, poll(0, '5b 0a')]],

@@ -42,22 +42,13 @@ const operands: Partial<Record<Workload, (operation: Operation) => readonly Json
   counter: ({ input, output }) => [input, output],
   'converging-counter': ({ input, output }) => [input, output],
   bank: ({ f, output }) => (f === 'read' ? valuesOf(output) : []),
-  kafka: ({ f, input, output }) => {
-    if (f === 'send') return [output];
-    const pairs = valuesOf(output).flatMap(valuesOf);
-    return [
-      ...valuesOf(input),
-      ...valuesOf(output),
-      ...pairs.map((pair) => valuesOf(pair)[0] ?? null),
-    ];
-  },
 };
 
 function valuesOf(value: Json): readonly Json[] {
   return typeof value === 'object' && value !== null ? Object.values(value) : [];
 }
 
-/** Finds the first amount, balance or offset that the checker of this workload would round. */
+/** Finds the first amount or balance that the checker of this workload would round. */
 export function findInexact(
   operations: readonly Operation[],
   workload: Workload,
