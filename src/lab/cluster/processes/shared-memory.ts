@@ -1,21 +1,14 @@
 // Shared memory outlives the process that is killed while using it. Before a server is signaled, dsys notes
 // what it has created, and removes that when the cluster is deleted. Until then it stays, as after a real
-// crash. This needs /proc; elsewhere nothing is found.
+// crash. Files in /dev/shm exist only on Linux.
 
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PidRecord } from './processes.ts';
+import { listSegments } from './segments.ts';
 
-/** A segment of System V. Its id can be used again, so the time of its creation belongs to it. */
-interface Segment {
-  readonly name: string;
-  readonly creator: number;
-  readonly createdMs: number;
-  readonly isAttached: boolean;
-}
-
-/** In the directory of a node; each line is `ID@TIME` or a path. */
+/** In the directory of a node; each line is the name of a segment or a path. */
 const notesName = 'shared-memory';
 const sharedFile = / (\/dev\/shm\/[^/\n]+?)$/gm;
 /** The clocks of files and segments are coarse. */
@@ -27,8 +20,10 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
   if (directory === undefined) return;
   const sinceMs = record.startedAt - slackMs;
   const creators = [record.pid, ...pids];
-  const own = segments().filter(
-    ({ creator, createdMs }) => creators.includes(creator) && createdMs >= sinceMs,
+  // An earlier process may have had the same pid. Without a time, only a segment in use counts as new.
+  const own = listSegments().filter(
+    ({ creator, createdMs, isAttached }) =>
+      creators.includes(creator) && (createdMs === null ? isAttached : createdMs >= sinceMs),
   );
   const files = [...mappedFiles(pids)].filter(
     (path) => (statSync(path, { throwIfNoEntry: false })?.birthtimeMs ?? 0) >= sinceMs,
@@ -42,29 +37,12 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
 export function removeSharedMemory(root: string): void {
   const nodes = ifPossible(() => readdirSync(root)) ?? [];
   const noted = new Set(nodes.flatMap((node) => textOf(join(root, node, notesName)).split('\n')));
-  for (const { name, isAttached } of noted.size > 1 ? segments() : [])
+  for (const { name, isAttached } of noted.size > 1 ? listSegments() : [])
     if (noted.has(name) && !isAttached) spawnSync('ipcrm', ['-m', name.split('@')[0] ?? '']);
   const files = [...noted].filter((line) => line.startsWith('/dev/shm/'));
   if (files.length === 0) return;
   const inUse = mappedFiles(readdirSync('/proc').map(Number).filter(Boolean));
   for (const path of files) if (!inUse.has(path)) ifPossible(() => rmSync(path));
-}
-
-function segments(): readonly Segment[] {
-  const [titles = [], ...rows] = textOf('/proc/sysvipc/shm')
-    .trim()
-    .split('\n')
-    .map((line) => line.trim().split(/\s+/));
-  return rows.map((row) => {
-    const at = (title: string): number => Number(row[titles.indexOf(title)]);
-    const name = `${at('shmid')}@${at('ctime')}`;
-    return {
-      name,
-      creator: at('cpid'),
-      createdMs: 1000 * at('ctime'),
-      isAttached: at('nattch') > 0,
-    };
-  });
 }
 
 function mappedFiles(pids: readonly number[]): ReadonlySet<string> {
