@@ -5,8 +5,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { clearInterval, setImmediate, setInterval } from '../../foundation/real-time.ts';
 import { gated, type Reaper } from '../cluster/processes/child-process.ts';
-import { Tail } from '../cluster/processes/logs.ts';
 import { signalIfAlive } from '../cluster/processes/processes.ts';
+import { Tail } from '../cluster/processes/tail.ts';
 
 export interface ProgramLaunch {
   readonly command: readonly string[];
@@ -72,10 +72,11 @@ export class ProgramProcess implements NodeProcess {
     };
     this.#logTimer = setInterval(this.#readLog, logEveryMs);
     // It begins only after the reaper knows of it, so it cannot outlive dsys, whenever that dies.
-    const [shell = '', ...args] = gated(command);
+    const launch = gated({ command, env });
+    const [shell = '', ...args] = launch.command;
     // In a process group of its own: `go run` and shell scripts start the real program as their child.
     const child = spawn(shell, args, {
-      env,
+      env: launch.env,
       detached: true,
       stdio: ['pipe', 'pipe', file],
     });

@@ -38,6 +38,23 @@ export interface LaunchOptions {
   readonly env: NodeJS.ProcessEnv;
 }
 
+/** macOS removes these variables when it starts one of its own programs, such as /bin/sh. */
+const linkerVariable = /^(DYLD_\w+|LD_LIBRARY_PATH)$/;
+
+/**
+ * Passes those variables through the shell under other names. The last shell must begin with the commands
+ * in `restore`, which give them their names back.
+ */
+function carryVariables(given: NodeJS.ProcessEnv): { env: NodeJS.ProcessEnv; restore: string } {
+  const env = { ...given };
+  let restore = '';
+  for (const name of Object.keys(given).filter((each) => linkerVariable.test(each))) {
+    env[`DSYS_CARRIED_${name}`] = given[name];
+    restore += `export ${name}="$DSYS_CARRIED_${name}"; unset DSYS_CARRIED_${name}; `;
+  }
+  return { env, restore };
+}
+
 /** When descriptor 3 is closed, by this process or by its end, the whole process group is killed. */
 const boundScript = '{ read -r _ <&3; kill -9 0; } >/dev/null 2>&1 & exec "$@" 2>&1 3<&-';
 const outputBytesMax = 4096;
@@ -47,8 +64,9 @@ export function runBriefly(
   launch: LaunchOptions,
   timeoutMs: number,
 ): Promise<{ readonly exitCode: number | null; readonly output: string }> {
-  const command = ['/bin/sh', '-c', boundScript, 'dsys', ...launch.command];
-  const child = detach({ ...launch, command }, ['ignore', 'pipe', 'ignore', 'pipe']);
+  const { env, restore } = carryVariables(launch.env);
+  const command = ['/bin/sh', '-c', restore + boundScript, 'dsys', ...launch.command];
+  const child = detach({ ...launch, command, env }, ['ignore', 'pipe', 'ignore', 'pipe']);
   if (child?.pid === undefined)
     return Promise.resolve({ exitCode: 126, output: 'cannot start it' });
   let [output, isLate] = ['', false];
@@ -77,8 +95,10 @@ function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number 
 }
 
 /** The program begins only after a line on its standard input, and never if that is closed before. */
-export function gated(command: readonly string[]): readonly string[] {
-  return ['/bin/sh', '-c', 'read -r _ && exec "$@"', 'dsys', ...command];
+export function gated(launch: Omit<LaunchOptions, 'cwd'>): Omit<LaunchOptions, 'cwd'> {
+  const { env, restore } = carryVariables(launch.env);
+  const script = `${restore}read -r _ && exec "$@"`;
+  return { command: ['/bin/sh', '-c', script, 'dsys', ...launch.command], env };
 }
 
 /**
@@ -102,7 +122,8 @@ const gateScript =
   `exec >&4 2>&4 4>&- ${markDescriptor}<&3 3<&-; echo $$ >&${markDescriptor} && ` +
   `read -r _ <&${markDescriptor} && exec "$@"`;
 /** The trap is for servers that signal their whole process group. */
-const monitorScript = `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${gateScript}' dsys "$@"; echo $?`;
+const monitorScript = (restore: string) =>
+  `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${restore}${gateScript}' dsys "$@"; echo $?`;
 
 /**
  * Like `spawnDetached`, for a program of the user. Only a parent learns how a process has ended, so a shell
@@ -112,10 +133,11 @@ export async function spawnMonitored(
   launch: LaunchOptions,
   files: { readonly log: string; readonly exitStatus: string },
 ): Promise<GatedProcess | null> {
-  const command = ['/bin/sh', '-c', monitorScript, 'dsys-monitor', ...launch.command];
+  const { env, restore } = carryVariables(launch.env);
+  const command = ['/bin/sh', '-c', monitorScript(restore), 'dsys-monitor', ...launch.command];
   const monitor = withFile(files.log, (log) =>
     withFile(files.exitStatus, (status) =>
-      detach({ ...launch, command }, ['ignore', status, 'ignore', 'pipe', log]),
+      detach({ ...launch, command, env }, ['ignore', status, 'ignore', 'pipe', log]),
     ),
   );
   const gate = monitor?.stdio?.[3];
