@@ -25,6 +25,8 @@ x-server: &server
     -c wal_keep_size=128MB -c wal_retrieve_retry_interval=200ms -c deadlock_timeout=20ms
     -c synchronous_commit={settings.synchronous-commit}
     -c 'synchronous_standby_names={settings.replicas} (*)'
+  # On macOS, the server refuses to start without a valid locale.
+  env: { LC_ALL: C }
   ready: pg_isready -h 127.0.0.1 -p {port} -U postgres
   # SIGTERM would wait for all clients to disconnect.
   stopSignal: SIGINT

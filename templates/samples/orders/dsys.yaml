@@ -4,12 +4,18 @@
 settings:
   idempotency-key: ["off", "on"]
 
-path: [/usr/lib/postgresql/*/bin, /opt/homebrew/opt/postgresql*/bin]
+path:
+  - /usr/lib/postgresql/*/bin
+  - /usr/pgsql-*/bin
+  - /opt/homebrew/opt/postgresql*/bin
+  - /usr/local/opt/postgresql*/bin
 
 services:
   db:
-    init: initdb -D {dir} -U postgres -A trust --no-sync
+    init: initdb -D {dir} -U postgres -A trust -E UTF8 --no-locale --no-sync
     command: postgres -D {dir} -h 127.0.0.1 -p {port} -k ''
+    # On macOS, the server refuses to start without a valid locale.
+    env: { LC_ALL: C }
     ready: pg_isready -h 127.0.0.1 -p {port} -U postgres
     stopSignal: SIGINT
     allowRoot: false
