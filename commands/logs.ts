@@ -1,5 +1,6 @@
 // `dsys logs [NODE…] [-f]`: shows the logs of the nodes, merged by time.
 
+import { nodePaths } from '../src/foundation/home/home.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { expectNode } from '../src/lab/cluster/faults/target.ts';
 import { followLogs, readLogs } from '../src/lab/cluster/processes/logs.ts';
@@ -7,6 +8,7 @@ import { gatewayOf } from '../src/lab/cluster/processes/redis-gateway.ts';
 import { nodesByService } from '../src/lab/servers/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import { printLines } from '../src/ui/cli/log-output.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 
 export default class Logs extends DsysCommand<typeof Logs> {
@@ -33,15 +35,14 @@ export default class Logs extends DsysCommand<typeof Logs> {
     const words = args.node === undefined ? [] : [args.node].flat();
     const named = (word: string) => nodesByService(file.servers).get(word) ?? expectNode(word, all);
     const names = words.length === 0 ? all : words.flatMap(named);
-    if (!flags.follow) {
-      const lines = readLogs(paths, names).slice(-(flags.tail ?? 1_000_000));
-      const text = () => lines.map(({ name, line }) => `${name}  ${line}`);
-      return { json: { lines }, text, names: [...names] };
-    }
-    const { signal } = new AbortController();
-    for await (const { name, line } of followLogs(paths, names, signal)) {
-      output.item({ name, line }, `${name}  ${line}`);
-    }
+    const files = names.map((name) => ({ name, path: nodePaths(paths, name).log }));
+    if (flags.follow) {
+      const { signal } = new AbortController();
+      for await (const lines of followLogs(files, flags.tail, signal))
+        await printLines(lines, output.json ? 'json-lines' : 'text', process.stdout);
+    } else if (output.quiet && !output.json) return { ...noOutput, names };
+    else
+      await printLines(readLogs(files, flags.tail), output.json ? 'json' : 'text', process.stdout);
     return noOutput;
   }
 }

@@ -5,7 +5,7 @@ import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { HistoryEvent } from '../../verification/checkers/history/write-history.ts';
-import { followLines } from './processes/logs.ts';
+import { followLines, Tail, wholeLine } from './processes/tail.ts';
 
 export interface ClusterEvent {
   /** ISO 8601 with milliseconds. */
@@ -56,10 +56,12 @@ export async function* followEvents(
   cluster: ClusterPaths,
   signal: AbortSignal,
 ): AsyncGenerator<ClusterEvent> {
-  for await (const { line } of followLines([{ name: '', path: cluster.events }], { signal })) {
-    const event = parseEvent(line);
-    if (event !== null) yield event;
-  }
+  const tail = new Tail({ name: '', path: cluster.events });
+  for await (const lines of followLines([tail], signal))
+    for (const line of lines) {
+      const event = parseEvent(wholeLine(line));
+      if (event !== null) yield event;
+    }
 }
 
 export function parseEvent(line: string): ClusterEvent | null {

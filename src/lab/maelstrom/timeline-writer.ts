@@ -3,7 +3,7 @@
 import type { TimelineEvent, TimelineHeader } from '../../database/timeline/event.ts';
 import { eventOfLogLine, type Stack, shortened } from '../../database/timeline/program-events.ts';
 import { Sources } from '../../simulation/trace/sources.ts';
-import { LineFile } from '../cluster/processes/logs.ts';
+import { LineFile } from '../cluster/processes/line-file.ts';
 import type { Envelope } from './network.ts';
 import { isClient, type Message } from './protocol.ts';
 

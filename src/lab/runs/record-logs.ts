@@ -2,12 +2,12 @@
 // have no common form, so a line gets the time at which it was read.
 
 import { appendFileSync, statSync } from 'node:fs';
-import { formatEvents, rounded } from '../../database/timeline/event.ts';
+import { formatEvents, rounded, type TimelineEvent } from '../../database/timeline/event.ts';
 import { eventOfLogLine } from '../../database/timeline/program-events.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { Tail } from '../cluster/processes/logs.ts';
+import { Tail } from '../cluster/processes/tail.ts';
 import { pause } from '../cluster/wait-until.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
@@ -30,12 +30,22 @@ async function record({ paths, nodes }: Cluster, run: Run, signal: AbortSignal):
   for (let left = linesMax; left > 0 && !signal.aborted; ) {
     await pause(everyMs);
     const t = rounded(monotonicMs() - began);
-    const lines = logs.flatMap((log) => [...log.newLines()]).slice(0, left);
-    const events = lines.map(({ name, line }) => eventOfLogLine(t, name, line));
+    const events = readEvents(logs, t, left);
     left -= events.length;
     const text = `From here on, log lines are not recorded: there are more than ${linesMax}`;
     const end = left === 0 ? [{ t, kind: 'note', node: null, text } as const] : [];
     if (events.length > 0)
       appendFileSync(timelineFile(run), formatEvents([...events, ...end]), { mode: 0o600 });
   }
+}
+
+function readEvents(logs: readonly Tail[], t: number, countMax: number): TimelineEvent[] {
+  const events: TimelineEvent[] = [];
+  for (const log of logs)
+    for (const { name, line } of log.newLines()) {
+      // A part of a string would keep the whole block of the log in memory.
+      events.push(structuredClone(eventOfLogLine(t, name, line)));
+      if (events.length === countMax) return events;
+    }
+  return events;
 }

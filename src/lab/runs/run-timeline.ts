@@ -21,7 +21,7 @@ import {
 } from '../../verification/checkers/history/history.ts';
 import { readHistory } from '../../verification/checkers/history/read-history.ts';
 import { showOperation } from '../../verification/checkers/report.ts';
-import { Tail } from '../cluster/processes/logs.ts';
+import { Tail, wholeLine } from '../cluster/processes/tail.ts';
 import { ClusterEvents } from '../cluster/status/timelines.ts';
 import { pause } from '../cluster/wait-until.ts';
 import { type Run, readSummary } from './runs.ts';
@@ -51,7 +51,7 @@ export async function* followRun(
   const file = new Tail({ name: '', path: timelineFile(run) });
   for (let isOver = false; !isOver && !signal.aborted; await pause(followMs)) {
     isOver = !isRunning(run);
-    yield [...file.newLines()].flatMap(({ line }) => parseEvents(line));
+    yield [...file.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
   }
 }
 

@@ -2,7 +2,8 @@
 
 import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { Tail } from '../../lab/cluster/processes/logs.ts';
+import { type FileLine, Tail } from '../../lab/cluster/processes/tail.ts';
+import { pause } from '../../lab/cluster/wait-until.ts';
 import { nodeNames } from '../../lab/maelstrom/program-system.ts';
 import {
   failureOf,
@@ -24,6 +25,7 @@ import { count, oneLine, verdictText } from '../terminal/text.ts';
 import type { Viewer } from '../viewer/server.ts';
 import type { ReportingOutput } from './artifacts.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
+import { printLines } from './log-output.ts';
 import { type CommandResult, noOutput, verdictCodes } from './output.ts';
 import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
 
@@ -37,7 +39,7 @@ export function presentTestRun(
   return interruptible(async (signal) => {
     const progress = await output.phases();
     let viewer = null as Viewer | null;
-    let endLogs = (): void => undefined;
+    let endLogs = async (): Promise<void> => undefined;
     const onBegin = async (run: Run): Promise<void> => {
       if (flags['log-stderr']) endLogs = printLogs(plan, run);
       if (flags.ui)
@@ -50,7 +52,7 @@ export function presentTestRun(
     try {
       const result = await runTest(plan, { signal, progress, onBegin }).finally(() => {
         progress.stop();
-        endLogs();
+        return endLogs();
       });
       if (result.checked.verdict !== 'valid')
         await output.keep((title) => reportOfTestRun(title, result));
@@ -77,17 +79,25 @@ export function reportOfTestRun(title: string, result: TestResult): FailureRepor
   return { ...report, lines, events: () => recordedTimeline(history).events };
 }
 
-/** Prints what the nodes log, until the result is called. */
-function printLogs(plan: TestPlan, run: Run): () => void {
+/** Prints what the nodes log, until the result is called. A slow reader makes it fall behind. */
+function printLogs(plan: TestPlan, run: Run): () => Promise<void> {
   const logs = nodeNames(plan).map((name) => new Tail({ name, path: logOf(run, name) }));
-  const print = (): void => {
-    for (const { name, line } of logs.flatMap((log) => [...log.newLines()]))
-      process.stderr.write(`${name}  ${oneLine(line)}\n`);
+  function* newLines(): Iterable<FileLine> {
+    for (const log of logs)
+      for (const { name, line } of log.newLines()) yield { name, line: oneLine(line) };
+  }
+  let isOver = false;
+  const print = async (): Promise<void> => {
+    for (let isLast = false; !isLast; ) {
+      await pause(logEveryMs);
+      isLast = isOver;
+      await printLines(newLines(), 'text', process.stderr);
+    }
   };
-  const timer = setInterval(print, logEveryMs);
+  const printed = print();
   return () => {
-    clearInterval(timer);
-    print();
+    isOver = true;
+    return printed;
   };
 }
 

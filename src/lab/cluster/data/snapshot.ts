@@ -25,7 +25,7 @@ import { executePlan } from '../lifecycle/up.ts';
 import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
-import { LineFile } from '../processes/logs.ts';
+import { LineFile } from '../processes/line-file.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { copyEntries, onMachineTime } from './copy.ts';
 import {

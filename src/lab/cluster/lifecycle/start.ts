@@ -17,7 +17,7 @@ import { withStartLock } from '../lock-files.ts';
 import { type GroupView, groupViews } from '../membership/pending-moves.ts';
 import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
 import { etcdCommand } from '../processes/etcd-program.ts';
-import { lastLines, Tail } from '../processes/logs.ts';
+import { lastLines } from '../processes/logs.ts';
 import { killLeftovers, killProcess, liveProcess, spawnNode } from '../processes/node-process.ts';
 import {
   type ExitRecord,
@@ -35,6 +35,7 @@ import {
   startProxy,
   stopIdleProxy,
 } from '../processes/proxy-process.ts';
+import { Tail } from '../processes/tail.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';

@@ -33,9 +33,9 @@ import { wallMs } from '../../../foundation/real-time.ts';
 import { type Cluster, consensusOf, readCluster } from '../cluster.ts';
 import { connectIfStore } from '../connection.ts';
 import { type ClusterEvent, parseEvent } from '../events.ts';
-import { Tail } from '../processes/logs.ts';
 import { isRunning } from '../processes/node-process.ts';
 import { gatewayName } from '../processes/sidecar.ts';
+import { Tail, wholeLine } from '../processes/tail.ts';
 import { pause } from '../wait-until.ts';
 import { probeCluster, reportOfResponses } from './probe.ts';
 import type { ClusterReport } from './report.ts';
@@ -185,7 +185,7 @@ class Follower {
     // Samples come first, so that the records reach beyond them and can be sorted among them.
     const samples = await this.#sampleReplicas();
     const [records, statuses] = await this.#ask(needsStatus);
-    const passages = [...this.#passages.newLines()].flatMap(({ line }) => parseEvents(line));
+    const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
     const happened = [
       ...this.#recordsIn(records),
       ...this.#newClusterEvents(),
@@ -299,7 +299,7 @@ class Follower {
   #newClusterEvents(): TimelineEvent[] {
     // The wall clock may have been changed.
     this.#clusterEvents.epochMs = wallMs() - monotonicMs();
-    const events = [...this.#file.newLines()].flatMap(({ line }) => parseEvent(line) ?? []);
+    const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
     const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
     return [...happened, ...this.#clusterEvents.expire(monotonicMs())];
   }

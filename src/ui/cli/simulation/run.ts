@@ -1,7 +1,7 @@
 // Runs simulations, a single one in this process, several in worker processes.
 
 import { DsysError } from '../../../foundation/errors.ts';
-import { LineFile } from '../../../lab/cluster/processes/logs.ts';
+import { LineFile } from '../../../lab/cluster/processes/line-file.ts';
 import { limitInlining, ProcessPool, workerInput } from '../../../lab/cluster/processes/workers.ts';
 import { yieldToEventLoop } from '../../../lab/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
