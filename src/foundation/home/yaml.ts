@@ -18,6 +18,8 @@ interface YamlFile {
   readonly value: unknown;
   /** The line of the key or list item at this path, or of the closest one that exists. From 1. */
   lineOf(path: Path): number;
+  /** The texts that are written as folded blocks, with `>`. */
+  readonly foldedTexts: ReadonlySet<unknown>;
 }
 
 export interface YamlOptions {
@@ -43,6 +45,7 @@ export async function parseYaml(
   };
   const isProse = (parent: unknown): boolean =>
     isPair(parent) && proseKeys.includes(String(parent.key));
+  const foldedTexts = new Set<unknown>();
   visit(document, {
     Alias: (_, alias, parents) => {
       const target = alias.resolve(document);
@@ -51,6 +54,7 @@ export async function parseYaml(
     },
     Scalar: (role, scalar, parents) => {
       scalar.value = asTyped(scalar.value, scalar.source);
+      if (scalar.type === 'BLOCK_FOLDED') foldedTexts.add(scalar.value);
       if (scalar.type !== 'PLAIN' || (role !== 'key' && parents.some(isProse))) return;
       const [start = 0, end = 0] = scalar.range ?? [];
       refuse(findStrayInWord(text.slice(start, end)), start);
@@ -64,6 +68,7 @@ export async function parseYaml(
   }
   return {
     value: resolvedValue(document, file, hint),
+    foldedTexts,
     lineOf(path) {
       for (let length = path.length; length > 0; length--) {
         const parent = document.getIn(path.slice(0, length - 1), true);
@@ -151,7 +156,7 @@ export function isExtension(name: string): boolean {
   return name.startsWith('x-');
 }
 
-interface Source extends Pick<YamlFile, 'lineOf'> {
+interface Source extends Omit<YamlFile, 'value'> {
   readonly file: string;
   /** For errors that have no better one. */
   readonly hint: string;
@@ -162,8 +167,8 @@ export async function readYaml(
   file: string,
   options: Required<YamlOptions>,
 ): Promise<YamlValue> {
-  const { value, lineOf } = await parseYaml(text, file, options);
-  return new YamlValue({ file, hint: options.hint, lineOf }, value, []);
+  const { value, ...source } = await parseYaml(text, file, options);
+  return new YamlValue({ ...source, file, hint: options.hint }, value, []);
 }
 
 /** A value at its place in a file. If it is not what is asked for, `config-invalid` names its line. */
@@ -181,6 +186,10 @@ export class YamlValue {
 
   get line(): number {
     return this.#source.lineOf(this.#path);
+  }
+
+  get isFolded(): boolean {
+    return this.#source.foldedTexts.has(this.value);
   }
 
   get shown(): string {

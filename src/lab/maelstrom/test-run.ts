@@ -29,6 +29,7 @@ import { type Recorded, Recorder } from '../../verification/workloads/recorder.t
 import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';
 import { newReaper } from '../cluster/lifecycle/temporary-cluster.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
+import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
 import { lastLines } from '../cluster/processes/logs.ts';
 import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
 import { saveVerdict } from '../runs/checked-timeline.ts';
@@ -127,6 +128,7 @@ export async function runTest(
   plan: TestPlan,
   { signal, progress, onBegin }: TestRunOptions,
 ): Promise<TestResult> {
+  assertUnixLineEnds({ command: plan.command, cwd: process.cwd(), env: process.env });
   // The reaper is there first: starting it takes long enough to be killed meanwhile.
   const reaper = newReaper();
   try {

@@ -1,15 +1,18 @@
 // Commands in a configuration file. They are split into arguments at spaces outside of quotes, and no shell
-// sees them.
+// sees them. A text over several lines must be one command, because only a shell could run more.
 
 import { basename } from 'node:path';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
+import { shells } from '../cluster/processes/line-ends.ts';
 import { placeholdersIn } from './placeholders.ts';
 
-const word = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+|\S/g;
+const word = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+|\S|\n/g;
+const commentOrWord = new RegExp(`#.*|${word.source}`, 'g');
+/** YAML keeps the line breaks around lines that are indented further, although the block is folded. */
+const unfoldedBreak = /\\?(?<!\n)\n(?=[ \t])|(?<=^[ \t].*)\\?\n(?=.)/gm;
 const quoting = /\\([\s\S])|'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"/g;
 const operator = /^(?:&&?|\|\|?|;|\d?>>?\S*|<)$/;
-const shells = ['sh', 'bash', 'dash', 'zsh'];
 const useShell = `write a script, or use a shell: sh -c 'mkdir "$DSYS_DIR/a" && …'`;
 
 /** A text, or a list with one argument in each item. */
@@ -46,11 +49,16 @@ export function readArgument(found: YamlValue): string {
 }
 
 function splitCommand(found: YamlValue): string[] {
-  const words =
-    readArgument(found)
-      .replaceAll(/\\(?:\n| (?=-))/g, ' ')
-      .match(word) ?? [];
-  return words.map((each) => {
+  const [first = [], ...others] = splitLines(found);
+  // No program begins with a dash, so such a line can only continue the command.
+  const second = others.find(([name]) => !name?.startsWith('-'));
+  if (second !== undefined)
+    found.fail(
+      `a second command begins with ${second[0]}, but commands do not run in a shell`,
+      'end a line with \\ to continue it; give each step of init or setup its own list item; ' +
+        "or run several commands with sh -ec '…'",
+    );
+  return [...first, ...others.flat()].map((each) => {
     if (/^['"\\]$/.test(each)) found.fail(`the command has an unmatched ${each}`, 'close it');
     if (operator.test(each))
       found.fail(`commands do not run in a shell, so ${each} does not work`, useShell);
@@ -60,6 +68,24 @@ function splitCommand(found: YamlValue): string[] {
         escaped ?? single ?? double.replaceAll(/\\(["\\])/g, '$1'),
     );
   });
+}
+
+/** Returns the words of each line that has some. As in a shell, quotes and `\` continue a line. */
+function splitLines(found: YamlValue): string[][] {
+  const text = readArgument(found);
+  const hasComments = text.includes('\n') && !found.isFolded;
+  const folded = found.isFolded ? text.replaceAll(unfoldedBreak, ' ') : text;
+  // In a folded block, YAML has turned the line break after a backslash into a space.
+  const joined = folded.replaceAll(
+    /(?<!\\)((?:\\\\)*)\\(?:[\n ](-)|\n)/g,
+    (_, backslashes, dash) => (dash === undefined ? backslashes : `${backslashes} -`),
+  );
+  const lines: string[][] = [[]];
+  for (const each of joined.match(hasComments ? commentOrWord : word) ?? []) {
+    if (each === '\n') lines.push([]);
+    else if (!hasComments || !each.startsWith('#')) lines.at(-1)?.push(each);
+  }
+  return lines.filter((words) => words.length > 0);
 }
 
 /** A directory or a setting could contain anything that has a meaning for the shell. */

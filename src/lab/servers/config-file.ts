@@ -200,7 +200,7 @@ function readReady(found: YamlValue | null): Pick<Service, 'readyPath' | 'readyC
   if (found === null) return {};
   if (typeof found.value !== 'string' || !/^GET\s/.test(found.value))
     return { readyCommand: readCommand(found) };
-  const path = readyPathOf(found.value);
+  const path = readyPathOf(found.value.trim());
   return { readyPath: path ?? found.fail('expected GET and a path', 'for example: GET /health') };
 }
 

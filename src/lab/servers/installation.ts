@@ -1,11 +1,12 @@
 // Whether the programs of a configuration can run on this machine.
 
-import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { byNumber } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine, ServerFacts } from '../../foundation/wire/server-facts.ts';
+import { isProgram } from '../cluster/processes/line-ends.ts';
 
 /** PATH, followed by the directories that match. For a `*`, the highest version comes first. */
 export function extendedPath(patterns: readonly string[], directory: string): string {
@@ -43,15 +44,6 @@ export function assertInstalled(root: YamlValue, { services, setup, env, directo
     if (!allowsRoot && process.getuid?.() === 0) throw notAsRoot(command);
   }
   assertFound(setup, env.PATH);
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }
 
 function notInstalled(program: string, install: string | undefined): DsysError {

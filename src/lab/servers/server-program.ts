@@ -7,6 +7,7 @@ import { assert } from '../../core/model/assert.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
 import { isMonitored, killProcess, spawnServer } from '../cluster/processes/node-process.ts';
 import type { PidRecord } from '../cluster/processes/processes.ts';
 import { confirmAddresses } from '../cluster/processes/proxy-process.ts';
@@ -28,6 +29,9 @@ export async function startServer(
   const service = serviceOf(cluster, node);
   assert(service !== undefined, () => `${node} belongs to no service`);
   await initialize(cluster, node, service, limit);
+  // The scripts may come from `files` or `init`, so they cannot be checked earlier.
+  for (const command of [service.command, service.readyCommand ?? []])
+    assertUnixLineEnds(launchOf(cluster, command, node));
   const launch = { ...launchOf(cluster, service.command, node), stopSignal: service.stopSignal };
   return spawnServer(cluster.paths, node, launch, () => confirmAddresses(cluster.paths, [node]));
 }
@@ -65,6 +69,7 @@ interface Step {
 async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<void> {
   const { kind, command, node = setupName } = step;
   const launch = launchOf(cluster, command, step.node);
+  assertUnixLineEnds(launch);
   const record = await spawnServer(cluster.paths, node, launch, async () => undefined);
   const ask = () => !isMonitored(record) || null;
   const hasEnded = await waitUntil({ ...limit, everyMs: pollMs, ask });

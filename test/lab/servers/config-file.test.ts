@@ -103,6 +103,10 @@ describe('commands', () => {
       ['./a', '--x={"port":1}', '$HOME', '&&', `\${port}`],
     ],
     ['>-\n      ./a \\\n      --b', ['./a', '--b']],
+    ['>\n      ./a b\n        c \\\n        d\n      e #f', ['./a', 'b', 'c', 'd', 'e', '#f']],
+    ["|\n      # it's a comment\n      ./a \\\n        b\\\n      c # d\n", ['./a', 'bc']],
+    ['|\n      ./a\n        --b c\n      -d', ['./a', '--b', 'c', '-d']],
+    ["|\n      sh -ec '\n      a # b\n      c'", ['sh', '-ec', '\na # b\nc']],
     ['[./a, 1.10, "b c"]', ['./a', '1.10', 'b c']],
   ])('%s is split', async (text, words) => {
     expect(await commandOf(text)).toEqual(words);
@@ -173,6 +177,12 @@ test.each([
   [db('command: ./a {dirr}'), 3, '{dirr}', 'did you mean {dir}?'],
   [db('command: [./a, {port}]'), 3, '{port} needs quotes', 'write "{port}"'],
   [db('command: ./a && ./b'), 3, 'do not run in a shell', 'sh -c'],
+  [db('command: |', '  ./a', '  ./b'), 3, 'a second command begins with ./b', 'sh -ec'],
+  [db('command: |', '  ./a \\\\', '  ./b'), 3, 'a second command begins with ./b', ''],
+  [db('command: ./a', 'init: |', '  touch a', '    touch b'), 4, 'a second command', 'list item'],
+  [db('command: ./a', 'init:', '  - ./b', '  - "./c\\n./d"'), 6, 'a second command', ''],
+  [db('command: ./a', 'ready: >', '  ./b', '', '  ./c'), 4, 'a second command', ''],
+  [`${db('command: ./a')}setup: |\n  ./b\n  ./c\n`, 4, 'a second command', ''],
   [db('command: X=1 ./a'), 3, 'not a program', '`env`'],
   [db(`command: ./a 'b`), 3, "unmatched '", ''],
   [db(`command: sh -c 'cd {dir}'`), 3, 'shell script', '"$DSYS_DIR"'],
