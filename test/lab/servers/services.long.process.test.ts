@@ -220,3 +220,44 @@ describe('an upstream', () => {
     expect(await query()).toHaveProperty('error');
   });
 });
+
+test('restart and down stop a service before the one that it depends on', async () => {
+  // The application has more to do than the database, so it would end later if both got the signal at once.
+  const report = 'for i in $(seq 50); do ls >/dev/null; done; echo app >> stops; exit';
+  const service = (name: string, onStop: string) =>
+    JSON.stringify({
+      command: [
+        'sh',
+        '-c',
+        `trap 'rm $DSYS_DIR/up; ${onStop}' TERM; touch $DSYS_DIR/up; sleep 999 & wait`,
+        '{dir}',
+      ],
+      ready: 'test -f {dir}/up',
+      dependsOn: name === 'app' ? ['db'] : [],
+    });
+  const config = writeConfig(`services:
+  db: ${service('db', 'echo db >> stops; exit')}
+  app: ${service('app', report)}
+`);
+  const lab = await openLab();
+  await serve(lab, '--config', config);
+  await lab.succeed(['restart', 'all']);
+  await lab.succeed(['down']);
+  expect(readFileSync(join(config, '../stops'), 'utf8')).toBe('app\ndb\napp\ndb\n');
+});
+
+test('a script with CRLF is refused before anything is ready, also by dsys test', async () => {
+  const config = writeConfig('services: { app: { command: ./server.sh } }\n');
+  const script = join(config, '../server.sh');
+  writeFileSync(script, '#!/bin/sh\r\nexec sleep 999\r\n', { mode: 0o700 });
+  const lab = await openLab();
+  for (const args of [
+    ['run', '--config', config],
+    ['test', 'echo', '--', script],
+  ])
+    expect(await lab.run(args)).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr: expect.stringContaining('Windows line ends (CRLF)'),
+    });
+});

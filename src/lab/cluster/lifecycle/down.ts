@@ -9,10 +9,11 @@ import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { expectNode } from '../faults/target.ts';
-import { killLeftovers, liveProcess, signalProcess, stopNode } from '../processes/node-process.ts';
+import { killLeftovers, liveProcess, signalProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
 import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayOf } from '../processes/redis-gateway.ts';
+import { type StoppedCluster, stopInOrder } from '../processes/stop-order.ts';
 import { removeCluster } from './create.ts';
 
 interface DownResult {
@@ -22,7 +23,7 @@ interface DownResult {
 }
 
 /** What is needed to find the processes of a cluster. */
-interface Stoppable extends Pick<Cluster, 'paths' | 'nodes'> {
+interface Stoppable extends StoppedCluster, Pick<Cluster, 'nodes'> {
   /** Why cluster.json cannot be used, or null. */
   readonly damage: string | null;
   /** The nodes whose servers others have started. */
@@ -47,26 +48,25 @@ export async function openStoppable(name: string | undefined): Promise<Stoppable
 }
 
 /**
- * Stops the named nodes, or all of them and the Redis gateway, in parallel. Rejects if one does not stop in
- * time.
+ * Stops the named nodes, or all of them and the Redis gateway, dependents first. Rejects if one does not
+ * stop in time.
  */
 export async function stopNodes(
-  cluster: Pick<Cluster, 'paths' | 'nodes'>,
+  cluster: StoppedCluster & Pick<Cluster, 'nodes'>,
   words: readonly string[],
   timeoutMs: number,
 ): Promise<DownResult> {
   const all = [...new Set([...cluster.nodes, ...gatewayOf(cluster.paths)])];
   const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
   const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
-  const ends = await Promise.allSettled(stopped.map((node) => stopNode(cluster, node, timeoutMs)));
+  const [end] = await Promise.allSettled([stopInOrder(cluster, stopped, timeoutMs)]);
   await killLeftovers(cluster.paths, names);
   const { paths, nodes } = cluster;
   // With all nodes, the proxy of upstreams ends too.
   await stopIdleProxy(words.length === 0 ? { paths, nodes } : cluster);
   await confirmAddresses(cluster.paths, stopped);
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
-  const failed = ends.find((end) => end.status === 'rejected');
-  if (failed !== undefined) throw failed.reason;
+  if (end.status === 'rejected') throw end.reason;
   return { stopped, already: names.filter((node) => !stopped.includes(node)) };
 }
 

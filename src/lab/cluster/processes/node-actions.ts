@@ -24,11 +24,11 @@ import {
   pauseNode,
   resumeNode,
   type SignalName,
-  stopNode,
 } from './node-process.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';
 import { confirmAddresses, stopIdleProxy } from './proxy-process.ts';
 import { gatewayOf, resumeGateway } from './redis-gateway.ts';
+import { stopInOrder } from './stop-order.ts';
 
 export type NodeAction = 'kill' | 'stop' | 'start' | 'restart' | 'pause' | 'resume';
 
@@ -135,15 +135,14 @@ async function perform(
   { action, signal, timeoutMs, losesUnsynced = false }: ActionRequest,
 ): Promise<ReadonlyMap<string, number>> {
   if (action === 'start') return startAll(cluster, nodes, timeoutMs);
+  if (action === 'stop') return stopInOrder(cluster, nodes, timeoutMs);
   if (action === 'restart') {
-    const live = nodes.filter((node) => conditionOf(cluster, node) !== 'gone');
-    await Promise.all(live.map((node) => stopNode(cluster, node, timeoutMs)));
+    await stopInOrder(cluster, nodes, timeoutMs);
     return startAll(cluster, nodes, timeoutMs);
   }
   const act = {
     kill: (node: string) =>
       losesUnsynced ? cutPower(cluster, node) : killNode(cluster, node, signal),
-    stop: (node: string) => stopNode(cluster, node, timeoutMs),
     pause: (node: string) => pauseNode(cluster, node),
     resume: (node: string) => resumeNode(cluster, node),
   }[action];

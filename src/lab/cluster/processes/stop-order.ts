@@ -1,0 +1,39 @@
+// Stops several nodes so that each can still reach what it depends on while it shuts down.
+
+import { nodesOfService, startOrder } from '../../servers/layout.ts';
+import type { Cluster } from '../cluster.ts';
+import { liveProcess, stopNode } from './node-process.ts';
+import { gatewayName } from './sidecar.ts';
+
+/** `file` is missing if cluster.json is damaged. */
+export type StoppedCluster = Pick<Cluster, 'paths'> & Partial<Pick<Cluster, 'file'>>;
+
+/**
+ * Each group gets `timeoutMs`. A node that does not stop in time does not keep the later ones running, and
+ * the promise rejects at the end. Resolves to the pids.
+ */
+export async function stopInOrder(
+  cluster: StoppedCluster,
+  nodes: readonly string[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  const pids = new Map<string, number>();
+  const failures: unknown[] = [];
+  const stop = async (node: string): Promise<void> => {
+    // It may have ended by itself meanwhile.
+    if (liveProcess(cluster.paths, node) !== null)
+      pids.set(node, await stopNode(cluster, node, timeoutMs));
+  };
+  for (const group of groupForStop(cluster, nodes))
+    await Promise.all(group.map((node) => stop(node).catch((cause) => failures.push(cause))));
+  if (failures.length > 0) throw failures[0];
+  return pids;
+}
+
+/** Services stop in the reverse order of their start. The Redis gateway is a client of the nodes. */
+function groupForStop({ file }: StoppedCluster, nodes: readonly string[]): readonly string[][] {
+  const services = startOrder(file?.servers ?? { services: [] }).toReversed();
+  const groups = [[gatewayName], ...services.map((group) => group.flatMap(nodesOfService))];
+  const others = nodes.filter((node) => !groups.flat().includes(node));
+  return [...groups.map((group) => group.filter((node) => nodes.includes(node))), others];
+}
