@@ -70,15 +70,18 @@ export function readTemplate(kind: TemplateKind, word: string): Template {
 /** What `node --watch`, `node --test` and measurements of coverage tell the program that they start. */
 const forCaller = ['WATCH_REPORT_DEPENDENCIES', 'NODE_TEST_CONTEXT', 'NODE_V8_COVERAGE'];
 const heapSize = /--max[-_](?:old|semi)[-_]space[-_]size(?:[-_]percentage)?=\d+/g;
+/** Under Yarn's Plug'n'Play there is no node_modules, and only these files can find the packages of dsys. */
+const yarnLoader =
+  /--(?:require|experimental-loader) (?:"[^"]*\.pnp\.cjs"|\S*\.pnp\.(?:cjs|loader\.mjs))/g;
 
 /**
  * The environment for the Node.js programs of dsys. NODE_OPTIONS is meant for the program of the caller: it
  * can name files relative to its directory, or let a program wait for a debugger. Only the size of the heap
- * is passed on.
+ * and the loaders of Yarn are passed on.
  */
 export function ownEnvironment(from: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
   const { NODE_OPTIONS: options = '', ...others } = from;
-  const kept = options.match(heapSize)?.join(' ');
+  const kept = [heapSize, yarnLoader].flatMap((flag) => options.match(flag) ?? []).join(' ');
   const env = Object.entries(others).filter(([name]) => !forCaller.includes(name));
   return { ...Object.fromEntries(env), ...(kept && { NODE_OPTIONS: kept }) };
 }

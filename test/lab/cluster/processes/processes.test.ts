@@ -193,6 +193,10 @@ describe('the environment of our programs', () => {
     const env = { HOME: '/h', NODE_OPTIONS: options, WATCH_REPORT_DEPENDENCIES: '1' };
     expect(ownEnvironment(env)).toEqual({ HOME: '/h', NODE_OPTIONS: '--max-old-space-size=64' });
     expect(ownEnvironment({ NODE_OPTIONS: '--import=./x.js' })).toEqual({});
+    const yarn = '--require "/a b/.pnp.cjs" --experimental-loader file:///a%20b/.pnp.loader.mjs';
+    expect(ownEnvironment({ NODE_OPTIONS: `${yarn} --require ./x.js` })).toEqual({
+      NODE_OPTIONS: yarn,
+    });
   });
 });
 
