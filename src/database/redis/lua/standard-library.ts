@@ -32,7 +32,7 @@ const directive = /%(?:%|([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?([a-zA-Z]))/g;
 
 /** Formats the integers, and passes them on as `%s`. Lua does the rest, and reports the errors. */
 const format: Correction = (stack) => {
-  const template = stack.text(0);
+  const template = hasWideNumber(stack) ? stack.text(0) : null;
   if (template === null) return null;
   let at = 0;
   const replace = (whole: string, ...parts: (string | undefined)[]) => {
@@ -48,6 +48,15 @@ const format: Correction = (stack) => {
   stack.set(0, template.replace(directive, replace));
   return null;
 };
+
+/** Most calls have none, and Lua formats those faster by itself. */
+function hasWideNumber(stack: Stack): boolean {
+  for (let at = 1; at < stack.count; at++) {
+    const number = stack.number(at) ?? 0;
+    if (!(number >= 0 && number <= intMax)) return true;
+  }
+  return false;
+}
 
 const tonumber: Correction = (stack) => {
   convert(stack, 1, castToInt);
