@@ -86,7 +86,7 @@ test('a text that only begins like a secret stays', () => {
   expect(new Secrets({ TOKEN: 'invalid-token' }).mask(text)).toBe(text);
 });
 
-test.each(['x://a:', 'x://a:b,', '://', 'a', '"\\', 'password', 'token==', '… '])(
+test.each(['x://a:', 'x://a:b,', '://', 'a', '"\\', 'password', 'token: a ', '… '])(
   'a megabyte of %s stays as it is',
   (piece) => {
     const text = piece.repeat(1e6 / piece.length);
