@@ -15,6 +15,10 @@ export interface Flags {
   readonly peer: string | undefined;
   /** The cases to run, by the beginnings of their names, in programs that have several. */
   readonly only: string | undefined;
+  /** How many rounds run side by side, in programs that can do this. */
+  readonly jobs: number;
+  /** The bin/dsys.js of another build, in programs that can test one. */
+  readonly program: string | undefined;
   /** False with --no-goals: only correctness counts, and nothing that depends on speed or luck. */
   readonly hasGoals: boolean;
 }
@@ -39,7 +43,7 @@ export interface Outcome {
 export type Cleanup = (undo: () => Promise<void>) => void;
 
 export interface Program {
-  readonly defaults: Omit<Flags, 'keys' | 'peer' | 'only' | 'hasGoals'>;
+  readonly defaults: Pick<Flags, 'seconds' | 'seed' | 'rounds' | 'nodes'>;
   run(flags: Flags, tools: { cleanup: Cleanup; say: (line: string) => void }): Promise<Outcome>;
 }
 
@@ -113,17 +117,21 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
       keys: { type: 'string', default: '100000' },
       peer: { type: 'string' },
       only: { type: 'string' },
+      jobs: { type: 'string', default: '1' },
+      program: { type: 'string' },
       json: { type: 'boolean', default: false },
       'no-goals': { type: 'boolean', default: false },
     },
   });
   const [seconds, rounds] = [Number(values.seconds), Number(values.rounds)];
   const [nodes, keys] = [Number(values.nodes), Number(values.keys)];
-  if (!(seconds > 0) || !(rounds > 0) || !(nodes > 0) || !(keys > 0))
-    throw new Error('--seconds, --rounds, --nodes and --keys must be greater than 0');
-  const { seed, peer, only, json } = values;
+  const jobs = Number(values.jobs);
+  if (![seconds, rounds, nodes, keys, jobs].every((number) => number > 0))
+    throw new Error('--seconds, --rounds, --nodes, --keys and --jobs must be greater than 0');
+  const { seed, peer, only, program, json } = values;
+  const hasGoals = !values['no-goals'];
   return {
-    flags: { seconds, rounds, seed, nodes, keys, peer, only, hasGoals: !values['no-goals'] },
+    flags: { seconds, rounds, seed, nodes, keys, peer, only, jobs, program, hasGoals },
     json,
   };
 }

@@ -101,9 +101,11 @@ export const erasableSyntax = everyNode('erasable', everywhere, (node) => {
     : null;
 });
 
-/** etcd and oclif say what happened only in words. */
+/** etcd and oclif say what happened only in words, and the command sequences test what people read. */
 const hasOnlyWords = (path: string): boolean =>
-  path.startsWith('src/database/etcd/') || path === 'src/ui/cli/usage-error.ts';
+  path.startsWith('src/database/etcd/') ||
+  path === 'src/ui/cli/usage-error.ts' ||
+  path === 'bench/sequences/terminal.ts';
 const sentences = /^(message|hint|advice|summary|sentence|sentences)$/;
 const readers = /^(includes|startsWith|endsWith|match|matchAll|indexOf|search|replace|replaceAll)$/;
 

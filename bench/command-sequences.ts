@@ -1,0 +1,102 @@
+// `node dist/bench/command-sequences.js --seed 1 --rounds 100 --jobs 3`: a model-based test of the command
+// line. Each round runs a random sequence of lifecycle, fault, membership and data commands on real
+// processes. No command may crash or hang, and the printed hints alone must lead back to a healthy cluster
+// with every acknowledged key. The seed selects the commands, but real processes have real timing, so a
+// sequence may take another course when it is repeated.
+
+import { mkdtemp, realpath } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { reapOnExit } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
+import { type PortBlock, randomBlock } from '../src/lab/cluster/ports/port-blocks.ts';
+import { dsysProgram } from './processes.ts';
+import { type Cleanup, type Outcome, runProgram } from './program.ts';
+import { Sequence } from './sequences/sequence.ts';
+import { type Ran, Terminal, Violation } from './sequences/terminal.ts';
+
+interface Round {
+  readonly seed: string;
+  readonly commands: number;
+  readonly hints: number;
+  readonly keys: number;
+  /** Successful joins, removals and replacements. */
+  readonly changes: number;
+  readonly seconds: number;
+  readonly violation: string | null;
+}
+
+/** The ports of a stopped cluster look free, so the running rounds must not choose them. */
+const usedBlocks = new Set<PortBlock>();
+
+/** The first round has the given seed, so that `--seed SEED --rounds 1` repeats any round. */
+function seedOfRound(seed: string, round: number): string {
+  if (round === 0) return seed;
+  return /^\d+$/.test(seed) ? String(BigInt(seed) + BigInt(round)) : `${seed}.${round}`;
+}
+
+async function runRound(
+  seed: string,
+  program: string,
+  { cleanup, say }: { cleanup: Cleanup; say: (line: string) => void },
+): Promise<Round> {
+  const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-sequence-')));
+  const reaper = reapOnExit({ root: home });
+  cleanup(() => reaper.end());
+  const block = { basePort: await randomBlock(undefined, [...usedBlocks]), nodes: 1 };
+  usedBlocks.add(block);
+  const terminal = new Terminal(program, home);
+  const sequence = new Sequence(terminal);
+  const startedAt = performance.now();
+  const violation = await sequence.run(seed, block.basePort).then(
+    () => null,
+    (cause: Error) => (cause instanceof Violation ? cause.message : (cause.stack ?? `${cause}`)),
+  );
+  await reaper.end();
+  usedBlocks.delete(block);
+  const seconds = Math.round((performance.now() - startedAt) / 1000);
+  const commands = terminal.history.length;
+  const { hintsFollowed: hints, model } = sequence;
+  if (violation === null) say(`seed ${seed}: ${commands} commands, ${hints} hints, ${seconds} s`);
+  else say(failureText(seed, violation, terminal.history));
+  const changes = terminal.history.filter(
+    ({ words, exitCode }) =>
+      exitCode === 0 && ['join', 'leave', 'replace'].includes(words[0] ?? ''),
+  ).length;
+  return { seed, commands, hints, changes, keys: model.acknowledgedCount, seconds, violation };
+}
+
+function failureText(seed: string, violation: string, history: readonly Ran[]): string {
+  const transcript = history.flatMap(({ words, exitCode, durationMs, output }) => [
+    `$ dsys ${words.join(' ')}    (exit code ${exitCode}, ${durationMs} ms)`,
+    ...(words.includes('--json') ? [] : (output.match(/.+/g) ?? []).map((line) => `    ${line}`)),
+  ]);
+  const repeat = `node dist/bench/command-sequences.js --seed ${seed} --rounds 1`;
+  return [`seed ${seed} FAILED`, ...transcript, `✖ ${violation}`, `repeat it: ${repeat}`].join(
+    '\n',
+  );
+}
+
+await runProgram({
+  defaults: { seconds: 1, rounds: 10, seed: '1', nodes: 3 },
+  async run({ seed, rounds: count, jobs, program = dsysProgram }, tools): Promise<Outcome> {
+    const seeds = Array.from({ length: count }, (_, round) => seedOfRound(seed, round));
+    const rounds: Round[] = [];
+    const work = async (): Promise<void> => {
+      for (let next = seeds.shift(); next !== undefined; next = seeds.shift())
+        rounds.push(await runRound(next, resolve(program), tools));
+    };
+    await Promise.all(Array.from({ length: jobs }, work));
+    const failed = rounds.filter(({ violation }) => violation !== null);
+    const total = (what: 'commands' | 'hints' | 'keys' | 'changes'): number =>
+      rounds.reduce((sum, round) => sum + round[what], 0);
+    return {
+      json: { seed, rounds },
+      text:
+        `${rounds.length - failed.length} of ${rounds.length} sequences passed: ` +
+        `${total('commands')} commands, ${total('hints')} hints followed, ` +
+        `${total('changes')} changes of the members, ${total('keys')} keys`,
+      broken: failed.map((round) => `seed ${round.seed}: ${round.violation}`),
+      missed: [],
+    };
+  },
+});
