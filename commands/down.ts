@@ -1,5 +1,7 @@
-// `dsys down [NODE…]`: stops nodes and keeps their data.
+// `dsys down [NODE…]`: stops nodes and keeps their data. Active faults remain, so it names them.
 
+import { unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
+import { faultNotice } from '../src/ui/cli/active-faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -29,17 +31,18 @@ export default class Down extends DsysCommand<typeof Down> {
       output.note(`cluster.json cannot be used, so nodes are found by their processes: ${damage}`);
     const words = args.node === undefined ? [] : [args.node].flat();
     const result = await stopNodes(cluster, words, flags.timeout ?? defaultTimeoutMs);
-    const { unmatchedRules } = await import('../src/lab/cluster/faults/faults.ts');
     if (words.length === 0)
       for (const warning of unmatchedRules(cluster)) output.note(`warning: ${warning}`);
     const { stopped, already } = result;
+    const { faults, lines } = faultNotice(cluster);
     return {
-      json: { cluster: { name: cluster.paths.name }, ...result, damage },
+      json: { cluster: { name: cluster.paths.name }, ...result, damage, faults },
       text: () => [
         ...stopped.map((node) => `stopped ${node}`),
         ...already.map(
           (node) => `${node} ${upstreams.includes(node) ? leftAlone : 'was not running'}`,
         ),
+        ...lines,
       ],
       names: stopped,
     };

@@ -1,12 +1,15 @@
-// `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes.
+// `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes, but says how to.
 
+import { nodeSteps } from '../src/database/faults/diagnosis.ts';
+import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
 import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { clusterFacts } from '../src/lab/cluster/faults/cluster-facts.ts';
 import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
 import { countedFaultReport, endFaults, unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { endedFaultLine } from '../src/ui/terminal/status-view.ts';
+import { endedFaultLine, hintLine } from '../src/ui/terminal/status-view.ts';
 
 export default class Heal extends DsysCommand<typeof Heal> {
   static override summary = 'end all faults, or one; does not start or resume nodes';
@@ -24,9 +27,13 @@ export default class Heal extends DsysCommand<typeof Heal> {
     const warnings = faultWarnings(cluster);
     const faults = await endFaults(cluster, args.id ?? null);
     const ended = faults.map((fault) => countedFaultReport(cluster, fault));
+    const steps = nodeSteps(clusterFacts(cluster));
     return {
-      json: { ended },
-      text: () => (ended.length === 0 ? ['no faults'] : ended.map(endedFaultLine)),
+      json: { ended, hints: steps.map(formatAdviceForProgram) },
+      text: () => [
+        ...(ended.length === 0 ? ['no faults'] : ended.map(endedFaultLine)),
+        ...steps.map((step) => hintLine(formatAdvice(step))),
+      ],
       names: ended.map(({ id }) => id),
       warnings: [
         ...warnings.filter((warning) => ended.some(({ id }) => warning.faults.includes(id))),

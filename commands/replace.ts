@@ -2,9 +2,10 @@
 
 import { openCluster } from '../src/lab/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { targetFlags, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
+import { selectionLine } from '../src/ui/terminal/status-view.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
@@ -13,10 +14,14 @@ export default class Replace extends DsysCommand<typeof Replace> {
   static override summary = 'give a dead node a new disk';
   static override group = 'grow';
   static override args = {
-    node: Args.string({ required: true, ignoreStdin: true, description: 'node2, or 2' }),
+    node: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'node2, 2, or one of those that are down: one, random',
+    }),
   };
   static override flags = {
-    ...clusterFlag,
+    ...targetFlags,
     timeout: timeFlag({ description: 'how long to wait (default 2m)' }),
   };
   static override completions = { node: 'nodes' } as const;
@@ -27,12 +32,14 @@ export default class Replace extends DsysCommand<typeof Replace> {
     const { replaceNode } = await import('../src/lab/cluster/membership/leave.ts');
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const replaced = await withProgress(output, timeoutMs, (limit, progress) =>
-      replaceNode(cluster, { node: args.node, limit }, progress),
+      replaceNode(cluster, { node: args.node, seed: flags.seed, limit }, progress),
     );
     const { node, pid, moved, durationMs, kept } = replaced;
+    const { named, ...result } = replaced;
     return {
-      json: { cluster: { name: cluster.paths.name }, ...replaced },
+      json: { cluster: { name: cluster.paths.name }, ...result },
       text: () => [
+        ...(named ? [] : [selectionLine([args.node], [node], result.seed)]),
         `${node} has a new disk (pid ${pid}): ${moved} replicas moved in ${durationText(durationMs)}`,
         kept === null
           ? 'its old directory had no data and was deleted'

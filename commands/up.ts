@@ -15,6 +15,7 @@ import type { Cluster } from '../src/lab/cluster/cluster.ts';
 import type { UpResult } from '../src/lab/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/lab/cluster/lifecycle/up-plan.ts';
 import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
+import { type FaultNotice, faultNotice } from '../src/ui/cli/active-faults.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -143,7 +144,7 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
     if (result === null && redis !== null) await startGateway(cluster, redis);
     if (result === null) return await presentRunning(cluster, request);
     const { selectCluster } = await import('../src/ui/cli/selection.ts');
-    const shown = presentResult(result, await selectCluster(name));
+    const shown = presentResult(result, faultNotice(cluster), await selectCluster(name));
     return request.foreground ? await stay(cluster, shown, request) : shown;
   } finally {
     phases.stop();
@@ -175,12 +176,12 @@ async function stay(
 async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
   const { restartLostProxy } = await import('../src/lab/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
-  if (options.wait === 'ready') {
-    const { waitUntilAvailable } = await import('../src/lab/cluster/lifecycle/start.ts');
-    await waitUntilAvailable(cluster, options.limit);
-  }
-  const shown = await presentStatus(cluster, {});
-  return { ...shown, json: { ...shown.json, created: false, started: [], elapsedMs: 0 } };
+  const { waitUntilAvailable } = await import('../src/lab/cluster/lifecycle/start.ts');
+  const ready = options.wait === 'ready' && (await waitUntilAvailable(cluster, options.limit));
+  const { faults, lines } = faultNotice(cluster);
+  const shown = await presentStatus(cluster, { faultLines: lines });
+  const json = { ...shown.json, faults, created: false, ready, started: [], elapsedMs: 0 };
+  return { ...shown, json };
 }
 
 function presentPlan(plan: UpPlan): CommandResult {
@@ -197,28 +198,34 @@ function presentPlan(plan: UpPlan): CommandResult {
 }
 
 function presentResult(
-  { plan, pids, elapsedMs, removed, report }: UpResult,
+  { plan, pids, elapsedMs, removed, report, isReady }: UpResult,
+  { faults, lines: faultLines }: FaultNotice,
   selection: readonly string[],
 ): CommandResult {
   const { name } = plan;
   const start = plan.start.filter((node) => !removed.includes(node));
-  const state = report === null ? 'started' : 'ready';
+  const isImpaired = report !== null && !isReady;
+  const time = durationText(elapsedMs);
   return {
     json: {
       ...(report ?? { cluster: { name, nodes: plan.nodes } }),
       created: plan.create !== null,
-      ready: report !== null,
+      faults,
+      ready: isReady,
       started: start.map((node) => ({ name: node, pid: pids[node] ?? null })),
       basePort: plan.basePort,
       elapsedMs: Math.round(elapsedMs),
     },
     text: () => [
-      `Cluster ${name} is ${state} in ${durationText(elapsedMs)}`,
+      isImpaired
+        ? `Cluster ${name} has started in ${time}, but faults keep it from working fully`
+        : `Cluster ${name} is ${isReady ? 'ready' : 'started'} in ${time}`,
       ...removed.map(removedLine),
       ...bugLines(report?.cluster.bug ?? null),
-      ...(report?.cluster.command ? [] : [firstWrite(), ...nextSteps()]),
+      ...(report?.cluster.command || isImpaired ? [] : [firstWrite(), ...nextSteps()]),
       ...endpointLines(report?.cluster.endpoints),
       ...selection,
+      ...faultLines,
     ],
     names: start,
   };

@@ -5,12 +5,15 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { isPbftSize } from '../../core/model/configuration.ts';
 import { type ClusterId, clusterId } from '../../core/model/ids.ts';
+import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { type ClusterPaths, readClusterFile, resolveCluster } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
+import type { ClusterFacts } from '../faults/blame.ts';
+import { type ActiveFault, isActive, parseFaultFile } from '../faults/file.ts';
 import type { ConnectOptions, KeyPair, NodeAddress } from './api.ts';
 import { expectCapability } from './capabilities.ts';
 import { invalid } from './dispatch/requests.ts';
@@ -23,6 +26,8 @@ export interface ClusterAccess {
   readonly partitions: number | null;
   /** The nodes that cluster.json lists now; empty when it cannot be read. */
   readonly readNodes: () => readonly NodeAddress[];
+  /** The active faults and the members now, for the hints of errors. */
+  readonly readFacts?: () => ClusterFacts;
   /** `nodes` are all nodes of a PBFT cluster. */
   readonly pbft?: boolean;
   /** Set if it is an etcd cluster. */
@@ -67,6 +72,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
     keys: options.keys ?? readKeys(join(paths.keys, 'client.json')),
     partitions: cluster.settings.partitions,
     readNodes: () => nodesIn(paths, cluster.clusterId),
+    readFacts: factsReader(paths, cluster.clusterId),
     pbft: cluster.birth.pbft !== undefined,
     ...(cluster.etcd === undefined ? {} : { etcd: cluster.etcd }),
     recording: paths.recording,
@@ -90,6 +96,29 @@ function nodesIn(paths: ClusterPaths, id: ClusterId): readonly NodeAddress[] {
   } catch (error) {
     if (error instanceof DsysError) return [];
     throw error;
+  }
+}
+
+/** Thousands of operations may fail at the same moment, and share one reading of the files. */
+function factsReader(paths: ClusterPaths, id: ClusterId): () => ClusterFacts {
+  let facts: ClusterFacts | null = null;
+  return () => {
+    if (facts !== null) return facts;
+    queueMicrotask(() => {
+      facts = null;
+    });
+    const nodes = new Map(nodesIn(paths, id).map(({ node }) => [node, 'unknown'] as const));
+    facts = { faults: faultsIn(paths), nodes };
+    return facts;
+  };
+}
+
+/** Empty if the file cannot be read, because that must not hide the error of an operation. */
+function faultsIn({ faults: path }: ClusterPaths): readonly ActiveFault[] {
+  try {
+    return parseFaultFile(readTextIfAny(path), path).filter((fault) => isActive(fault, wallMs()));
+  } catch {
+    return [];
   }
 }
 

@@ -9,7 +9,7 @@
 
 import type { ConnectOptions, Db } from './api.ts';
 import { checkName } from './dispatch/requests.ts';
-import { openClient } from './open-client.ts';
+import { openClientWithFacts } from './open-client.ts';
 import { connectOverride } from './platform/platform.ts';
 import { anArray, anObject, aString, optionsOf } from './validation/arguments.ts';
 import { withCallerErrors } from './validation/caller-errors.ts';
@@ -83,5 +83,6 @@ export async function connect(options: ConnectOptions = {}): Promise<Db> {
   const simulated = connectOverride.connect?.();
   if (simulated !== undefined) return simulated;
   checkOptions(options, 'options', 'connect');
-  return withCallerErrors(checkedDb(await openClient(options)));
+  const { db, readFacts } = await openClientWithFacts(options);
+  return withCallerErrors(checkedDb(db), readFacts);
 }

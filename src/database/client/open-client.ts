@@ -37,21 +37,29 @@ function clusterIn(url: string): Pick<ConnectOptions, 'cluster'> {
 let opened = 0;
 
 export async function openClient(options: ConnectOptions): Promise<Db> {
+  return (await openClientWithFacts(options)).db;
+}
+
+/** `readFacts` is missing if the cluster is not in DSYS_HOME. */
+export async function openClientWithFacts(
+  options: ConnectOptions,
+): Promise<{ readonly db: Db; readonly readFacts?: ClusterAccess['readFacts'] }> {
   const { name, url } = options;
   const platform = await loadPlatform();
   if (url?.startsWith('etcd://')) {
     const { connectToEtcd } = await import('../etcd/engine.ts');
-    return connectToEtcd(url, { platform, name });
+    return { db: await connectToEtcd(url, { platform, name }) };
   }
   const access = await clusterAccess(
     url === undefined ? options : { ...options, ...clusterIn(url) },
   );
   const db = await openCluster(access, { platform, name });
-  const { recording } = access;
-  if (recording === undefined) return db;
-  return recordedDb(db, {
+  const { recording, readFacts } = access;
+  if (recording === undefined) return { db, readFacts };
+  const recorded = recordedDb(db, {
     client: `${process.pid}/${++opened}`,
     write: recordTo(recording),
     isOn: cachedBriefly(() => existsSync(recording)),
   });
+  return { db: recorded, readFacts };
 }

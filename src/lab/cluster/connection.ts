@@ -4,12 +4,10 @@ import { dirname, join } from 'node:path';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
 import { type Cluster, kindOf } from './cluster.ts';
-import { hasFaults } from './faults/faults.ts';
-import { isRunning, liveProcess } from './processes/node-process.ts';
-import { recordedProcess } from './processes/processes.ts';
+import { withDiagnosis } from './faults/cluster-facts.ts';
+import { isRunning } from './processes/node-process.ts';
 
 /** Loads the client library, and zeromq with it, only when a command needs a connection. */
 export async function connectTo(cluster: Cluster): Promise<Db> {
@@ -44,40 +42,15 @@ export async function withRunningNodes<Result>(
   if (text === null) return withConnection(cluster, work);
   const keys = parseKeyFile(text, path);
   const db = await openClient({ addresses, keys, clusterId: cluster.file.clusterId, name: 'dsys' });
-  return closeAfter(db, work);
+  return withDiagnosis(cluster, () => closeAfter(db, work));
 }
 
-/** Runs `work` with a connection and closes it afterwards. */
+/** Runs `work` with a connection and closes it afterwards. Its errors name the faults behind them. */
 export async function withConnection<Result>(
   cluster: Cluster,
   work: (db: Db) => Promise<Result>,
 ): Promise<Result> {
-  try {
-    return await closeAfter(await connectTo(cluster), work);
-  } catch (cause) {
-    throw withLocalHint(cluster, cause);
-  }
-}
-
-/** The client does not know why it cannot reach a node, and suggests starting it. */
-function withLocalHint(cluster: Cluster, cause: unknown): unknown {
-  if (!(cause instanceof DsysError)) return cause;
-  const isCutOff = cause.code === 'not-running' && allRun(cluster);
-  if ((cause.code === 'unavailable' || isCutOff) && hasFaults(cluster))
-    return cause.with({
-      hint: advice`end the active faults: ${dsys`heal`}; ${dsys`faults`} lists them`,
-    });
-  const paused = piecesOf(cause.advice).flatMap((piece) => {
-    const [verb, node = ''] = typeof piece === 'string' ? [] : piece.dsys;
-    const record = verb === 'start' ? liveProcess(cluster.paths, node) : null;
-    return record !== null && recordedProcess(record).condition === 'paused' ? [node] : [];
-  });
-  if (paused.length === 0) return cause;
-  return cause.with({ hint: advice`resume the paused node: ${dsys`resume ${paused}`}` });
-}
-
-function allRun({ nodes, paths }: Cluster): boolean {
-  return nodes.every((node) => liveProcess(paths, node) !== null);
+  return withDiagnosis(cluster, async () => closeAfter(await connectTo(cluster), work));
 }
 
 async function closeAfter<Result>(db: Db, work: (db: Db) => Promise<Result>): Promise<Result> {

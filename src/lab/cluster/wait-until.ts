@@ -37,7 +37,7 @@ export interface WaitLimit {
 }
 
 /** The error for a wait that timed out or was interrupted by Ctrl-C. */
-export function notReady(limit: WaitLimit, missing: readonly string[]): DsysError {
+export function notReady(limit: WaitLimit, missing: readonly string[], details = {}): DsysError {
   assertNotInterrupted(limit);
   const shown = missing.slice(0, 4).join('; ');
   return new DsysError({
@@ -45,7 +45,7 @@ export function notReady(limit: WaitLimit, missing: readonly string[]): DsysErro
     message: `not ready after ${limit.timeoutMs / 1000} s: ${shown}`,
     hint: advice`allow more time (--timeout 60s); ${dsys`doctor`} checks this machine`,
     libraryWording: { hint: advice`raise timeoutMs; ${dsys`doctor`} checks this machine` },
-    details: { missing },
+    details: { missing, ...details },
   });
 }
 

@@ -5,6 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { hasSevereFaults, limitDuringFaults } from '../cluster/faults/start-limits.ts';
 import { isAnswered } from '../cluster/ports/port-blocks.ts';
 import { runBriefly } from '../cluster/processes/child-process.ts';
 import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
@@ -58,6 +59,27 @@ export async function waitForServers(
   assertNotInterrupted(limit);
   const [first] = (obstacles ?? []) as readonly Obstacle[];
   if (first !== undefined) throw lateServer(cluster, first, limit);
+}
+
+/**
+ * Like `waitForServers`, but a server that a fault cuts off may never reach the goal. While there is such a
+ * fault, it is enough that the servers still run after a short time. Resolves to false if they may not work.
+ */
+export async function waitForServersDespiteFaults(
+  cluster: Cluster,
+  nodes: readonly string[],
+  limit: WaitLimit,
+  goal: 'listening' | 'ready' = 'ready',
+): Promise<boolean> {
+  const shortLimit = limitDuringFaults(cluster, limit);
+  try {
+    await waitForServers(cluster, nodes, shortLimit ?? limit, goal);
+    return !hasSevereFaults(cluster);
+  } catch (cause) {
+    if (shortLimit !== null && cause instanceof DsysError && cause.code === 'not-ready')
+      return false;
+    throw cause;
+  }
 }
 
 function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: WaitLimit): DsysError {

@@ -11,7 +11,7 @@ import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { hasAdapter, waitUntilFormed } from './adapters/roles.ts';
 import { nodesOfService, startOrder } from './layout.ts';
-import { waitForServers } from './readiness.ts';
+import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
 import { serversOf } from './sites.ts';
 
@@ -26,7 +26,7 @@ export async function startInOrder(
 ): Promise<void> {
   let before: readonly string[] = [];
   for (const services of startOrder(serversOf(cluster))) {
-    await waitForServers(cluster, before, limit);
+    await waitForServersDespiteFaults(cluster, before, limit);
     before = services.flatMap(nodesOfService).filter((node) => nodes.includes(node));
     if (before.length > 0) await start(before);
   }

@@ -8,7 +8,8 @@ import type {
   NodeOutcome,
 } from '../../lab/cluster/processes/node-actions.ts';
 import type { SignalName } from '../../lab/cluster/processes/node-process.ts';
-import { removedLine } from '../terminal/status-view.ts';
+import { removedLine, selectionLine } from '../terminal/status-view.ts';
+import { faultNotice } from './active-faults.ts';
 import { DsysCommand, type Input } from './command.ts';
 import { targetArgument, targetFlags, timeFlag } from './flags.ts';
 import type { CommandResult, Output } from './output.ts';
@@ -89,8 +90,7 @@ function presentAction(options: {
   const { result, words, signal } = options;
   const { action, nodes, seed, removed } = result;
   const names = nodes.map((node) => node.name);
-  const selected =
-    seed === null ? [] : [`${words.join(' ')}: selected ${names.join(', ')} (seed ${seed})`];
+  const selected = seed === null ? [] : [selectionLine(words, names, seed)];
   const { leader: leading } = vocabularyOf(consensusOf(options.cluster));
   const done = nodes.map((node) => {
     const facts = [...(signal === null ? [] : [signal as string]), `pid ${node.pid}`];
@@ -100,6 +100,7 @@ function presentAction(options: {
       result.leader === node.name ? [...facts, leading] : facts,
     );
   });
+  const notice = action === 'start' || action === 'restart' ? faultNotice(options.cluster) : null;
   return {
     json: {
       cluster: { name: options.cluster.paths.name },
@@ -109,11 +110,13 @@ function presentAction(options: {
       seed,
       nodes,
       removed,
+      ...(notice && { faults: notice.faults }),
     },
     text: () => [
       ...selected,
       ...(done.length === 0 ? [`nothing to ${action}`] : done),
       ...removed.map(removedLine),
+      ...(notice?.lines ?? []),
     ],
     names,
   };

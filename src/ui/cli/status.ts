@@ -1,6 +1,7 @@
 // Output of `dsys status`: the report as JSON, or one of the text views.
 
 import { expectCapability } from '../../database/client/capabilities.ts';
+import { formatAdvice, formatAdviceForProgram } from '../../foundation/invocation.ts';
 import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
 import type { ClusterReport } from '../../lab/cluster/status/report.ts';
 import type { Palette } from '../terminal/text.ts';
@@ -16,6 +17,8 @@ interface StatusRequest {
   /** Add the raft and links views. */
   readonly verbose?: boolean;
   readonly exitCode?: boolean;
+  /** Says more about the active faults, in place of the hint that ends them. */
+  readonly faultLines?: readonly string[];
 }
 
 export async function presentStatus(
@@ -38,9 +41,18 @@ async function presentReport(
   const shown = await onlyNode(report, request.node);
   const { paletteFor } = await import('../terminal/text.ts');
   const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
+  const { recoverySteps } = await import('../../lab/cluster/status/recovery.ts');
+  const { hintLine } = await import('../terminal/status-view.ts');
+  const steps = recoverySteps(report);
+  const { faultLines = [] } = request;
+  const others = steps.slice(faultLines.length > 0 && report.faults.length > 0 ? 1 : 0);
   return {
-    json: { ...shown },
-    text: () => chosenLines(shown, request, paletteFor(process.stdout)),
+    json: { ...shown, hints: steps.map(formatAdviceForProgram) },
+    text: async () => [
+      ...(await chosenLines(shown, request, paletteFor(process.stdout))),
+      ...faultLines,
+      ...others.map((step) => hintLine(formatAdvice(step))),
+    ],
     names: shown.nodes.map((node) => node.name),
     exitCode: request.exitCode && degraded ? 1 : 0,
   };

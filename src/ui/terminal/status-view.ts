@@ -3,10 +3,10 @@
 
 import type { LockInfo } from '../../database/client/api.ts';
 import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
-import { advice, dsys } from '../../foundation/errors.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { FaultReport } from '../../lab/cluster/faults/faults.ts';
+import { removedAdvice } from '../../lab/cluster/status/recovery.ts';
 import type {
   ClusterReport,
   ControlNodeReport,
@@ -192,7 +192,7 @@ function dataLines(report: ClusterReport): string[] {
  * joining`.
  */
 function membershipLines({ data, membership }: ClusterReport): string[] {
-  const { joining, departures, unlisted, removed } = membership;
+  const { joining, departures } = membership;
   const { moving, replicas } = data;
   const going = departures.map(
     ({ node, how, groups }) => `${node} ${how} (${count(groups, 'group')} remaining)`,
@@ -203,20 +203,24 @@ function membershipLines({ data, membership }: ClusterReport): string[] {
     ...joining.map(({ node }) => `${node} joining`),
     ...going,
   ];
-  return [
-    ...(isMoving ? [words.join(', ')] : []),
-    ...unlisted.map((node) =>
-      formatAdvice(advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`),
-    ),
-    ...removed.map(removedLine),
-  ];
+  return isMoving ? [words.join(', ')] : [];
 }
 
 export function removedLine(node: string): string {
-  return formatAdvice([
-    advice`${node} was removed from the cluster; `,
-    advice`run ${dsys`replace ${node}`} or ${dsys`leave ${node}`}`,
-  ]);
+  return formatAdvice(removedAdvice(node));
+}
+
+/** For example `minority: selected node1, node4 (seed 7)`. */
+export function selectionLine(
+  words: readonly string[],
+  nodes: readonly string[],
+  seed: string | null,
+): string {
+  return `${words.join(' ')}: selected ${nodes.join(', ')}${seed === null ? '' : ` (seed ${seed})`}`;
+}
+
+export function hintLine(hint: string): string {
+  return `  → ${hint}`;
 }
 
 function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {

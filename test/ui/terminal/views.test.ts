@@ -86,17 +86,15 @@ describe('the status', () => {
     expect(row).toContain('node3  killed');
   });
 
-  it('shows moving replicas and suggests what to do about problems', async () => {
+  it('shows moving replicas', async () => {
     const row = controlRow({
       members: ['node1', 'node2', 'node4'],
       departures: [{ node: 'node2', how: 'leaving', epoch: 2, groups: [groupId(0), groupId(2)] }],
       placement: [names, ['node1', 'node2', 'node4'], names],
     });
     const moving = clusterReport({ cluster, nodes: report.nodes, answers, control: row });
-    expect((await statusLines(moving, plain)).slice(-3)).toEqual([
+    expect((await statusLines(moving, plain)).slice(-1)).toEqual([
       'MOVES  1 of 6 replicas, node4 joining, node2 leaving (2 groups remaining)',
-      'node4 has not finished joining; continue with: dsys join node4',
-      'node3 was removed from the cluster; run dsys replace node3 or dsys leave node3',
     ]);
   });
 

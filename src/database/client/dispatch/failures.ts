@@ -65,15 +65,15 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
   const needed = neededOf(call, replicas.length);
   const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
   const found = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
+  // This is a guess, which faults/diagnosis.ts corrects wherever the faults of the cluster can be read.
+  const orHeal = advice` or end a split (${dsys`heal`})`;
   return failureIn(call, (notation) => ({
     code: 'unavailable',
     message:
       `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
       `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
     hint: [
-      advice`start a node (${dsys`start ${missing}`})`,
-      // Commands know the active faults, and replace the hint if there are any.
-      notation === flags ? '' : advice` or end a split (${dsys`heal`})`,
+      advice`start a node (${dsys`start ${missing}`})${notation === flags ? '' : orHeal}`,
       alternativeTo(call, refusal, notation),
     ],
     details: { needed, replicas, reachable, partition: call.group },
@@ -126,7 +126,8 @@ export function undecided(
     ...(down.length === 0 ? [] : [`${down.join(', ')} cannot be reached`]),
     ...(quorum.disagreement === null ? [] : [quorum.disagreement]),
   ].join('; ');
-  if (mayHaveEffect(call)) return outcomeUnknown(call, reason);
+  const details = { timeoutMs: call.timeoutMs, answered: quorum.answered, unreachable: down };
+  if (mayHaveEffect(call)) return outcomeUnknown(call, reason, details);
   const [first] = down;
   const start =
     first === undefined
@@ -136,12 +137,12 @@ export function undecided(
     code: 'timeout',
     message: `${verbOf(call)}: ${reason}`,
     hint: advice`${start}, or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
-    details: { timeoutMs: call.timeoutMs, answered: quorum.answered, unreachable: down },
+    details,
   }));
 }
 
 /** The request was sent, and no node can say whether it was executed. */
-export function outcomeUnknown(call: Call, reason: string): DsysError {
+export function outcomeUnknown(call: Call, reason: string, details = {}): DsysError {
   return failureOf(call, {
     code: 'outcome-unknown',
     outcome: 'unknown',
@@ -149,6 +150,7 @@ export function outcomeUnknown(call: Call, reason: string): DsysError {
     hint: isAdministration(call)
       ? 'run it again: a change that was already made is not made twice'
       : 'read the key before you write it again',
+    details: { timeoutMs: call.timeoutMs, ...details },
   });
 }
 
@@ -166,6 +168,7 @@ export function noNodeResponds(call: Call, faults: NodeFaults): DsysError {
       code: 'not-running',
       message: `${call.via} does not answer at ${faults.get(call.via)?.address ?? 'its address'}`,
       hint: advice`see ${dsys`status`}, or start it: ${dsys`start ${call.via}`}`,
+      details: { node: call.via },
     });
   const list = [...faults].map(([node, { address }]) => `${node} ${address}`).join(', ');
   return failureOf(call, {

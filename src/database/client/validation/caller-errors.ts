@@ -1,34 +1,43 @@
-// Makes the errors of the library useful to the program that called it: they name the key and the
-// options of the library, and their stack has the caller's line. Most errors begin in a timer or a
-// socket handler, so they are created again after an `await`, where V8 adds the functions that are
+// Makes the errors of the library useful to the program that called it: they name the key, the options of
+// the library and the faults behind them, and their stack has the caller's line. Most errors begin in a timer
+// or a socket handler, so they are created again after an `await`, where V8 adds the functions that are
 // waiting. Successful calls capture no stack.
 
 import { DsysError } from '../../../foundation/errors.ts';
+import type { ClusterFacts } from '../../faults/blame.ts';
+import { diagnose } from '../../faults/diagnosis.ts';
 import type { Db, Transaction } from '../api.ts';
 import { type DbMethod, iteratorMethods, type Method, wrapMethods } from './checked-client.ts';
 
 const keyMethods: readonly DbMethod[] = ['put', 'get', 'del', 'incr'];
 const shownKeyLengthMax = 100;
 
-export function withCallerErrors(db: Db): Db {
+type ReadFacts = (() => ClusterFacts) | undefined;
+
+export function withCallerErrors(db: Db, readFacts?: ReadFacts): Db {
   return wrapMethods(db, (method, name) => {
-    if (name === 'transaction') return transactionOf(db) as Method;
-    if (iteratorMethods.includes(name)) return (...args) => iteratorOf(method(...args));
+    if (name === 'transaction') return transactionOf(db, readFacts) as Method;
+    if (iteratorMethods.includes(name)) return (...args) => iteratorOf(method(...args), readFacts);
     const hasKey = keyMethods.includes(name);
-    return (...args) => forCaller(method(...args), hasKey ? args[0] : undefined);
+    return (...args) => forCaller(method(...args), hasKey ? args[0] : undefined, readFacts);
   });
 }
 
 /** The result of the work, or its error as the caller of the library should see it. */
-export async function forCaller<Result>(work: Result, key?: unknown): Promise<Awaited<Result>> {
+export async function forCaller<Result>(
+  work: Result,
+  key?: unknown,
+  readFacts?: ReadFacts,
+): Promise<Awaited<Result>> {
   try {
     return await work;
   } catch (error) {
-    throw callerError(error, key);
+    throw callerError(error, key, readFacts);
   }
 }
 
-function callerError(error: unknown, key: unknown): unknown {
+function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknown {
+  const error = readFacts === undefined ? cause : diagnose(cause, readFacts);
   if (!(error instanceof DsysError)) return error;
   const { message = error.message, hint = error.advice } = error.libraryWording;
   const own = { message, hint, cause: error.cause };
@@ -39,20 +48,20 @@ function callerError(error: unknown, key: unknown): unknown {
 }
 
 /** The iterables of the library are their own iterators. */
-function iteratorOf(items: unknown): unknown {
+function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
   const iterator = items as AsyncIterator<unknown>;
   const next = iterator.next.bind(iterator);
-  iterator.next = () => forCaller(next());
+  iterator.next = () => forCaller(next(), undefined, readFacts);
   return iterator;
 }
 
 /** What the callback throws is passed on as it is. */
-function transactionOf(db: Db): Db['transaction'] {
+function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
   return async (callback, options) => {
     let thrown: unknown;
     const own = async (tx: Transaction) => {
       try {
-        return await callback(attemptOf(tx));
+        return await callback(attemptOf(tx, readFacts));
       } catch (error) {
         thrown = error;
         throw error;
@@ -62,19 +71,23 @@ function transactionOf(db: Db): Db['transaction'] {
       return await db.transaction(typeof callback === 'function' ? own : callback, options);
     } catch (error) {
       if (error === thrown) throw error;
-      throw callerError(error, error instanceof DsysError ? error.details.key : undefined);
+      throw callerError(
+        error,
+        error instanceof DsysError ? error.details.key : undefined,
+        readFacts,
+      );
     }
   };
 }
 
-function attemptOf(tx: Transaction): Transaction {
+function attemptOf(tx: Transaction, readFacts: ReadFacts): Transaction {
   return {
     get id() {
       return tx.id;
     },
-    get: (key) => forCaller(tx.get(key), key),
+    get: (key) => forCaller(tx.get(key), key, readFacts),
     put: (key, value, options) => tx.put(key, value, options),
     del: (key) => tx.del(key),
-    incr: (key, delta) => forCaller(tx.incr(key, delta), key),
+    incr: (key, delta) => forCaller(tx.incr(key, delta), key, readFacts),
   };
 }

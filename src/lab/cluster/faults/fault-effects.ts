@@ -10,6 +10,7 @@ import {
   type LiveEffect,
   type NetworkEffect,
 } from '../../../database/faults/fault.ts';
+import { corruptActions } from '../../../database/faults/impact.ts';
 import { type LinkState, linkState } from '../../../database/faults/links.ts';
 import { directionsOf } from '../../../database/faults/streams/rules.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
@@ -86,20 +87,12 @@ function marksOf(states: readonly LinkState[]): readonly string[] {
 
 // Says what a corrupt node does now, and what the cluster loses by it.
 
-const actions: Readonly<Record<Corruption, string>> = {
-  'wrong-value': 'answers clients with wrong values',
-  equivocate: 'sends wrong values to every second node while it leads',
-  silent: 'sends nothing, but still receives',
-  replay: 'repeats old messages to other nodes',
-  'bad-signature': 'sends other nodes only messages that they drop',
-};
-
 export function describeCorruption(
   { node, how }: Pick<Corrupt, 'node' | 'how'>,
   { paths }: Pick<Cluster, 'paths'>,
 ): string {
   const isRunning = liveProcess(paths, node) !== null;
-  return `${node} ${isRunning ? '' : 'is not running; after its start, it '}${actions[how]}`;
+  return `${node} ${isRunning ? '' : 'is not running; after its start, it '}${corruptActions[how]}`;
 }
 
 /** null: the cluster survives what is corrupt now. */

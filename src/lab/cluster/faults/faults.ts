@@ -66,17 +66,6 @@ function hasReadableFaults(cluster: Pick<Cluster, 'paths'>): boolean {
   }
 }
 
-/** Nodes that do not answer clients, because of a fault. */
-export function nodesWithoutClients(cluster: Pick<Cluster, 'paths'>): readonly string[] {
-  const faults = hasReadableFaults(cluster) ? activeFaults(cluster) : [];
-  return faults.flatMap(({ effect }) => {
-    const isMute =
-      (effect.kind === 'clients' && effect.how !== 'slow') ||
-      (effect.kind === 'corrupt' && effect.how === 'silent');
-    return isMute && effect.node !== gatewayName ? [effect.node] : [];
-  });
-}
-
 interface StartedFaults {
   readonly started: readonly ActiveFault[];
   /** Earlier faults of the same kind at the same place. */
@@ -254,7 +243,7 @@ function endOne(cluster: Cluster, id: string): Promise<readonly ActiveFault[]> {
   });
 }
 
-export function faultsIfReadable(cluster: Cluster): readonly ActiveFault[] {
+export function faultsIfReadable(cluster: Pick<Cluster, 'paths'>): readonly ActiveFault[] {
   try {
     return activeFaults(cluster);
   } catch {

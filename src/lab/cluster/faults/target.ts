@@ -13,6 +13,7 @@ import { askRoles } from '../../servers/adapters/roles.ts';
 import { nodesByService } from '../../servers/layout.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import { findLeader } from '../status/probe.ts';
+import { withDiagnosis } from './cluster-facts.ts';
 
 export interface TargetFacts {
   /** Every node of the cluster, in order. */
@@ -223,11 +224,48 @@ export async function selectNodes(
   others: readonly string[] = [],
 ): Promise<SelectedNodes> {
   const facts = { ...(await targetFacts(cluster, words)), others, candidates: cluster.nodes };
-  const drawn = words.map((word) => selectTargets([word], facts, seed));
+  const select = async () => words.map((word) => selectTargets([word], facts, seed));
+  const drawn = await withDiagnosis(cluster, select);
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),
     seed: drawn.some((each) => each.seed !== null) ? seed : null,
   };
+}
+
+export interface SelectedMember {
+  readonly node: string;
+  /** False if a role or a quantity has selected it. */
+  readonly named: boolean;
+  readonly seed: string | null;
+}
+
+/** Resolves the argument of a command that changes one member. Quantities select among `candidates`. */
+export async function selectMember(
+  cluster: Cluster,
+  request: {
+    readonly command: 'leave' | 'replace';
+    readonly word: string;
+    readonly candidates: readonly string[];
+    readonly seed?: string | undefined;
+  },
+): Promise<SelectedMember> {
+  const { command, word, candidates, seed = String(freshSeed()) } = request;
+  const facts = { ...(await targetFacts(cluster, [word])), candidates };
+  const selection = await withDiagnosis(cluster, async () => selectTargets([word], facts, seed));
+  const [node, ...others] = selection.nodes;
+  if (node === undefined)
+    throw new DsysError({
+      code: 'node-not-found',
+      message: `${word} selects no node, because none is ${command === 'leave' ? 'running' : 'down'}`,
+      hint: advice`${dsys`status`} shows the state of each node`,
+    });
+  if (others.length === 0) return { node, named: selection.named, seed: selection.seed };
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `${word} selects ${selection.nodes.join(', ')}, but ${command} changes one node at a time`,
+    hint: advice`begin with one of them: ${dsys`${command} ${node}`}`,
+    details: { nodes: selection.nodes },
+  });
 }
 
 /** Splits in which nodes disagree on who is reachable. */

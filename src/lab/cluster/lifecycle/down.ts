@@ -8,6 +8,7 @@ import { type ClusterPaths, nodePaths, resolveCluster } from '../../../foundatio
 import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
 import { expectNode } from '../faults/target.ts';
 import { killLeftovers, liveProcess, signalProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
@@ -66,7 +67,7 @@ export async function stopNodes(
   await stopIdleProxy(words.length === 0 ? { paths, nodes } : cluster);
   await confirmAddresses(cluster.paths, stopped);
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
-  if (end.status === 'rejected') throw end.reason;
+  if (end.status === 'rejected') throw diagnosed(cluster, end.reason);
   return { stopped, already: names.filter((node) => !stopped.includes(node)) };
 }
 

@@ -8,6 +8,7 @@ import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
 import { groupViews, waitFailed } from '../membership/pending-moves.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
@@ -68,7 +69,7 @@ export async function restartRolling(
       progress.done(`${node} restarted: down ${ms(downMs)}, caught up after ${ms(caughtUpMs)}`);
     }
   } catch (cause) {
-    throw stopped(cause, done, nodes);
+    throw stopped(diagnosed(cluster, cause), done, nodes);
   }
   return done;
 }
@@ -149,12 +150,10 @@ function unhealthy({ nodes, data, consensus }: ClusterReport): string[] {
 async function expectHealthy(cluster: Cluster, options: RollingOptions): Promise<void> {
   const { waitHealthy, limit } = options;
   let missing: string[] = [];
-  let paused: readonly string[] = [];
   await withConnection(cluster, async (db) => {
     const ask = async (): Promise<true | null> => {
       const report = await probeCluster(cluster, db);
       missing = unhealthy(report);
-      paused = report.nodes.filter(({ state }) => state === 'paused').map(({ name }) => name);
       return missing.length === 0 || null;
     };
     const timeoutMs = waitHealthy ? limit.timeoutMs : unhealthyMsMax;
@@ -162,13 +161,13 @@ async function expectHealthy(cluster: Cluster, options: RollingOptions): Promise
   });
   assertNotInterrupted(limit);
   if (missing.length === 0) return;
-  const first = paused.length > 0 ? dsys`resume ${paused}` : dsys`start all`;
+  const start = advice`start the nodes that are down: ${dsys`start all`}`;
   throw new DsysError({
     code: 'not-ready',
     message: `the cluster is not healthy: ${missing.join(', ')}`,
     hint: waitHealthy
       ? advice`see ${dsys`status`}; --timeout waits longer`
-      : advice`fix it first (${first}, ${dsys`wait --for converged`}), or use --wait-healthy`,
+      : advice`${start}; then ${dsys`wait --for converged`}, or use --wait-healthy`,
     details: { missing },
   });
 }

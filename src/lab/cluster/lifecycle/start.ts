@@ -8,11 +8,18 @@ import type { Db } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { upstreamOf } from '../../servers/layout.ts';
-import { isServing, waitForServers } from '../../servers/readiness.ts';
+import { isServing, waitForServersDespiteFaults } from '../../servers/readiness.ts';
 import { startServer } from '../../servers/server-program.ts';
 import type { Cluster } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
-import { hasFaults, nodesWithoutClients } from '../faults/faults.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
+import { faultsIfReadable, hasFaults } from '../faults/faults.ts';
+import {
+  clientDelayMs,
+  hasSevereFaults,
+  limitDuringFaults,
+  nodesWithoutClients,
+} from '../faults/start-limits.ts';
 import { withStartLock } from '../lock-files.ts';
 import { type GroupView, groupViews } from '../membership/pending-moves.ts';
 import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
@@ -39,17 +46,18 @@ import { Tail } from '../processes/tail.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { notReady, type WaitLimit, waitUntil } from '../wait-until.ts';
+import { assertNotInterrupted, notReady, type WaitLimit, waitUntil } from '../wait-until.ts';
 
 export interface StartedNode {
   readonly name: string;
   readonly record: PidRecord;
   /** Log lines written since the start. */
   readonly tail: Tail;
+  /** A fault has filled its disk, so it is expected to exit. */
+  readonly hasFullDisk: boolean;
 }
 
 const pollMs = 10;
-const responseMs = 100;
 const shownLines = 8;
 const initMsMax = 60_000;
 
@@ -84,6 +92,9 @@ async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Prom
   const path = nodePaths(cluster.paths, name).log;
   const offset = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   const { etcd, servers } = cluster.file;
+  const hasFullDisk = faultsIfReadable(cluster).some(
+    ({ effect }) => effect.kind === 'disk-full' && effect.node === name,
+  );
   const record = servers
     ? await startServer(cluster, name, limit)
     : await spawnNode(cluster.paths, name, etcd && etcdCommand(cluster, name));
@@ -92,7 +103,7 @@ async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Prom
       await killProcess(record);
       throw cause;
     });
-  return { name, record, tail: new Tail({ name, path }, offset) };
+  return { name, record, tail: new Tail({ name, path }, offset), hasFullDisk };
 }
 
 /** Resolves when every node has logged that it started. Of an etcd server only a response counts. */
@@ -108,39 +119,47 @@ export async function waitUntilListening(
     ask: () => {
       assertAlive(cluster, nodes);
       for (const node of pending)
-        if (hasStarted(node) || wasRemoved(cluster, node)) pending.delete(node);
+        if (hasStarted(node) || hasExitedAsExpected(cluster, node)) pending.delete(node);
       return pending.size === 0 || null;
     },
   });
   if (done !== null) return;
   const names = [...pending].map((node) => node.name);
-  throw notReady(limit, [`${names.join(', ')} are not listening`]);
+  throw notReady(limit, [`${names.join(', ')} are not listening`], { reason: 'not-listening' });
 }
 
 /**
- * Resolves to the nodes' statuses when the cluster is ready. Nodes that turn out to have been
- * removed from the cluster are ignored.
+ * Resolves to the nodes' statuses when the cluster is ready. Nodes that turn out to have been removed from
+ * the cluster are ignored. While faults may prevent readiness, it resolves after a short time in any case.
  */
 export async function waitUntilReady(
   cluster: Cluster,
   options: { readonly db: Db; readonly started: readonly StartedNode[]; readonly limit: WaitLimit },
-): Promise<readonly NodeStatus[]> {
+): Promise<{ readonly answers: readonly NodeStatus[]; readonly isReady: boolean }> {
   const { db, started, limit } = options;
   const { partitions } = cluster.file.settings;
   const readiness = new Readiness({ nodes: cluster.nodes, partitions });
+  const shortLimit = limitDuringFaults(cluster, limit);
+  const isSevere = hasSevereFaults(cluster);
+  // The fault may have expired since, but the node stays down.
+  const hasLostNode = () => started.some((node) => hasExitedForFullDisk(cluster, node));
+  let answers: readonly NodeStatus[] = [];
   let missing: string[] = [];
-  const ready = await waitUntil({
-    ...limit,
-    everyMs: pollMs,
-    ask: async () => {
-      assertAlive(cluster, started);
-      const answers = await liveStatuses(db, responseMs);
-      missing = readiness.missing(answers, removedAtStart(cluster, started));
-      return missing.length === 0 ? answers : null;
-    },
-  });
-  if (ready === null) throw notReady(limit, missing);
-  return ready;
+  const ask = async (): Promise<true | null> => {
+    assertAlive(cluster, started);
+    answers = await liveStatuses(cluster, db);
+    missing = readiness.missing(answers, removedAtStart(cluster, started));
+    if (hasLostNode() && shortLimit === null) return true;
+    // During a severe fault, leaders are all that there is to wait for.
+    return (isSevere ? readiness.leaderless(answers) : missing.length) === 0 || null;
+  };
+  await waitUntil({ ...(shortLimit ?? limit), everyMs: pollMs, ask });
+  assertNotInterrupted(limit);
+  if (hasLostNode()) return { answers, isReady: false };
+  if (missing.length === 0) return { answers, isReady: !hasSevereFaults(cluster) };
+  if (shortLimit === null) throw notReady(limit, missing);
+  const haveFaultsEnded = limitDuringFaults(cluster, limit) === null;
+  return haveFaultsEnded ? waitUntilReady(cluster, options) : { answers, isReady: false };
 }
 
 export async function killStarted(nodes: readonly StartedNode[]): Promise<void> {
@@ -164,6 +183,14 @@ function wasRemoved(cluster: Cluster, node: StartedNode): boolean {
   return isGone(node) && exitOf(cluster, node)?.code === 'member-removed';
 }
 
+function hasExitedAsExpected(cluster: Cluster, node: StartedNode): boolean {
+  return wasRemoved(cluster, node) || hasExitedForFullDisk(cluster, node);
+}
+
+function hasExitedForFullDisk(cluster: Cluster, node: StartedNode): boolean {
+  return node.hasFullDisk && isGone(node) && exitOf(cluster, node)?.code === 'disk-full';
+}
+
 function isGone({ record }: StartedNode): boolean {
   return recordedProcess(record).condition === 'gone';
 }
@@ -175,7 +202,7 @@ function exitOf({ paths }: Cluster, { name, record }: StartedNode): ExitRecord |
 }
 
 function assertAlive(cluster: Cluster, nodes: readonly StartedNode[]): void {
-  const ended = nodes.find((node) => isGone(node) && !wasRemoved(cluster, node));
+  const ended = nodes.find((node) => isGone(node) && !hasExitedAsExpected(cluster, node));
   if (ended === undefined) return;
   throw startFailed(
     cluster,
@@ -239,9 +266,10 @@ export async function bringUp(
     started.push(...(await startNodes(cluster, names)));
     await waitUntilBack(cluster, started, timeoutMs);
   } catch (cause) {
+    const failure = diagnosed(cluster, cause);
     await killStarted(started);
     await stopIdleProxy(cluster);
-    throw cause;
+    throw failure;
   }
   return new Map(started.map(({ name, record }) => [name, record.pid]));
 }
@@ -260,7 +288,7 @@ async function waitUntilBack(
   }
   const isWhole = !isDisturbed && nodes.every((node) => isServing(cluster, node));
   const names = started.map(({ name }) => name);
-  return waitForServers(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
+  await waitForServersDespiteFaults(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
 }
 
 /** The ports that must be free before the node starts. */
@@ -277,8 +305,8 @@ export function portsOf(cluster: Cluster, name: string): number[] {
 }
 
 /**
- * Does not wait for nodes that were removed from the cluster, or that a fault hides from clients, nor for
- * etcd servers without a majority, which answer nobody.
+ * Does not wait for nodes that were removed from the cluster, or that a fault stops or hides from clients,
+ * nor for etcd servers without a majority, which answer nobody.
  */
 async function waitUntilResponding(
   cluster: Cluster,
@@ -291,13 +319,16 @@ async function waitUntilResponding(
   const db = await connectTo(cluster);
   const answered = new Set<string>();
   const silentNodes = (): string[] => {
-    const without = [...removedAtStart(cluster, started), ...nodesWithoutClients(cluster)];
-    const names = started.map(({ name }) => name);
-    return names.filter((name) => !answered.has(name) && !without.includes(name));
+    const hidden = nodesWithoutClients(cluster);
+    return started
+      .filter((node) => !hasExitedAsExpected(cluster, node))
+      .map(({ name }) => name)
+      .filter((name) => !answered.has(name) && !hidden.includes(name));
   };
   try {
     const ask = async (): Promise<true | null> => {
-      for (const status of await liveStatuses(db, responseMs)) answered.add(status.node);
+      assertAlive(cluster, started);
+      for (const status of await liveStatuses(cluster, db)) answered.add(status.node);
       return silentNodes().length === 0 || null;
     };
     if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) return;
@@ -308,7 +339,8 @@ async function waitUntilResponding(
   throw new DsysError({
     code: 'not-ready',
     message: `${silent} did not answer within ${timeoutMs / 1000} s`,
-    hint: advice`see its log: ${dsys`logs ${silent.replace(/,/g, '')}`}`,
+    hint: advice`see its log: ${dsys`logs ${silentNodes()}`}`,
+    details: { nodes: silentNodes() },
   });
 }
 
@@ -338,13 +370,19 @@ export class Readiness {
     const answered = new Set(answers.map((answer) => answer.node as string));
     const nodes = this.#plan.nodes.filter((node) => !without.includes(node));
     const silent = nodes.filter((node) => !answered.has(node));
-    const views = groupViews(answers, this.#plan.partitions + 1);
-    const leaderless = views.filter((view, group) => !this.#hasCommitted(view, group)).length;
+    const groups = this.#plan.partitions + 1;
+    const leaderless = this.leaderless(answers);
     return [
       ...silent.map((node) => `${node} is not answering`),
       ...answers.flatMap((answer) => lostPeers(answer, nodes)),
-      ...(leaderless === 0 ? [] : [`${leaderless} of ${views.length} groups have no leader`]),
+      ...(leaderless === 0 ? [] : [`${leaderless} of ${groups} groups have no leader`]),
     ];
+  }
+
+  /** The number of groups without a leader that has committed its no-op entry. */
+  leaderless(answers: readonly NodeStatus[]): number {
+    const views = groupViews(answers, this.#plan.partitions + 1);
+    return views.filter((view, group) => !this.#hasCommitted(view, group)).length;
   }
 
   #hasCommitted(view: GroupView, group: number): boolean {
@@ -357,8 +395,10 @@ export class Readiness {
   }
 }
 
-async function liveStatuses(db: Db, timeoutMs: number): Promise<NodeStatus[]> {
-  const answers = await db.status({ timeoutMs });
+const responseMs = 100;
+
+async function liveStatuses(cluster: Cluster, db: Db): Promise<NodeStatus[]> {
+  const answers = await db.status({ timeoutMs: responseMs + clientDelayMs(cluster) });
   return answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
 }
 
@@ -370,19 +410,26 @@ function lostPeers(status: NodeStatus, nodes: readonly string[]): string[] {
 
 const responsePollMs = 25;
 
-/** Resolves when no node is starting and every partition has a leader. */
-export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  if (cluster.file.servers) return waitForServers(cluster, cluster.nodes, limit);
-  await withConnection(cluster, async (db) => {
+/**
+ * Resolves to true when no node is starting and every partition has a leader. While faults may prevent
+ * that, it resolves to false after a short time.
+ */
+export async function waitUntilAvailable(cluster: Cluster, limit: WaitLimit): Promise<boolean> {
+  if (cluster.file.servers) return waitForServersDespiteFaults(cluster, cluster.nodes, limit);
+  const shortLimit = limitDuringFaults(cluster, limit);
+  const isSevere = hasSevereFaults(cluster);
+  return withConnection(cluster, async (db) => {
     let missing: string[] = [];
     const ask = async (): Promise<true | null> => {
       const report = await probeCluster(cluster, db);
       missing = missingIn(report);
       if (missing.length > 0) assertEnoughRun(report.nodes, report.consensus.quorum);
-      return missing.length === 0 || null;
+      return isSevere || missing.length === 0 || null;
     };
-    if ((await waitUntil({ ...limit, everyMs: responsePollMs, ask })) === null)
-      throw notReady(limit, missing);
+    await waitUntil({ ...(shortLimit ?? limit), everyMs: responsePollMs, ask });
+    if (missing.length > 0 && shortLimit === null) throw notReady(limit, missing);
+    assertNotInterrupted(limit);
+    return missing.length === 0 && !isSevere;
   });
 }
 

@@ -1,17 +1,18 @@
-// `dsys up` creates or resumes a cluster and returns when it is ready. If it fails, it kills the
-// processes that it started and deletes a new cluster.
+// `dsys up` creates or resumes a cluster and returns when it is ready. Faults outlast `dsys down`; if they
+// keep the cluster from getting ready, it is enough that the nodes run. If `up` fails, it kills the processes
+// that it started and deletes a new cluster.
 
 import type { Db } from '../../../database/client/api.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { DsysError } from '../../../foundation/errors.ts';
 import { clusterPaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { withKeptLogs } from '../../servers/kept-logs.ts';
-import { waitForServers } from '../../servers/readiness.ts';
+import { waitForServersDespiteFaults } from '../../servers/readiness.ts';
 import { setUpServers, startInOrder } from '../../servers/start-services.ts';
 import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { recordEvent } from '../events.ts';
-import { hasFaults } from '../faults/faults.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
 import { withStartLock, withUpLock } from '../lock-files.ts';
 import { tryToRecoverWrites } from '../membership/leave.ts';
 import { blockSize } from '../ports/port-blocks.ts';
@@ -38,9 +39,15 @@ export interface UpResult {
   readonly elapsedMs: number;
   /** Nodes that the control group removed while they were down. */
   readonly removed: readonly string[];
-  /** null unless the command waited until the cluster is ready. */
+  /** null unless the command waited for the cluster to get ready. */
   readonly report: ClusterReport | null;
+  /** False also if the command has waited, but faults prevent it. */
+  readonly isReady: boolean;
 }
+
+type Reached = Pick<UpResult, 'report' | 'isReady'>;
+
+const notAwaited: Reached = { report: null, isReady: false };
 
 const triesMax = 3;
 
@@ -125,31 +132,30 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     const spawned = `${nodesText(started.length)} spawned (pids ${shown})`;
     progress.done(timed(isOnlyProxy ? 'the proxy runs' : spawned, attempt));
     recordEvent(cluster.paths, { kind: plan.create ? 'up' : 'resume', detail: { pids } });
-    const report = await waitFor(attempt, started);
+    const { report, isReady } = await waitFor(attempt, started);
     await serveRedis(attempt);
     const elapsedMs = monotonicMs() - attempt.startedAt;
     // A removed node may not have exited yet.
     const without = report?.membership.removed ?? removedAtStart(cluster, started);
     await Promise.all(without.map((node) => tryToRecoverWrites(cluster, node, progress.warn)));
     const redis = gatewayReport(cluster.paths);
-    return { plan, pids, elapsedMs, removed: without, report: report && { ...report, redis } };
+    return {
+      plan,
+      pids,
+      elapsedMs,
+      removed: without,
+      report: report && { ...report, redis },
+      isReady,
+    };
   } catch (cause) {
+    const diagnosis = diagnosed(cluster, cause);
     await killStarted(started);
     await stopIdleProxy(cluster);
-    if (plan.create === null) throw withFaultHint(cluster, cause);
+    if (plan.create === null) throw diagnosis;
     const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;
     await removeUnused(cluster);
     throw failure;
   }
-}
-
-/** Faults outlast `dsys down`, and a server that is cut off may never get ready. */
-function withFaultHint(cluster: Cluster, cause: unknown): unknown {
-  const isLate = cause instanceof DsysError && cause.code === 'not-ready';
-  if (!isLate || !hasProxy(cluster) || !hasFaults(cluster)) return cause;
-  return cause.with({
-    hint: advice`end the active faults first: ${dsys`heal --name ${cluster.paths.name}`}`,
-  });
 }
 
 async function serveRedis(attempt: Attempt): Promise<void> {
@@ -170,24 +176,23 @@ async function removeUnused(cluster: Cluster): Promise<void> {
   await withStartLock(paths, remove).catch(remove);
 }
 
-async function waitFor(
-  attempt: Attempt,
-  started: readonly StartedNode[],
-): Promise<ClusterReport | null> {
+async function waitFor(attempt: Attempt, started: readonly StartedNode[]): Promise<Reached> {
   const { cluster, limit, progress } = attempt;
-  if (attempt.wait === 'none') return null;
+  if (attempt.wait === 'none') return notAwaited;
   progress.begin('waiting for the nodes to listen');
   if (cluster.file.servers !== undefined) {
-    await waitForServers(cluster, cluster.nodes, limit);
+    const isReady = await waitForServersDespiteFaults(cluster, cluster.nodes, limit);
     if (attempt.plan.create !== null) await setUpServers(cluster, limit);
-    progress.done(timed(`${nodesText(cluster.nodes.length)} ready`, attempt));
-    return probeCluster(cluster, null);
+    progress.done(
+      timed(`${nodesText(cluster.nodes.length)} ${isReady ? 'ready' : 'running'}`, attempt),
+    );
+    return { report: await probeCluster(cluster, null), isReady };
   }
   // Loads the client while the nodes start.
   const db = await connectTo(cluster);
   try {
     await waitUntilListening(cluster, started, limit);
-    if (attempt.wait === 'listening') return null;
+    if (attempt.wait === 'listening') return notAwaited;
     progress.begin('waiting for leaders');
     return await waitForLeaders(attempt, started, db);
   } finally {
@@ -199,9 +204,9 @@ async function waitForLeaders(
   attempt: Attempt,
   started: readonly StartedNode[],
   db: Db,
-): Promise<ClusterReport> {
+): Promise<Reached> {
   const { cluster, limit, progress } = attempt;
-  const answers = await waitUntilReady(cluster, { db, started, limit });
+  const { answers, isReady } = await waitUntilReady(cluster, { db, started, limit });
   const report = await reportOfResponses(cluster, db, answers);
   const { algorithm, control, partitions } = report.consensus;
   const led = partitions.filter((partition) => partition.leader !== null).length;
@@ -210,8 +215,8 @@ async function waitForLeaders(
     algorithm === 'pbft'
       ? `primary ${control.leader} (view ${control.term})`
       : `leader ${control.leader} (term ${control.term}), ${share}`;
-  progress.done(timed(done, attempt));
-  return report;
+  progress.done(timed(control.leader === null ? 'no leader responds' : done, attempt));
+  return { report, isReady };
 }
 
 /** A port that was free when it was checked is now in use. */

@@ -6,7 +6,7 @@
 import type { ControlRow, Member } from '../../../core/model/control-row.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import type { TentativeWrite } from '../../../core/model/operation.ts';
-import type { Db } from '../../../database/client/api.ts';
+import type { ControlState, Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
@@ -18,7 +18,7 @@ import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts'
 import { withConnection, withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { endFaultsOf } from '../faults/faults.ts';
-import { expectNode } from '../faults/target.ts';
+import { type SelectedMember, selectMember } from '../faults/target.ts';
 import { portsOf } from '../lifecycle/start.ts';
 import { lockMember } from '../lock-files.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
@@ -38,16 +38,17 @@ import {
   removeNode,
   setAside,
 } from './join.ts';
-import { waitFailed, waitForControl } from './pending-moves.ts';
+import { isOutdated, waitFailed, waitForControl } from './pending-moves.ts';
 
 interface LeaveOptions {
+  /** A TARGET that selects one node. */
   readonly node: string;
+  readonly seed?: string | undefined;
   readonly force: boolean;
   readonly limit: WaitLimit;
 }
 
-interface LeaveResult {
-  readonly node: string;
+interface LeaveResult extends SelectedMember {
   readonly how: 'leaving' | 'lost';
   /** Groups that replaced the node. */
   readonly moved: number;
@@ -72,23 +73,26 @@ export async function leaveCluster(
 ): Promise<LeaveResult> {
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
-  const node = expectNode(options.node, cluster.nodes);
+  const { node: word, seed, force } = options;
+  const candidates = cluster.nodes.filter((each) => force || isRunning(cluster, each));
+  const selected = await selectMember(cluster, { command: 'leave', word, candidates, seed });
+  const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {
     const left = await withConnection(cluster, async (db) => {
-      const how = await howToLeave(cluster, db, { node, force: options.force });
+      const how = await howToLeave(cluster, db, { node, force });
       const done = await depart({ ...options, cluster, db, node, how, progress });
       await ensureStopped(cluster, node);
-      const recover = options.force ? tryToRecoverWrites : rescueWrites;
+      const recover = force ? tryToRecoverWrites : rescueWrites;
       const isSaved = await recover(cluster, node, progress.warn);
-      const kept = await forget(cluster, node, how === 'lost' || options.force || !isSaved);
+      const kept = await forget(cluster, node, how === 'lost' || force || !isSaved);
       await endFaultsOf(readCluster(cluster.paths), node).catch((cause: Error) =>
         progress.warn(cause.message),
       );
       return { ...done, how, kept };
     });
     recordEvent(cluster.paths, { kind: 'left', node, detail: left });
-    return { node, ...left, durationMs: Math.round(monotonicMs() - startedAt) };
+    return { ...selected, ...left, durationMs: Math.round(monotonicMs() - startedAt) };
   } finally {
     release();
   }
@@ -110,7 +114,7 @@ async function depart(
 ): Promise<{ readonly moved: number; readonly epoch: number }> {
   const { cluster, db, node, how, force, limit, progress } = request;
   const storage = storageOf(cluster, node);
-  const first = await db.control({ timeoutMs: controlMs });
+  const first = await readControl(cluster, db);
   if (!isMember(first.row, node, storage)) return { moved: 0, epoch: first.row.epoch };
   progress.begin(`removing ${node} from the cluster`);
   const expected = storage === null ? {} : { storageId: storage };
@@ -125,7 +129,7 @@ async function depart(
     total = Math.max(total, left);
     progress.count(`groups moved away from ${node}`, total - left, total);
     if (how === 'leaving' && departure !== undefined) watch.assertAlive();
-    return !isMember(row, node, storage);
+    return !isMember(row, node, storage) && !isOutdated(row, cluster.file);
   });
   if (state !== null) {
     progress.done(`${node} is no longer a member; ${total} groups moved`);
@@ -134,6 +138,17 @@ async function depart(
   throw waitFailed(limit, {
     message: `${total - left} of ${total} groups have moved away from ${node}, and the move continues`,
     hint: advice`keep waiting: ${dsys`leave ${node} --timeout 5m`}; ${dsys`status`} shows the progress`,
+  });
+}
+
+/** A node that is missing from an outdated list of the members must not be taken for removed. */
+async function readControl(cluster: Cluster, db: Db): Promise<ControlState> {
+  const state = await db.control({ timeoutMs: controlMs });
+  if (!isOutdated(state.row, cluster.file)) return state;
+  throw new DsysError({
+    code: 'unavailable',
+    message: 'the nodes that respond have missed the last change of the members',
+    hint: advice`start the nodes that are down: ${dsys`start all`}`,
   });
 }
 
@@ -153,7 +168,7 @@ async function howToLeave(
   db: Db,
   { node, force }: { readonly node: string; readonly force: boolean },
 ): Promise<'leaving' | 'lost'> {
-  const { row } = await db.control({ timeoutMs: controlMs });
+  const { row } = await readControl(cluster, db);
   const running = isRunning(cluster, node);
   // The node has been removed, or is being removed: this command continues an earlier one.
   if (!isMember(row, node, storageOf(cluster, node))) return running ? 'leaving' : 'lost';
@@ -163,7 +178,7 @@ async function howToLeave(
   const staying = row.members.filter((member) => member.node !== node && !leaving.has(member.node));
   if (staying.length === 0) throw lastMember(cluster, node);
   const report = await reportWhenSettled(cluster, db);
-  if (!running && !force) throw notRunning(node);
+  if (!running && !force) throw notRunning(cluster, node);
   if (report.data.unavailable > 0) throw unavailable(report, node);
   if (!force && report.data.underReplicated > 0) throw underReplicated(report, node);
   const { replicationFactor } = row.settings;
@@ -233,21 +248,22 @@ class ProcessWatch {
       code: 'not-running',
       message: `${node} exited while its data was moving`,
       hint: [
-        advice`start it to continue: ${dsys`start ${node}`}; `,
-        advice`or give up the data that only it has: ${dsys`leave ${node} --force`}`,
+        advice`start it to continue: ${dsys`start ${node}`}`,
+        advice`; or give up the data that only it has: ${dsys`leave ${node} --force`}`,
       ],
       details: { node },
     });
   }
 }
 
-function notRunning(node: string): DsysError {
+function notRunning({ paths }: Cluster, node: string): DsysError {
+  const isPaused = liveProcess(paths, node) !== null;
   return new DsysError({
     code: 'not-running',
-    message: `${node} is not running, so its data cannot be moved and may be lost`,
+    message: `${node} is ${isPaused ? 'paused' : 'not running'}, so its data cannot be moved and may be lost`,
     hint: [
-      advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}; `,
-      advice`or give up its data: ${dsys`leave ${node} --force`}`,
+      advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}`,
+      advice`; or give up its data: ${dsys`leave ${node} --force`}`,
     ],
     details: { node, reason: 'not-running' },
   });
@@ -281,7 +297,8 @@ function underReplicated({ data }: ClusterReport, node: string): DsysError {
       `${data.underReplicated} partitions are under-replicated, ` +
       `and ${node} may have one of their last copies`,
     hint: [
-      advice`wait until all copies are back: ${dsys`start all`}, ${dsys`wait --for converged`}; `,
+      advice`start the nodes that are down: ${dsys`start all`}`,
+      advice`; wait until all copies are back: ${dsys`wait --for converged`}; `,
       'or accept the risk: --force',
     ],
     details: { node, reason: 'under-replicated', underReplicated: data.underReplicated },
@@ -310,12 +327,9 @@ function tooFew(facts: {
 // keys on the same ports. Writes that only the old disk has are recovered, and its directory is
 // kept.
 
-interface ReplaceOptions {
-  readonly node: string;
-  readonly limit: WaitLimit;
-}
+type ReplaceOptions = Omit<LeaveOptions, 'force'>;
 
-interface ReplaceResult extends JoinResult {
+interface ReplaceResult extends JoinResult, SelectedMember {
   readonly replaced: string;
 }
 
@@ -325,12 +339,14 @@ const seenPollMs = 200;
 
 export async function replaceNode(
   cluster: Cluster,
-  { node: word, limit }: ReplaceOptions,
+  { node: word, seed, limit }: ReplaceOptions,
   progress: WaitProgress,
 ): Promise<ReplaceResult> {
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
-  const node = expectNode(word, cluster.nodes);
+  const candidates = cluster.nodes.filter((each) => liveProcess(cluster.paths, each) === null);
+  const selected = await selectMember(cluster, { command: 'replace', word, candidates, seed });
+  const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {
     const old = memberOf(cluster, node);
@@ -351,7 +367,7 @@ export async function replaceNode(
     });
     recordEvent(cluster.paths, { kind: 'replaced', node, detail: { kept: joined.kept } });
     const durationMs = Math.round(monotonicMs() - startedAt);
-    return { ...joined, replaced: old.storageId, durationMs };
+    return { ...selected, ...joined, replaced: old.storageId, durationMs };
   } finally {
     release();
   }

@@ -3,10 +3,12 @@
 
 import { liarsMax } from '../../../core/model/configuration.ts';
 import type { ControlRow } from '../../../core/model/control-row.ts';
+import { limits } from '../../../core/model/limits.ts';
 import type { GroupStatus, NodeStatus } from '../../../core/model/status.ts';
 import type { ControlState, Db } from '../../../database/client/api.ts';
 import { type Advice, DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import type { ClusterFile } from '../../../foundation/wire/cluster-file.ts';
 import { type WaitLimit, waitUntil } from '../wait-until.ts';
 
 export interface NodeMoves {
@@ -54,6 +56,22 @@ export function movesOf(row: ControlRow, views: readonly GroupView[]): Moves {
       return { node, how, groups: held.length };
     }),
   };
+}
+
+/**
+ * A node that was cut off may report members from before a join or a removal that cluster.json already has.
+ * Its report would bring back removed nodes, and make new ones look removed.
+ */
+export function isOutdated(
+  row: ControlRow,
+  file: Pick<ClusterFile, 'members' | 'removed'>,
+): boolean {
+  const isIn = (list: readonly { readonly storageId: string }[], id: string): boolean =>
+    list.some(({ storageId }) => storageId === id);
+  if (row.members.some(({ storageId }) => isIn(file.removed, storageId))) return true;
+  // A full list may have forgotten a removal.
+  if (row.removed.length >= limits.removedMembersMax) return false;
+  return file.members.some(({ storageId }) => !isIn([...row.members, ...row.removed], storageId));
 }
 
 export function nodeMoves(row: ControlRow, views: readonly GroupView[], node: string): NodeMoves {

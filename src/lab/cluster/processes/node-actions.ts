@@ -10,6 +10,7 @@ import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
+import { withDiagnosis } from '../faults/cluster-facts.ts';
 import { confirmFaults } from '../faults/faults.ts';
 import { freshSeed, selectTargets, type TargetSelection, targetFacts } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
@@ -76,7 +77,11 @@ const actsOn: Readonly<Record<NodeAction, readonly ProcessCondition[]>> = {
   resume: ['paused'],
 };
 
-export async function actOnNodes(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
+export function actOnNodes(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
+  return withDiagnosis(cluster, () => selectAndAct(cluster, request));
+}
+
+async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
   const { action, words, losesUnsynced } = request;
   expectCapability(kindOf(cluster), 'processes');
   if (losesUnsynced) expectCapability(kindOf(cluster), 'unsynced writes');

@@ -332,7 +332,7 @@ async function endNode(
     code: 'still-running',
     message: `${node} (pid ${record.pid}) is still running after ${timeoutMs / 1000} s`,
     hint: advice`wait longer (--timeout 60s), or force it to stop: ${dsys`kill ${node}`}`,
-    details: { node, pid: record.pid },
+    details: { node, pid: record.pid, timeoutMs },
   });
 }
 

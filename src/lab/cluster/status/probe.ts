@@ -5,9 +5,17 @@ import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.
 import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
 import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
+import { describeEffect } from '../../../database/faults/description.ts';
 import type { ActiveFault } from '../../../database/faults/file.ts';
 import { readTextIfAny } from '../../../foundation/atomic-files.ts';
-import { advice, adviceText, DsysError, dsys } from '../../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  adviceText,
+  DsysError,
+  dsys,
+  piecesOf,
+} from '../../../foundation/errors.ts';
 import { followJumps } from '../../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
@@ -18,10 +26,11 @@ import { errorLines, exitOf, outputOf } from '../../servers/server-exit.ts';
 import { serverReport } from '../../servers/server-report.ts';
 import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from '../cluster.ts';
 import { withConnection, withRunningNodes } from '../connection.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
 import { areCut, networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
-import { activeFaults, faultReport } from '../faults/faults.ts';
-import { isAllInPlace, movesOf, readPlacement } from '../membership/pending-moves.ts';
+import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
+import { isAllInPlace, isOutdated, movesOf, readPlacement } from '../membership/pending-moves.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -171,12 +180,15 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
+  // The members of etcd have other ids than those in cluster.json.
+  const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
+  const row = isOld ? null : (control?.row ?? null);
   return clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
     nodes,
     answers: [...answers.values()],
-    control: control?.row ?? null,
+    control: row,
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
@@ -298,10 +310,29 @@ function crashOf(
     exitCode: reason?.exitCode ?? null,
     code: reason?.code ?? null,
     message: reason?.message ?? `process ${record?.pid} exited without a message; possibly killed`,
-    hint: adviceText(reason?.hint || advice`restart it: ${dsys`start ${node.name}`}`),
+    hint: adviceText(crashHint(cluster, node.name, reason)),
     log,
     lastLines: readableLines(ending, crashLines),
   };
+}
+
+/** The node does not know the id of the fault that has filled its disk, nor whether it has ended since. */
+function crashHint(
+  cluster: Cluster,
+  node: string,
+  reason: { readonly code: string | null; readonly message: string; readonly hint: Advice } | null,
+): Advice {
+  const restart = advice`restart it: ${dsys`start ${node}`}`;
+  const isInjected = piecesOf(reason?.hint ?? '').some(
+    (piece) => typeof piece !== 'string' && piece.dsys[0] === 'heal',
+  );
+  if (reason?.code !== 'disk-full' || !isInjected) return reason?.hint || restart;
+  const fault = faultsIfReadable(cluster).find(
+    ({ effect }) => effect.kind === 'disk-full' && effect.node === node,
+  );
+  if (fault === undefined) return restart;
+  const name = `${fault.id} (${describeEffect(fault.effect)})`;
+  return advice`end the fault ${name}: ${dsys`heal ${fault.id}`}; then ${restart}`;
 }
 
 function serverCrash({ paths }: Cluster, node: string, pid: number | undefined): CrashReport {
@@ -374,17 +405,18 @@ export async function waitForGoal(
   timeoutMs: number,
 ): Promise<number> {
   const startedAt = monotonicMs();
-  const wait = async (look: (now: Cluster) => Promise<string>): Promise<number> => {
-    let missing = '';
+  const wait = async (look: (now: Cluster) => Promise<Lack>): Promise<number> => {
+    let lack: Lack = { missing: '' };
     const ask = async (): Promise<true | null> => {
       // Reads cluster.json each time, because members may change.
-      missing = await look(readCluster(cluster.paths));
-      return missing === '' || null;
+      lack = await look(readCluster(cluster.paths));
+      return lack.missing === '' || null;
     };
     if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) {
       return monotonicMs() - startedAt;
     }
-    throw new DsysError({
+    const { missing } = lack;
+    const late = new DsysError({
       code: 'not-ready',
       message: `--for ${goal}: not reached after ${timeoutMs / 1000} s: ${missing}`,
       hint: advice`see ${dsys`status`}; --timeout waits longer`,
@@ -392,37 +424,50 @@ export async function waitForGoal(
         message: `waitFor('${goal}'): not reached after ${timeoutMs / 1000} s: ${missing}`,
         hint: 'a larger timeoutMs waits longer',
       },
-      details: { goal, missing },
+      details: { goal, ...lack },
     });
+    throw diagnosed(cluster, late);
   };
   const kind = kindOf(cluster);
   if (goal === 'leader' && !can(kind, 'store'))
-    return wait(async (now) => ((await findLeader(now)) === null ? 'no node leads' : ''));
+    return wait(async (now) => ({
+      missing: (await findLeader(now)) === null ? 'no node leads' : '',
+    }));
   if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
   return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
 }
 
-async function nodesNotUp(cluster: Cluster, db: Db | null): Promise<string> {
-  const { nodes } = await probeCluster(cluster, db);
-  const others = nodes.filter((node) => node.state !== 'up');
-  return others.map((node) => `${node.name} is ${node.state}`).join(', ');
+interface Lack {
+  /** Empty when the goal is reached. */
+  readonly missing: string;
+  /** Set if only these nodes keep it from being reached. */
+  readonly nodes?: readonly string[];
 }
 
-type Missing = (cluster: Cluster, db: Db) => Promise<string>;
+async function nodesNotUp(cluster: Cluster, db: Db | null): Promise<Lack> {
+  const { nodes } = await probeCluster(cluster, db);
+  const others = nodes.filter((node) => node.state !== 'up');
+  const missing = others.map((node) => `${node.name} is ${node.state}`).join(', ');
+  return { missing, nodes: others.map(({ name }) => name) };
+}
 
-/** What is missing for each goal; empty when it is reached. */
+type Missing = (cluster: Cluster, db: Db) => Promise<Lack>;
+
 const missingFor: Readonly<Record<WaitGoal, Missing>> = {
   leader: async (cluster, db) => {
     const { consensus, data } = await probeCluster(cluster, db);
-    if (consensus.control.leader === null) return 'the control group has no leader';
-    return data.unavailable === 0 ? '' : `${data.unavailable} partitions are unavailable`;
+    if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
+    return {
+      missing: data.unavailable === 0 ? '' : `${data.unavailable} partitions are unavailable`,
+    };
   },
   'all-up': nodesNotUp,
   converged: async (cluster, db) => {
     const down = await nodesNotUp(cluster, db);
-    if (down !== '') return down;
+    if (down.missing !== '') return down;
     const moving = await stillMoving(db);
-    return moving === '' ? disagreement(await db.hashes({ timeoutMs: hashesDeadlineMs })) : moving;
+    if (moving !== '') return { missing: moving };
+    return { missing: disagreement(await db.hashes({ timeoutMs: hashesDeadlineMs })) };
   },
 };
 

@@ -111,7 +111,7 @@ export function controlRow(facts: {
     kind: 'control',
     members: members.map((name) => ({
       node: nodeId(name),
-      storageId: storageId('00000000-0000-4000-8000-000000000001'),
+      storageId: storageId(`00000000-0000-4000-8000-00000000000${name.at(-1)}`),
       addresses: { peer: address, client: address, bulk: address },
       publicKey: 'x'.repeat(40),
       zone: '',

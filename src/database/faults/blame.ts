@@ -1,0 +1,172 @@
+// Decides which active faults can be the cause of an error. The code and the details of the error say which
+// parts of which nodes have failed; a fault is blamed only if it acts on one of them, and strongly enough.
+
+import { nodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { bytesOf, patternOf } from '../../foundation/wire/key-pattern.ts';
+import { isNetworkEffect, isStreamEffect, type LiveEffect, type LossRule } from './fault.ts';
+import type { ActiveFault } from './file.ts';
+import { delayOf, harmfulDelayMs } from './impact.ts';
+import { healthyLink, linkState } from './links.ts';
+
+/**
+ * `disk-full`: it has exited because it could not write. `removed`: it has exited because it is no longer a
+ * member. `unknown`: the library does not look at processes.
+ */
+export type ProcessState = 'running' | 'paused' | 'stopped' | 'disk-full' | 'removed' | 'unknown';
+
+export interface ClusterFacts {
+  readonly faults: readonly ActiveFault[];
+  /** The nodes in cluster.json. */
+  readonly nodes: ReadonlyMap<string, ProcessState>;
+  /** Set if commands find the cluster only with --name. */
+  readonly name?: string | undefined;
+}
+
+type Part = 'links' | 'clients' | 'slow disk' | 'full disk' | 'clock';
+
+export interface Symptom {
+  readonly parts: readonly Part[];
+  /** The nodes that have not done their part. null: it can be any of them. */
+  readonly suspects: readonly string[] | null;
+  /** A server that has exited, possibly because it could not reach another one. */
+  readonly exited?: unknown;
+}
+
+const betweenNodes: readonly Part[] = ['links', 'slow disk', 'full disk'];
+const anywhere: readonly Part[] = [...betweenNodes, 'clients'];
+/** An operation needs up to this many messages and writes, one after the other. */
+const stepsPerOperation = 4;
+
+/** null: the error has nothing to do with faults or with nodes that are down. */
+export function symptomOf({ code, details }: DsysError): Symptom | null {
+  const named = namesIn(details.nodes ?? details.paused ?? details.node);
+  switch (code) {
+    case 'unavailable': {
+      // A node that lists the replicas has responded, so the client has reached it.
+      if (!('replicas' in details)) return { parts: anywhere, suspects: null };
+      const reachable = namesIn(details.reachable) ?? [];
+      const replicas = namesIn(details.replicas);
+      const missing = replicas?.filter((node) => !reachable.includes(node));
+      return { parts: betweenNodes, suspects: namesIn(missing) ?? replicas };
+    }
+    case 'not-at-all':
+      return { parts: betweenNodes, suspects: namesIn(details.missing) };
+    case 'timeout':
+    case 'outcome-unknown':
+    case 'lock-lost':
+      return { parts: anywhere, suspects: null };
+    case 'session-expired':
+      return { parts: [...anywhere, 'clock'], suspects: null };
+    case 'clock-ahead':
+      return { parts: ['clock'], suspects: null };
+    case 'overloaded':
+      return 'committed' in details ? { parts: ['links', 'slow disk'], suspects: null } : null;
+    case 'not-ready':
+      if (details.reason === 'not-listening') return null;
+      return { parts: anywhere, suspects: 'lastLines' in details ? null : named };
+    case 'member-needed':
+      return details.reason === 'under-replicated' ? { parts: anywhere, suspects: null } : null;
+    case 'not-running':
+      if (named === null && details.reason !== 'unreachable') return null;
+      return { parts: ['clients', 'full disk'], suspects: named };
+    case 'still-running':
+      return 'timeoutMs' in details ? { parts: ['slow disk'], suspects: named } : null;
+    case 'start-failed':
+      // A node of dsys says why it has exited. Of a server, only the log is known.
+      if ('exit' in details || !('lastLines' in details)) return null;
+      return { parts: ['links', 'clients'], suspects: null, exited: details.node };
+    default:
+      return null;
+  }
+}
+
+/** null for anything but one or more names. */
+function namesIn(detail: unknown): readonly string[] | null {
+  const names = [detail].flat().filter((each) => typeof each === 'string');
+  return names.length === 0 ? null : names;
+}
+
+export function faultsBehind(error: DsysError, facts: ClusterFacts): readonly ActiveFault[] {
+  const symptom = symptomOf(error);
+  if (symptom === null) return [];
+  return facts.faults.filter(({ effect }) => canCause(effect, { error, symptom, facts }));
+}
+
+interface Incident {
+  readonly error: DsysError;
+  readonly symptom: Symptom;
+  readonly facts: ClusterFacts;
+}
+
+function canCause(effect: LiveEffect, incident: Incident): boolean {
+  const { error, symptom, facts } = incident;
+  const isAt = (part: Part, node: string): boolean =>
+    symptom.parts.includes(part) && isSuspect(node, incident) && runs(node, incident);
+  const { timeoutMs } = error.details;
+  const share = typeof timeoutMs === 'number' ? timeoutMs / stepsPerOperation : harmfulDelayMs;
+  // Between nodes, a delay can also cause elections, however long the client waits.
+  const isLong = delayOf(effect) >= Math.min(share, harmfulDelayMs);
+  switch (effect.kind) {
+    case 'skew':
+      return isAt('clock', effect.node) && Math.abs(effect.ms) >= skewMsMin(error);
+    case 'disk-full': {
+      const hasExited = ['disk-full', 'unknown'].includes(facts.nodes.get(effect.node) ?? '');
+      // A node that cannot write may still be on its way out.
+      const isAffected = hasExited || runs(effect.node, incident);
+      return symptom.parts.includes('full disk') && isSuspect(effect.node, incident) && isAffected;
+    }
+    case 'disk-slow':
+      return isAt('slow disk', effect.node) && isLong;
+    case 'clients':
+      return isAt('clients', effect.node) && delayOf(effect) >= share;
+    case 'lose':
+      return symptom.parts.includes('clients') && matches(effect, error);
+    default: {
+      const liesToClients =
+        effect.kind === 'corrupt' && ['silent', 'wrong-value'].includes(effect.how);
+      // Only a client of PBFT notices a wrong value, and then says which nodes have responded.
+      const isNoticed = liesToClients && (effect.how === 'silent' || 'answered' in error.details);
+      if (isNoticed && isAt('clients', effect.node)) return true;
+      return symptom.parts.includes('links') && isLong && disturbsSuspect(effect, incident);
+    }
+  }
+}
+
+/** Sessions expire after an hour, and a client's clock may be ahead by weeks. */
+function skewMsMin({ code }: DsysError): number {
+  return code === 'clock-ahead' ? limits.issuedAheadMsMax : 3_600_000;
+}
+
+function isSuspect(node: string, { symptom }: Incident): boolean {
+  return symptom.suspects?.includes(node) ?? true;
+}
+
+function runs(node: string, { symptom, facts }: Incident): boolean {
+  return node === symptom.exited || ['running', 'unknown'].includes(facts.nodes.get(node) ?? '');
+}
+
+/** A link to a node that is down carries nothing anyway, so a fault on it explains nothing. */
+function disturbsSuspect(effect: LiveEffect, incident: Incident): boolean {
+  if (!isNetworkEffect(effect)) return false;
+  const running = [...incident.facts.nodes.keys()].filter((node) => runs(node, incident));
+  const disturbs = (from: string, to: string): boolean =>
+    linkState([effect], { from: nodeId(from), to: nodeId(to) }) !== healthyLink;
+  return running
+    .filter((node) => isSuspect(node, incident))
+    .some((node) =>
+      running.some((peer) => peer !== node && (disturbs(node, peer) || disturbs(peer, node))),
+    );
+}
+
+function matches(rule: LossRule, { code, details }: DsysError): boolean {
+  if (isStreamEffect(rule)) return true;
+  const { operation, key } = details;
+  if (!['timeout', 'outcome-unknown'].includes(code) || typeof operation !== 'string') return false;
+  const isMeant =
+    rule.operation === null
+      ? ['put', 'del', 'incr', 'transaction'].includes(operation)
+      : rule.operation === operation || operation === 'transaction';
+  return isMeant && (typeof key !== 'string' || patternOf(bytesOf(rule.key)).matches(bytesOf(key)));
+}

@@ -1,0 +1,56 @@
+// Reads the active faults and the state of the processes, so that errors and hints can say what is wrong
+// with a cluster (database/faults/diagnosis.ts).
+
+import { can } from '../../../database/client/capabilities.ts';
+import type { ClusterFacts, ProcessState } from '../../../database/faults/blame.ts';
+import { diagnose } from '../../../database/faults/diagnosis.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { nodePaths } from '../../../foundation/home/home.ts';
+import { upstreamOf } from '../../servers/layout.ts';
+import { type Cluster, kindOf, readCluster } from '../cluster.ts';
+import { readExitRecord, readPidRecord, recordedProcess } from '../processes/processes.ts';
+import { faultsIfReadable } from './faults.ts';
+
+export function clusterFacts(cluster: Cluster): ClusterFacts {
+  return {
+    faults: faultsIfReadable(cluster),
+    nodes: new Map(cluster.nodes.map((node) => [node, processStateOf(cluster, node)])),
+    // Unlike `dsys up`, `dsys run` does not select its cluster.
+    name: cluster.file.servers && cluster.paths.name,
+  };
+}
+
+function processStateOf(cluster: Cluster, node: string): ProcessState {
+  // dsys cannot start the servers of others, so no hint may suggest that.
+  if (!can(kindOf(cluster), 'processes') || upstreamOf(cluster, node) !== null) return 'running';
+  const paths = nodePaths(cluster.paths, node);
+  const record = readPidRecord(paths);
+  const condition = record === null ? 'gone' : recordedProcess(record).condition;
+  if (condition !== 'gone') return condition;
+  const exit = readExitRecord(paths);
+  const code = exit?.pid === record?.pid ? exit?.code : null;
+  if (code === 'member-removed') return 'removed';
+  return code === 'disk-full' ? code : 'stopped';
+}
+
+/** The error with a hint that fits the cluster as it is now. Its members may have changed meanwhile. */
+export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): unknown {
+  try {
+    return diagnose(cause, () => clusterFacts(readCluster(paths)));
+  } catch (unreadable) {
+    // The cluster is deleted or damaged, which must not hide the first error.
+    if (unreadable instanceof DsysError) return cause;
+    throw unreadable;
+  }
+}
+
+export async function withDiagnosis<Result>(
+  cluster: Pick<Cluster, 'paths'>,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await work();
+  } catch (cause) {
+    throw diagnosed(cluster, cause);
+  }
+}

@@ -1,0 +1,58 @@
+// The steps that lead from the state of a cluster back to health, in the order in which they work: faults
+// and stopped nodes come first, because an unfinished change of the members needs a working cluster.
+
+import type { ProcessState } from '../../../database/faults/blame.ts';
+import { healAdvice, nodeSteps, onCluster } from '../../../database/faults/diagnosis.ts';
+import { type Advice, advice, dsys } from '../../../foundation/errors.ts';
+import type { ClusterReport, NodeReport } from './report.ts';
+
+/** Empty for a healthy cluster. A crash that a start does not cure has its own hint. */
+export function recoverySteps(report: ClusterReport): readonly Advice[] {
+  const { cluster, faults, membership } = report;
+  const name = cluster.command && cluster.name;
+  const nodes = new Map(report.nodes.map((node) => [node.name, processStateOf(node, report)]));
+  const ids = faults.map(({ id }) => id);
+  const steps = [
+    ...(ids.length === 0 ? [] : [healAdvice(ids, { name })]),
+    ...nodeSteps({ nodes, name }),
+    ...membership.unlisted.map(
+      (node) => advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`,
+    ),
+    ...membership.removed.map(removedAdvice),
+  ];
+  const isExplained = steps.length > 0 || report.nodes.some(({ crash }) => crash !== null);
+  return isExplained ? steps : stepsWhileAllRun(report, name);
+}
+
+export function removedAdvice(node: string): Advice {
+  return [
+    advice`${node} was removed from the cluster; `,
+    advice`run ${dsys`replace ${node}`} or ${dsys`leave ${node}`}`,
+  ];
+}
+
+/** Only for nodes that dsys can bring back with `resume` or `start`; all others count as running. */
+function processStateOf(node: NodeReport, { membership }: ClusterReport): ProcessState {
+  const { name, state, crash, upstream } = node;
+  if (membership.removed.includes(name)) return 'removed';
+  if (state === 'paused') return state;
+  if (upstream !== undefined) return 'running';
+  const mayStartAgain = crash !== null && (crash.code === null || crash.code === 'disk-full');
+  return state === 'stopped' || state === 'killed' || mayStartAgain ? 'stopped' : 'running';
+}
+
+function stepsWhileAllRun(report: ClusterReport, name: string | undefined): readonly Advice[] {
+  const { nodes, data, membership, cluster } = report;
+  const silent = nodes.filter(({ state, pid }) => state === 'unreachable' && pid !== null);
+  if (silent.length > 0) {
+    const restart = dsys`restart ${silent.map((node) => node.name).join(',')}`;
+    return [advice`restart what does not respond: ${onCluster(restart, { name })}`];
+  }
+  const isUnsettled =
+    nodes.some(({ state }) => state !== 'up') ||
+    data.unavailable + data.underReplicated + membership.departures.length > 0;
+  // Of the servers of others, dsys does not know whether they come back.
+  if (!isUnsettled || nodes.some(({ pid }) => pid === null)) return [];
+  const wait = dsys`wait --for ${cluster.command ? 'all-up' : 'converged'}`;
+  return [advice`all nodes run; wait until they have recovered: ${onCluster(wait, { name })}`];
+}

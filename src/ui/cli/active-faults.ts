@@ -1,0 +1,42 @@
+// Tells the user which faults are active, for the commands that stop and start nodes: faults outlast both.
+
+import { healAdvice } from '../../database/faults/diagnosis.ts';
+import { describeImpact } from '../../database/faults/impact.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import type { Cluster } from '../../lab/cluster/cluster.ts';
+import {
+  type FaultReport,
+  faultReport,
+  faultsIfReadable,
+} from '../../lab/cluster/faults/faults.ts';
+import { terminalWidth, wrapWords } from '../terminal/columns.ts';
+import { faultLine, hintLine } from '../terminal/status-view.ts';
+
+export interface FaultNotice {
+  /** For the JSON output. */
+  readonly faults: readonly (FaultReport & { readonly impact: string })[];
+  /** Empty if no fault is active. */
+  readonly lines: readonly string[];
+}
+
+export function faultNotice(cluster: Pick<Cluster, 'paths'> & Partial<Cluster>): FaultNotice {
+  const faults = faultsIfReadable(cluster).map((fault) => ({
+    ...faultReport(fault),
+    impact: describeImpact(fault.effect),
+  }));
+  if (faults.length === 0) return { faults, lines: [] };
+  const name = cluster.file?.servers && cluster.paths.name;
+  const ids = faults.map(({ id }) => id);
+  const wrapped = (text: string): string =>
+    `  ${wrapWords(text.split(' '), { width: terminalWidth() - 2, indent: '     ' })}`;
+  return {
+    faults,
+    lines: [
+      faults.length === 1
+        ? '1 fault is still active:'
+        : `${faults.length} faults are still active:`,
+      ...faults.map((fault) => wrapped(`${faultLine(fault)}: ${fault.impact}`)),
+      hintLine(formatAdvice(healAdvice(ids, { name }))),
+    ],
+  };
+}

@@ -1,0 +1,101 @@
+// Tests that faults, which outlast `dsys down`, never lock the user out, and that errors name them.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { connect } from '../../src/database/client/connect.ts';
+import { Lab } from './lab.ts';
+
+let lab: Lab;
+
+const run = (line: string) => lab.run(line.split(' '));
+const succeed = (line: string) => lab.succeed(line.split(' '));
+
+async function expectUpDespite(fault: string): Promise<void> {
+  await succeed(fault);
+  expect((await succeed('down')).stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
+  const { stdout, stderr } = await succeed('up');
+  expect(stdout).toMatch(/f1 .*: .*\n(.*\n)*.*dsys heal/);
+  expect(stdout + stderr).not.toContain('ready');
+  await succeed('heal');
+}
+
+describe('a Raft cluster', () => {
+  beforeAll(async () => {
+    lab = await Lab.open();
+    expect((await lab.up('--partitions', '2')).code).toBe(0);
+    await succeed('put kept 1 --timeout 1m');
+  });
+
+  afterAll(() => lab.close());
+
+  it.each([
+    'split node1',
+    'split node1 --one-way',
+    'flaky all 100%',
+    'drop --kind vote all',
+    'slow all 3s',
+    'clients ignore node1',
+    'disk slow all 3s',
+    'disk full node1',
+  ])('starts again during %s', expectUpDespite);
+
+  it('is ready during a harmless fault, which down and up list', async () => {
+    await succeed('skew node1 1m');
+    const faults = [{ id: 'f1', impact: 'the clock of node1 is wrong by +60 s' }];
+    expect((await lab.json(['down'])).json.value).toMatchObject({ faults });
+    const up = await lab.json(['up', '--timeout', '200s']);
+    expect(up.json.value).toMatchObject({ ready: true, faults });
+    await succeed('heal');
+  });
+
+  it('restarts a node that responds late, and accepts up while it runs', async () => {
+    await succeed('clients slow node1 3s');
+    expect((await succeed('restart node1')).stdout).toContain('dsys heal f1');
+    expect((await lab.json(['up'])).json.value).toMatchObject({ ready: false });
+    await succeed('heal');
+  });
+
+  it('names the fault in the errors of commands and of the library', async () => {
+    await succeed('clients refuse node1');
+    const blame = 'f1 (clients refuse node1) may be the cause; end it: dsys heal f1';
+    for (const line of ['get kept --via node1', 'leave node1', 'wait --for all-up --timeout 1ms']) {
+      const { json } = await lab.json(line.split(' '));
+      expect(json.at('error', 'hint')).toContain(blame);
+      expect(json.at('error', 'hint')).not.toContain('dsys start');
+    }
+    const db = await connect({ cluster: 'lab', home: lab.home });
+    const read = db.get('kept', { via: 'node1' }).finally(() => db.close());
+    await expect(read).rejects.toMatchObject({ hint: expect.stringContaining(blame) });
+  });
+
+  it('says how to bring back the nodes that heal leaves alone', async () => {
+    await succeed('kill node2');
+    await succeed('pause node3');
+    for (const line of ['status', 'heal'])
+      expect((await succeed(line)).stdout).toMatch(/dsys resume node3\n.*dsys start node2\n$/);
+    await succeed('resume node3');
+  });
+
+  it('selects the node of replace and leave by a quantity or a role', async () => {
+    const replaced = await succeed('replace one --seed 7');
+    expect(replaced.stdout).toContain('one: selected node2 (seed 7)');
+    expect(await run('leave all')).toMatchObject({ code: 64 });
+    await succeed('wait --for converged --timeout 200s');
+    const { stdout } = await succeed('leave leader --force');
+    expect(stdout).toMatch(/^leader: selected (node\d)\nremoved \1:/);
+    expect((await succeed('get kept -q --timeout 1m')).stdout.trim()).toBe('1');
+  });
+});
+
+describe('a PBFT cluster', () => {
+  beforeAll(async () => {
+    lab = await Lab.open();
+    expect((await lab.up('--consensus', 'pbft')).code).toBe(0);
+  });
+
+  afterAll(() => lab.close());
+
+  it.each(['split node1,node2', 'corrupt node1 --how silent'])(
+    'starts again during %s',
+    expectUpDespite,
+  );
+});
