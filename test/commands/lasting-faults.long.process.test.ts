@@ -1,6 +1,9 @@
 // Tests that faults, which outlast `dsys down`, never lock the user out, and that errors name them.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
 import { Lab } from './lab.ts';
 
@@ -98,4 +101,28 @@ describe('a PBFT cluster', () => {
     'starts again during %s',
     expectUpDespite,
   );
+});
+
+/** It is ready only while it reaches its peer. */
+const server = `
+  require('node:http').createServer((request, response) => {
+    if (request.url === '/ping') return response.end();
+    const ping = (peer) => fetch('http://' + peer + '/ping', { signal: AbortSignal.timeout(1500) });
+    Promise.all(process.env.DSYS_PEERS.split(',').map(ping)).then(
+      () => response.end(),
+      () => response.writeHead(503).end(),
+    );
+  }).listen(process.env.DSYS_PORT, '127.0.0.1');`;
+
+it('servers start again during a split that keeps them from getting ready', async () => {
+  lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  const file = join(lab.home, 'server.cjs');
+  writeFileSync(file, server);
+  const flags = ['--nodes', '2', '--ready', 'GET /health', '--timeout', '200s'];
+  await once(lab.start(['run', ...flags, '--', process.execPath, file]).stdout, 'data');
+  await succeed('split node1 --name servers');
+  await succeed('down --name servers');
+  const { json } = await lab.json(['up', '--name', 'servers']);
+  expect(json.value).toMatchObject({ ready: false, faults: [{ id: 'f1' }] });
 });

@@ -334,6 +334,7 @@ function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: N
   if ('ifVersion' in call.operation && call.operation.ifVersion !== null) return '';
   if (call.consistency === 'all' && reachable.length >= majority(replicas.length))
     return `, or use ${notation.consistency('quorum')}`;
-  if (reachable.length === 0 || call.operation.kind === 'increment') return '';
+  const worksAtOne = ['put', 'get', 'delete'].includes(call.operation.kind);
+  if (reachable.length === 0 || !worksAtOne) return '';
   return `, or ${isWrite(call) ? 'write' : 'read'} with ${notation.consistency('one')}`;
 }

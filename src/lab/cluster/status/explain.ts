@@ -13,7 +13,7 @@ import type { FailedOperation, KeyFacts } from '../../../database/timeline/expla
 import { DsysError } from '../../../foundation/errors.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
-import { connectTo } from '../connection.ts';
+import { withConnection } from '../connection.ts';
 import { readFailures } from './failed-operations.ts';
 import { pastEventsOf } from './timelines.ts';
 
@@ -34,15 +34,12 @@ export async function explain(cluster: Cluster, subject: string): Promise<Explan
   const stored = readFailures(cluster.paths).find(({ id }) => id === subject);
   const events = await pastEventsOf(cluster);
   const failed = stored && onClockOf(events, stored);
-  const db = await connectTo(cluster);
-  try {
+  return withConnection(cluster, async (db) => {
     const facts = await factsOf(db, cluster, failed?.key ?? subject);
     if (failed !== undefined) return explainFailure(failed, facts, events);
     const election = facts.version === null ? explainElection(subject, events) : null;
     return election ?? explainKey(facts, events);
-  } finally {
-    await db.close();
-  }
+  });
 }
 
 async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts> {

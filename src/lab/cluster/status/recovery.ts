@@ -15,6 +15,7 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
   const steps = [
     ...(ids.length === 0 ? [] : [healAdvice(ids, { name })]),
     ...nodeSteps({ nodes, name }),
+    ...gatewaySteps(report),
     ...membership.unlisted.map(
       (node) => advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`,
     ),
@@ -22,6 +23,13 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
   ];
   const isExplained = steps.length > 0 || report.nodes.some(({ crash }) => crash !== null);
   return isExplained ? steps : stepsWhileAllRun(report, name);
+}
+
+/** If all nodes are down, `dsys up` starts the gateway with them. */
+function gatewaySteps({ redis, nodes }: ClusterReport): readonly Advice[] {
+  if (redis === null || nodes.every(({ pid }) => pid === null)) return [];
+  if (redis.state === 'paused') return [advice`resume the Redis gateway: ${dsys`resume redis`}`];
+  return redis.pid === null ? [advice`start the Redis gateway: ${dsys`start redis`}`] : [];
 }
 
 export function removedAdvice(node: string): Advice {

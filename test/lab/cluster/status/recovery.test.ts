@@ -39,6 +39,13 @@ describe('the status', () => {
     ]);
   });
 
+  it('brings back the Redis gateway', () => {
+    const redis = { name: 'redis.gateway', address: '', pid: null, uptimeMs: null };
+    expect(stepsFor([], { redis: { ...redis, state: 'killed' } })).toEqual([
+      'start the Redis gateway: dsys start redis',
+    ]);
+  });
+
   it.each<[readonly NodeState[], string]>([
     [['stopped', 'killed', 'stopped'], 'dsys up'],
     [['up', 'unreachable'], 'dsys restart node2'],
