@@ -143,8 +143,12 @@ async function depart(
 
 /** A node that is missing from an outdated list of the members must not be taken for removed. */
 async function readControl(cluster: Cluster, db: Db): Promise<ControlState> {
-  const state = await db.control({ timeoutMs: controlMs });
-  if (!isOutdated(state.row, cluster.file)) return state;
+  const ask = async (): Promise<ControlState | null> => {
+    const state = await db.control({ timeoutMs: controlMs });
+    return isOutdated(state.row, cluster.file) ? null : state;
+  };
+  const current = await waitUntil({ ask, everyMs: pollMs, timeoutMs: controlMs });
+  if (current !== null) return current;
   throw new DsysError({
     code: 'unavailable',
     message: 'the nodes that respond have missed the last change of the members',

@@ -76,14 +76,16 @@ test('the hint names only consistency levels that can be reached', async () => {
   const hintFor = async (work: Promise<unknown>): Promise<string> =>
     ((await work.catch((caught: { hint: string }) => caught)) as { hint: string }).hint;
   script(() => refused({ reason: 'not-leader', reachable: ['node3'] }));
-  const [atAll, counted] = await Promise.all([
+  const [atAll, counted, locked] = await Promise.all([
     hintFor(cluster.db.put('k', 'v', { consistency: 'all' })),
     hintFor(cluster.db.incr('k', 1)),
+    hintFor(cluster.db.lock('k', { waitMs: 0 })),
   ]);
   expect(atAll).toBe(
     `start a node (dsys start node1) or end a split (dsys heal), or write with { consistency: 'one' }`,
   );
   expect(counted).toBe('start a node (dsys start node1) or end a split (dsys heal)');
+  expect(locked).toBe(counted);
   script(() => refused({ reason: 'not-leader', reachable: ['node2', 'node3'] }));
   expect(await hintFor(cluster.db.put('k', 'v', { consistency: 'all' }))).toBe(
     `start a node (dsys start node1) or end a split (dsys heal), or use { consistency: 'quorum' }`,
