@@ -13,8 +13,8 @@ import { hintsIn, type Ran, type Terminal, Violation } from './terminal.ts';
 const steps = 12;
 /** Without repairs in between, most commands of a sequence would only be refused. */
 const repairChance = 0.08;
-/** A recovery that needs more hints is going in circles. */
-const hintsMax = 20;
+/** A node may need two hints, one for its fault and one for its start. Beyond that, they go in circles. */
+const hintsMax = (members: number): number => 10 + 2 * members;
 const settleMsMax = 60_000;
 
 export class Sequence {
@@ -93,7 +93,8 @@ export class Sequence {
   async #followHints(): Promise<void> {
     let [hint] = hintsIn((await this.#run('status')).output);
     for (let followed = 0; hint !== undefined; followed++) {
-      if (followed === hintsMax) throw new Violation('the hints go in circles');
+      if (followed >= hintsMax(this.#terminal.members.length))
+        throw new Violation('the hints go in circles');
       this.hintsFollowed += 1;
       const { exitCode, output } = await this.#run(hint);
       const [next] = exitCode === exitCodes.done ? [] : hintsIn(output);

@@ -3,7 +3,10 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { curveKeyPair } from 'zeromq';
 import { compareTimestamps, type Timestamp } from '../../../../src/core/model/ids.ts';
+import type { Refusal } from '../../../../src/core/model/operation.ts';
 import { connect } from '../../../../src/database/client/connect.ts';
+import type { Call } from '../../../../src/database/client/dispatch/call.ts';
+import { unavailable } from '../../../../src/database/client/dispatch/failures.ts';
 import { encodeReplies } from '../../../../src/foundation/wire/frame.ts';
 import type { FakeCluster } from '../fake-cluster.ts';
 import { startCluster } from '../fake-cluster.ts';
@@ -71,21 +74,27 @@ test('too few replicas are reported before the deadline, with a hint', async () 
   });
 });
 
+test.each(['lock-ask', 'transact'])('the hint for %s does not suggest consistency one', (kind) => {
+  const call = { operation: { kind }, consistency: 'quorum', group: 0 } as unknown as Call;
+  const refusal = { replicas: ['node1', 'node2', 'node3'], reachable: ['node3'] };
+  expect(unavailable(call, refusal as unknown as Refusal).hint).toBe(
+    'start a node (dsys start node1)',
+  );
+});
+
 test('the hint names only consistency levels that can be reached', async () => {
   await cluster.db.get('to learn the partitions');
   const hintFor = async (work: Promise<unknown>): Promise<string> =>
     ((await work.catch((caught: { hint: string }) => caught)) as { hint: string }).hint;
   script(() => refused({ reason: 'not-leader', reachable: ['node3'] }));
-  const [atAll, counted, locked] = await Promise.all([
+  const [atAll, counted] = await Promise.all([
     hintFor(cluster.db.put('k', 'v', { consistency: 'all' })),
     hintFor(cluster.db.incr('k', 1)),
-    hintFor(cluster.db.lock('k', { waitMs: 0 })),
   ]);
   expect(atAll).toBe(
     `start a node (dsys start node1) or end a split (dsys heal), or write with { consistency: 'one' }`,
   );
   expect(counted).toBe('start a node (dsys start node1) or end a split (dsys heal)');
-  expect(locked).toBe(counted);
   script(() => refused({ reason: 'not-leader', reachable: ['node2', 'node3'] }));
   expect(await hintFor(cluster.db.put('k', 'v', { consistency: 'all' }))).toBe(
     `start a node (dsys start node1) or end a split (dsys heal), or use { consistency: 'quorum' }`,
