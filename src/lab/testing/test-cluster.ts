@@ -16,7 +16,7 @@ import type { Corruption, LiveEffect, LossRule, MessageKind } from '../../databa
 import { flakyLinks, onLinks, slowLinks } from '../../database/faults/streams/settings.ts';
 import type { FaultWarning } from '../../database/faults/warning.ts';
 import { withVerdict } from '../../database/timeline/verdict.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { adviceText, DsysError } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { parseZone } from '../../foundation/home/settings.ts';
 import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
@@ -39,6 +39,7 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
 import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
+import { recoverySteps } from '../cluster/status/recovery.ts';
 import { pastEventsOf } from '../cluster/status/timelines.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
 import { partsOfCluster } from '../runs/failure-reports.ts';
@@ -338,7 +339,9 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async status(): Promise<ClusterStatus> {
-    return forCaller(probeOnce(this.#cluster));
+    const report = await forCaller(probeOnce(this.#cluster));
+    const status = { ...report, hints: recoverySteps(report).map((step) => adviceText(step)) };
+    return status;
   }
 
   async waitFor(goal: WaitGoal, options: { timeoutMs?: number } = {}): Promise<void> {
