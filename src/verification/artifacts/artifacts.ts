@@ -79,6 +79,7 @@ export async function writeArtifacts(
   failure: FailureReport,
 ): Promise<WrittenArtifacts> {
   const secrets = secretsOf(failure.configuration);
+  avoidMasksOf(failure, secrets);
   let path: string;
   try {
     path = createUnique(directory, secrets.mask(failure.title), (name) => {
@@ -109,6 +110,7 @@ export function writeJunit(
   configuration: unknown,
 ): WrittenArtifacts {
   const secrets = secretsOf(configuration);
+  for (const { message, text } of suite.cases) secrets.avoidMasksIn(`${message}\n${text}`);
   const cases = suite.cases.map(({ name, result, message, text }) => ({
     name: secrets.mask(name),
     result,
@@ -162,6 +164,17 @@ export async function errorWithArtifacts(
 
 function secretsOf(configuration: unknown): Secrets {
   return new Secrets([process.argv, configuration], process.env);
+}
+
+/** This comes before any masking, so that a secret gets the same mask in all files. */
+function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secrets): void {
+  for (const text of [...lines, replay?.text ?? '']) secrets.avoidMasksIn(text);
+  const text = history?.text ?? '';
+  try {
+    for (const piece of typeof text === 'string' ? [text] : text) secrets.avoidMasksIn(piece);
+  } catch {
+    // A history that cannot be read gets its warning when its file is written.
+  }
 }
 
 /** `create` fails with EEXIST if the name is taken, so processes that share a directory need no lock. */

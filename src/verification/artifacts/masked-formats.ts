@@ -56,6 +56,7 @@ const replayNames = ['cue', 'symptom', 'test', 'containing'];
 
 /** A file with a checksum gets a new one. */
 export function maskJsonReplay(text: string, secrets: Secrets): string {
+  secrets.avoidMasksIn(text);
   const file = jsonObjectIn(text);
   if (file === null) return secrets.mask(text);
   const masked = mapStrings(file, (each, name) => {
@@ -75,6 +76,7 @@ const scenarioTexts =
 
 /** What a step expects is either a value, or a word such as `unavailable`. */
 export async function maskScenario(text: string, secrets: Secrets): Promise<string> {
+  secrets.avoidMasksIn(text);
   const values = new Set<string>();
   await replaceYamlTexts(text, (each, key) => {
     if (key === 'value') values.add(each);

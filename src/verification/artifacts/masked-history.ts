@@ -3,7 +3,7 @@
 
 import { parseEdn } from '../checkers/history/file-rows.ts';
 import { isLog } from '../checkers/history/formats.ts';
-import { isSecretField, isWord, type Secrets } from './secrets.ts';
+import { findSecretItems, isSecretField, isWord, type Secrets } from './secrets.ts';
 
 const literal = String.raw`"[^"\\\n]*(?:\\.[^"\\\n]*)*"`;
 /** A string of JSON or EDN, or anything else between their punctuation, such as a keyword. */
@@ -39,15 +39,23 @@ class HistoryMasker {
   /** In a history that appends strings, a read returns several written strings as one. */
   readonly #pieces = new Set<string>();
   readonly #pieceLengths: readonly number[];
+  /** These say what each changed piece has become, so that no two pieces become the same. */
+  readonly #replacements = new Map<string, string>();
+  readonly #taken = new Set<string>();
 
   constructor(history: string, secrets: Secrets) {
     this.#secrets = secrets;
-    for (const [, jsonName, ednName, value] of history.matchAll(field)) {
+    secrets.avoidMasksIn(history);
+    if (history.includes('\\u'))
+      for (const [found] of history.matchAll(token)) secrets.avoidMasksIn(decode(found));
+    for (const { 0: label, 1: jsonName, 2: ednName, 3: value, index } of history.matchAll(field)) {
       const name = jsonName ?? ednName ?? '';
       if (isWord(name)) this.#words.add(name);
       if (value !== undefined && fieldsWithWords.includes(name)) this.#words.add(decode(value));
       if (value?.startsWith('"') && isSecretField(name, decode(value)))
         this.#hidden.add(decode(value));
+      for (const item of findSecretItems(name, history, index + label.length))
+        this.#hidden.add(decode(`"${item.value}"`));
     }
     const values = findValuesOfAppends(history);
     for (const { text, isWritten } of values) if (isWritten && text !== '') this.#pieces.add(text);
@@ -70,7 +78,15 @@ class HistoryMasker {
     // A counter may continue from a number that was written as a string.
     const isCount = this.#words.has('incr') && number.test(text);
     if (isCount || this.#words.has(text)) return text;
-    return this.#hidden.has(text) ? this.#secrets.maskWhole(text) : this.#secrets.mask(text);
+    const known = this.#replacements.get(text);
+    if (known !== undefined) return known;
+    let masked = this.#hidden.has(text) ? this.#secrets.maskWhole(text) : this.#secrets.mask(text);
+    if (masked === text) return text;
+    // The first secret followed by the digit 2 would look like the second secret.
+    while (this.#taken.has(masked)) masked = this.#secrets.newMask();
+    this.#taken.add(masked);
+    this.#replacements.set(text, masked);
+    return masked;
   }
 
   /** A secret may only appear when pieces are joined. Then each of those pieces is hidden. */

@@ -2,6 +2,8 @@
 // Different secrets get different masks. Masking takes linear time, and is only meant for free text.
 
 import { unescape as unescapeUrl } from 'node:querystring';
+import { inspect } from 'node:util';
+import { replaceSpans, type Span } from './colours.ts';
 
 /** Masking shorter values would hit ordinary words and numbers. */
 const lengthMin = 6;
@@ -10,7 +12,7 @@ const lineLengthMin = 16;
 
 const secretName = new RegExp(
   [
-    'secret|token|credential|cookie|pass(word|wd|phrase)',
+    'secret|token|credential|cookie|pass(word|wd|phrase)|(api|access|private)[_.-]?keys',
     '(pass|auth|authorization|(api|access|private|[_.-])key|[_.-]pwd)($|[_.-])',
   ].join('|'),
   'i',
@@ -22,7 +24,13 @@ const placeName = /[_.-](file|path|dir|sock)$/i;
 const urlPassword =
   /(:\/\/[^\s:/"[]*:)(?!\d{1,5}[/?,…])((?:(?!:\/\/)[^\s"])+?)(?=@(?![^\s/"@]*@)|…)/g;
 /** Such as `name: `, `"name":`, `'name' => ` or `name=`. In a JSON string, the quotes are escaped. */
-const fieldLabel = /(?<![\w.-])([\w.-]+)(?:\\*["'])?(?: ?=> ?| = |[:=] ?)/g;
+const fieldLabel = /(?<![\w.-])([\w.-]+)(?:\\*["'])?(?: ?=> ?| = |[:=] ?)/;
+/** Such as `--name ` in a command line, or `"--name", ` in a list of its words. */
+const flagLabel = /(?<![\w.-])(--?[a-zA-Z][\w.-]*)(?:[ \t]+|\\*["'],\s*(?=\\*["'`]))(?![\s-])/;
+const anyLabel = new RegExp(`${fieldLabel.source}|${flagLabel.source}`, 'g');
+const listStart = /\s{0,8}\[/y;
+/** What may precede a text in a list: separators, escaped line breaks, numbers, nulls and empty texts. */
+const listGap = /[\s,\d.-]+|\\{1,4}n|null|nil|None|(\\{0,3}["'])\1/y;
 /** Python puts `b` before bytes. A value that has no end was cut off. */
 const quotedValue = /(b?(\\{0,3})(["'`]))((?:(?!\2\3)(?:\\.|[^\n…])){1,4096})/y;
 const bareValue = /(?:(?:Bearer|Basic) )?([^\s'"`\\&,;…(){}[\]<>=][^\s'"`\\&…]*)/y;
@@ -36,6 +44,9 @@ export class Secrets {
   readonly #values: readonly string[];
   readonly #environment: ReadonlyMap<string, string | undefined>;
   readonly #masks = new Map<string, string>();
+  /** The data already contains these, so they cannot stand for a secret. */
+  readonly #reserved = new Set<string>();
+  #maskCount = 0;
 
   /** `configuration`: plain data, such as settings and command lines. */
   constructor(configuration: unknown, environment: NodeJS.ProcessEnv = {}) {
@@ -63,9 +74,27 @@ export class Secrets {
   /** Letters and digits need no quotes in JSON, YAML or a URL. */
   maskWhole(secret: string): string {
     if (/^REDACTED\d*$/.test(secret)) return secret;
-    const { size } = this.#masks;
-    if (!this.#masks.has(secret)) this.#masks.set(secret, `REDACTED${size === 0 ? '' : size + 1}`);
-    return this.#masks.get(secret) ?? '';
+    const known = this.#masks.get(secret);
+    if (known !== undefined && !this.#reserved.has(known)) return known;
+    const mask = this.newMask();
+    this.#masks.set(secret, mask);
+    return mask;
+  }
+
+  /** Returns a mask that stands for nothing else. */
+  newMask(): string {
+    for (;;) {
+      this.#maskCount += 1;
+      const mask = `REDACTED${this.#maskCount === 1 ? '' : this.#maskCount}`;
+      if (!this.#reserved.has(mask)) return mask;
+    }
+  }
+
+  /** From now on, no mask is used that occurs in this text, because a secret would then equal other data. */
+  avoidMasksIn(text: string): void {
+    for (const [found] of text.matchAll(/REDACTED\d{0,10}/g))
+      for (let end = 'REDACTED'.length; end <= found.length; end++)
+        this.#reserved.add(found.slice(0, end));
   }
 
   #mask(text: string, values: readonly string[]): string {
@@ -79,19 +108,10 @@ export class Secrets {
     return this.#withoutFields(this.#withoutEndings(masked, values));
   }
 
-  /** Masks the fields with secret names in what programs log: objects, JSON, `name=value` and headers. */
+  /** Masks what programs log under secret names: in objects, JSON, `name=value`, headers and flags. */
   #withoutFields(text: string): string {
-    if (!/[=:]/.test(text)) return text;
-    let result = '';
-    let copied = 0;
-    for (const { 0: label, 1: name = '', index } of text.matchAll(fieldLabel)) {
-      if (index < copied || !isSecretName(name)) continue;
-      const found = findValue(text, index + label.length, label.endsWith(': '));
-      if (found === null || !isSecretField(name, found.value)) continue;
-      result += text.slice(copied, found.at) + this.maskWhole(found.value);
-      copied = found.at + found.value.length;
-    }
-    return result + text.slice(copied);
+    if (!/[=:-]/.test(text)) return text;
+    return replaceSpans(text, findSecretFields, (value) => this.maskWhole(value));
   }
 
   /** Checkers shorten a long value in its middle, so the end of a secret may follow `… `. */
@@ -109,15 +129,19 @@ export class Secrets {
   /** The value of any variable is masked where it follows its name. */
   #withoutVariables(text: string): string {
     if (!/[=:]/.test(text)) return text;
-    let [result, copied] = ['', 0];
+    const find = (plain: string) => this.#findVariables(plain);
+    return replaceSpans(text, find, (value) => this.maskWhole(value));
+  }
+
+  *#findVariables(text: string): Iterable<Span> {
+    let end = 0;
     for (const { 0: label, 1: name = '', index } of text.matchAll(variableLabel)) {
       const [at, value = ''] = [index + label.length, this.#environment.get(name)];
-      const length = at < copied ? 0 : lengthAt(text, at, value);
+      const length = at < end ? 0 : lengthAt(text, at, value);
       if (length === 0) continue;
-      result += text.slice(copied, at) + this.maskWhole(value.slice(0, length));
-      copied = at + length;
+      yield { at, value: value.slice(0, length) };
+      end = at + length;
     }
-    return result + text.slice(copied);
   }
 
   #without(secret: string, text: string): string {
@@ -144,16 +168,60 @@ function lengthAt(text: string, at: number, secret: string): number {
   return isEnd && length >= lengthMin ? length : 0;
 }
 
-/** `mayBeProse`: the label ends with a colon and a space, as in `wrong password: please try again`. */
-function findValue(
-  text: string,
-  at: number,
-  mayBeProse: boolean,
-): { at: number; value: string } | null {
+function* findSecretFields(text: string): Iterable<Span> {
+  let end = 0;
+  for (const { 0: label, 1: field, 2: flag, index } of text.matchAll(anyLabel)) {
+    const [name, at] = [field ?? flag ?? '', index + label.length];
+    if (index < end || !isSecretName(name)) continue;
+    const found = findValue(text, at, label.endsWith(': '));
+    if (found === null) {
+      for (const item of findSecretItems(name, text, at)) {
+        yield item;
+        end = item.at + item.value.length;
+      }
+      continue;
+    }
+    // A short word after a flag is usually prose, as in `--password is required`.
+    const isShortWord = found.value.length < lengthMin && isWord(found.value);
+    const isProse = flag !== undefined && isShortWord && text[at + found.value.length] === ' ';
+    if (isProse || !isSecretField(name, found.value)) continue;
+    yield found;
+    end = found.at + found.value.length;
+  }
+}
+
+/** The secrets among the quoted texts of a list with this name, if a list begins at this place. */
+export function findSecretItems(name: string, text: string, start: number): readonly Span[] {
+  if (!isSecretName(name)) return [];
+  const items: Span[] = [];
+  listStart.lastIndex = start;
+  if (!listStart.test(text)) return items;
+  for (let at = listStart.lastIndex; ; ) {
+    listGap.lastIndex = at;
+    if (listGap.test(text)) {
+      at = listGap.lastIndex;
+      continue;
+    }
+    const item = findQuoted(text, at);
+    if (item === null) return items;
+    if (isSecretField(name.replace(/(?<!s)s$/i, ''), item.value)) items.push(item);
+    at = item.at + item.value.length;
+    if (!text.startsWith(item.quote, at)) return items;
+    at += item.quote.length;
+  }
+}
+
+function findQuoted(text: string, at: number): (Span & { readonly quote: string }) | null {
   quotedValue.lastIndex = at;
-  const [, opening, , , quoted] = quotedValue.exec(text) ?? [];
-  if (opening !== undefined && quoted !== undefined)
-    return { at: at + opening.length, value: quoted };
+  const [, opening, escapes = '', quote, value] = quotedValue.exec(text) ?? [];
+  if (opening === undefined || value === undefined) return null;
+  return { at: at + opening.length, value, quote: escapes + quote };
+}
+
+/** `mayBeProse`: the label ends with a colon and a space, as in `wrong password: please try again`. */
+function findValue(text: string, at: number, mayBeProse: boolean): Span | null {
+  const quoted = findQuoted(text, at);
+  if (quoted !== null) return quoted;
   bareValue.lastIndex = at;
   const [whole, bare] = bareValue.exec(text) ?? [];
   if (whole === undefined || bare === undefined) return null;
@@ -190,7 +258,7 @@ function secretsIn(data: unknown, name = ''): readonly string[] {
     return Object.entries(data).flatMap(([field, value]) => secretsIn(value, field));
   const flagOf = (word: unknown) =>
     typeof word === 'string' && /^-[\w-]+$/.test(word) ? word : '';
-  return data.flatMap((word, at) => secretsIn(word, flagOf(data[at - 1])));
+  return data.flatMap((word, at) => secretsIn(word, flagOf(data[at - 1]) || name));
 }
 
 /** In URLs, in `NAME=VALUE`, and in lines of configuration files such as `requirepass VALUE`. */
@@ -206,10 +274,20 @@ function embeddedIn(text: string): readonly string[] {
   ];
 }
 
-/** As programs print it: as it is, in a URL, in JSON, and in JSON that is itself in a JSON string. */
+/** As programs print it: as it is, in a URL or a form, and escaped once or twice by JSON or by Node. */
 function formsOf(secret: string): readonly string[] {
   const inJson = (text: string) => JSON.stringify(text).slice(1, -1);
   const lines = secret.split(/\r?\n/).filter((line) => line.length >= lineLengthMin);
   const inUrl = encodeURIComponent(Buffer.from(secret).toString());
-  return [secret, inUrl, inJson(secret), inJson(inJson(secret)), ...lines];
+  const inForm = new URLSearchParams({ '': secret }).toString().slice(1);
+  const escaped = (text: string) => [inJson(text), ...inspectedForms(text)];
+  const once = escaped(secret);
+  return [secret, inUrl, inForm, ...once, ...once.flatMap(escaped), ...lines];
+}
+
+/** Whether Node escapes a single quote depends on the rest of the string that contains the text. */
+function inspectedForms(text: string): readonly string[] {
+  const options = { breakLength: Number.POSITIVE_INFINITY, maxStringLength: null, colors: false };
+  const parts = text.split("'").map((part) => inspect(part, options).slice(1, -1));
+  return [parts.join("'"), parts.join("\\'")];
 }

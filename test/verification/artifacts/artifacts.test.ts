@@ -98,3 +98,12 @@ test.each(['invalid', 'invalid-token'])(
     expect(verdictOfPage(path ?? '')).toMatchObject({ verdict: 'invalid' });
   },
 );
+
+test('all files use the same mask, which the history does not already contain', async () => {
+  vi.stubEnv('SOME_TOKEN', 'planted1');
+  const history = { text: '{"value":["REDACTED","planted1"]}', summary: {} };
+  const { path } = await writeArtifacts(root, { ...failure, lines: ['planted1'], history });
+  const read = (name: string) => readFileSync(join(path ?? '', name), 'utf8');
+  expect(read('history.jsonl')).toBe('{"value":["REDACTED","REDACTED2"]}');
+  expect(read('failure.txt')).toContain('REDACTED2');
+});

@@ -54,6 +54,8 @@ const histories: Readonly<Record<string, (read: string) => string>> = {
     intervals(['append', 's3c'], ['append', 'ret-1'], ['read', read]),
   'a password that later appends continue': (read) =>
     intervals(['append', 'password=s3cret'], ['append', '-1'], ['read', `password=${read}`]),
+  'a password in a list': (read) =>
+    intervals(['write', { passwords: ['s3cret-1'] }], ['read', { passwords: [read] }]),
   'a password in an object': (read) =>
     intervals(['write', { password: 's3cret-1' }], ['read', { password: read }]),
 };
@@ -79,4 +81,24 @@ test('field names and numbers stay, and different secrets stay different', () =>
   const secrets = new Secrets({ A_TOKEN: '123456', B_TOKEN: 'first"one', C_TOKEN: 'client' });
   const line = (a: string, b: string) => `{"client":12345678901234567890,"value":["${a}","${b}"]}`;
   expect(maskHistory(line('first\\"one', '123456'), secrets)).toBe(line('REDACTED', 'REDACTED2'));
+});
+
+test.each([
+  ['REDACTED', 's3cretvalue'],
+  ['a-REDACTED', 'a-s3cretvalue'],
+  ['REDACTED2', 's3cretvalue2'],
+  ['s3cretvalue2', 'otherSecret'],
+])('%s and %s stay different', (first, second) => {
+  const history = intervals(['write', first], ['write', second], ['read', first]);
+  for (const text of [history, history.replaceAll('RED', '\\u0052ED')]) {
+    const secrets = new Secrets({ A_TOKEN: 's3cretvalue', B_TOKEN: 'otherSecret' });
+    const masked = maskHistory(text, secrets);
+    expect(check(masked), masked).toBe('invalid');
+    expect(masked).not.toMatch(/s3cretvalue|otherSecret/);
+  }
+});
+
+test('a list under a secret name is masked', () => {
+  const history = (value: string) => intervals(['write', { passwords: [value] }]);
+  expect(maskHistory(history('lit14aaaa'), new Secrets({}))).toBe(history('REDACTED'));
 });

@@ -1,5 +1,6 @@
 // What counts as a secret, and what masking leaves as it is.
 
+import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { maskPasswords } from '../../../src/foundation/errors.ts';
 import { Secrets } from '../../../src/verification/artifacts/secrets.ts';
@@ -13,6 +14,7 @@ test.each([
   { GITHUB_TOKEN: value },
   { STRIPE_API_KEY: value },
   { npm_config__auth: value },
+  { passwords: ['other', value] },
   { keys: [{ secretKey: value }] },
   { DATABASE_URL: `postgres://app:${value}@db/shop` },
   { command: ['redis-server', '--requirepass', value] },
@@ -49,6 +51,20 @@ test.each([
   ['db:\n  password: pw\n', 'db:\n  password: REDACTED\n'],
   ['Authorization: Bearer made-up', 'Authorization: Bearer REDACTED'],
   ["{ password: 'was cu…", "{ password: 'REDACTED…"],
+  [
+    '{"passwords":["a","",null,"b"],"c":["d"]}',
+    '{"passwords":["REDACTED","",null,"REDACTED2"],"c":["d"]}',
+  ],
+  ["apiKeys: [\n  'made-up',\n  'other-1'\n]", "apiKeys: [\n  'REDACTED',\n  'REDACTED2'\n]"],
+  [
+    '{\\"tokens\\":[\\"made-up\\",\\"other-1\\"]}',
+    '{\\"tokens\\":[\\"REDACTED\\",\\"REDACTED2\\"]}',
+  ],
+  ['run --password lit19aaaa now', 'run --password REDACTED now'],
+  ["run --user u --token 'a b c d'", "run --user u --token 'REDACTED'"],
+  ['["--password","pw","x"]', '["--password","REDACTED","x"]'],
+  ['--password --token-file /a/b/c/d', '--password --token-file /a/b/c/d'],
+  ['--password is required', '--password is required'],
   ['{ token: 1234567, password: null }', '{ token: 1234567, password: null }'],
   ["{ password: '', user: 'u' }", "{ password: '', user: 'u' }"],
   ['wrong password: please try again', 'wrong password: please try again'],
@@ -78,6 +94,44 @@ test.each(['REGION=X', "REGION: 'X',", '{"REGION":"X"}', "{'REGION': 'X'}"])(
     expect(new Secrets({}, { REGION: 'eu-west' }).mask(text)).toBe(
       `${form.replace('X', 'REDACTED')} eu-west`,
     );
+  },
+);
+
+test.each(['\x1b', '\\u001b', '\\\\u001b', '\\x1B', ' '])(
+  'colour codes that begin with %j hide no value, and stay',
+  (start) => {
+    const log = (password: string, apiKey: string, REGION: string) =>
+      inspect({ user: 'u', password, 'api-key': apiKey, REGION }, { colors: true })
+        .concat(` \x1b[1;34mtoken\x1b[0m=\x1b[2m${apiKey}\x1b[0m`)
+        .replaceAll('\x1b', start);
+    const secrets = new Secrets({}, { REGION: 'eu-west' });
+    expect(secrets.mask(log('hunter2hunter2', 'sk_live_12345', 'eu-west'))).toBe(
+      log('REDACTED2', 'REDACTED3', 'REDACTED'),
+    );
+  },
+);
+
+test.each([`envD a'b"c\\d!é`, `envD a'b"c\\d\`\x01`])(
+  '%j is found in a form and inspected',
+  (secret) => {
+    const secrets = new Secrets({}, { MY_SECRET: secret });
+    const forms = [
+      new URLSearchParams({ q: secret }).toString(),
+      inspect(secret),
+      inspect(`${secret}\``),
+      inspect(JSON.stringify(secret)),
+      JSON.stringify(inspect(secret)),
+    ];
+    for (const form of forms)
+      expect(secrets.mask(form)).toMatch(/^[q="'`\\]+REDACTED\d*["'`\\]+$|^q=REDACTED$/);
+  },
+);
+
+test.each(['\x1b[1m: ', ' [1', '--token ', 'tokens:[', 'tokens:["a",', '\\'])(
+  'a megabyte of %j is masked in time',
+  (piece) => {
+    const text = piece.repeat(1e6 / piece.length);
+    expect(new Secrets({}).mask(`${text} password=pw`)).toMatch(/REDACTED\d*$/);
   },
 );
 

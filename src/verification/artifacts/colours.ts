@@ -1,0 +1,46 @@
+// Searches a text as if it had no colour codes, because those may stand between a name and its value.
+
+/** A part of a text. */
+export interface Span {
+  readonly at: number;
+  readonly value: string;
+}
+
+/**
+ * The escape character may itself be escaped, as JSON and other notations do it. Reports that quote a log
+ * have replaced it by a space.
+ */
+const colourCode = new RegExp(
+  [
+    String.raw`(?:\x1b|\^\[|\\{1,8}(?:u001[bB]|x1[bB]|033|e))\[[\d;:]{0,64}[mK]`,
+    String.raw` \[[\d;]{1,64}m`,
+  ].join('|'),
+  'g',
+);
+
+/** `find` gets the text without colour codes, and returns spans in order. The codes around them stay. */
+export function replaceSpans(
+  text: string,
+  find: (plain: string) => Iterable<Span>,
+  replace: (value: string) => string,
+): string {
+  const codes = text.matchAll(colourCode);
+  let code: RegExpMatchArray | undefined;
+  let skipped = 0;
+  const placeInText = (at: number) => {
+    code ??= codes.next().value;
+    while (code?.index !== undefined && code.index <= at + skipped) {
+      skipped += code[0].length;
+      code = codes.next().value;
+    }
+    return at + skipped;
+  };
+  let [result, copied] = ['', 0];
+  for (const { at, value } of find(text.replace(colourCode, ''))) {
+    const start = placeInText(at);
+    const end = placeInText(at + value.length - 1) + 1;
+    result += text.slice(copied, start) + replace(text.slice(start, end));
+    copied = end;
+  }
+  return result + text.slice(copied);
+}
