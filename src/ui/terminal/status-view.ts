@@ -104,14 +104,11 @@ function headLine(report: ClusterReport, palette: Palette): string {
 }
 
 /** If running nodes do not answer, the state of the quorum may be unknown. */
-function quorumText(
-  { cluster, consensus, data, nodes }: ClusterReport,
-  { green, red, yellow }: Palette,
-): string {
+function quorumText(report: ClusterReport, { green, red, yellow }: Palette): string {
+  const { cluster, consensus, data, nodes } = report;
   const { quorum, control } = consensus;
-  const { voters, cutOff, nodes: states } = control;
-  const isLive = ({ role, name }: ControlNodeReport) => role !== null && !cutOff.includes(name);
-  const live = states.filter((node) => isLive(node) && voters.includes(node.name)).length;
+  const { voters } = control;
+  const live = connectedVoters(report);
   const silent = nodes.filter(
     ({ name, state }) => voters.includes(name) && ['unreachable', 'starting'].includes(state),
   ).length;
@@ -122,6 +119,30 @@ function quorumText(
     return `${green('quorum OK')}, ${count(silent, 'node')} not reachable from here`;
   if (live + silent < quorum) return red(`quorum LOST ${share}`);
   return yellow(`quorum UNKNOWN ${share}, ${count(silent, 'node')} not answering`);
+}
+
+/** Beliefs change one peer at a time and take seconds. Phi reaches this level after about one second. */
+const silentPhi = 8;
+
+/**
+ * Counts the voters that answer and can work with the leader. Without a leader, each voter could become it,
+ * so the one that reaches the most counts.
+ */
+function connectedVoters({ consensus, membership }: ClusterReport): number {
+  const { leader, voters, cutOff, nodes } = consensus.control;
+  const answering = nodes
+    .filter(({ name, role }) => role !== null && voters.includes(name))
+    .map(({ name }) => name);
+  if (leader !== null) return answering.filter((name) => !cutOff.includes(name)).length;
+  // A fault may drop all messages and leave the connection open, so the failure detector counts too. Members
+  // of etcd report nothing about their peers, and no node reports on itself.
+  const hears = (observer: string, peer: string): boolean =>
+    cellOf(membership.links, observer, peer) !== 'silent' &&
+    (cellOf(membership.beliefs, observer, peer) ?? 'up') === 'up' &&
+    (cellOf(membership.phi, observer, peer) ?? 0) < silentPhi;
+  const reachedBy = (one: string): number =>
+    answering.filter((other) => hears(one, other) && hears(other, one)).length;
+  return Math.max(0, ...answering.map(reachedBy));
 }
 
 function nodeColumns(report: ClusterReport, palette: Palette): Column<Row>[] {

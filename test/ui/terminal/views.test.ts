@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { conflictLines } from '../../../commands/conflicts.ts';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
+import type { PeerStatus } from '../../../src/core/model/status.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 import type { FaultReport } from '../../../src/lab/cluster/faults/faults.ts';
 import { clusterReport } from '../../../src/lab/cluster/status/report.ts';
@@ -64,6 +65,41 @@ describe('a table on a narrow terminal', () => {
       'node1  one two three four',
       '       five six seven',
     ]);
+  });
+});
+
+describe('the quorum without a leader', () => {
+  /** Every node answers. `doubt` is what a node says about the peers that it does not hear. */
+  const headWith = async (
+    hears: (one: string, peer: string) => boolean,
+    doubt: Partial<PeerStatus>,
+  ) => {
+    const answers = names.map((name) => {
+      const others = names.filter((peer) => peer !== name);
+      const peers = others.map((peer) => peerStatus(peer, hears(name, peer) ? {} : doubt));
+      return status(name, [], { peers });
+    });
+    const nodes = names.map((name) => nodeReport(name));
+    return (await statusLines(clusterReport({ cluster, nodes, answers }), plain))[0];
+  };
+
+  it('is OK during an election', async () => {
+    expect(await headWith(() => true, {})).toContain('no leader  quorum OK 3/3');
+  });
+
+  it.each<Partial<PeerStatus>>([
+    { connected: false },
+    { belief: 'suspect' },
+    { belief: 'unknown' },
+    { phi: 29 },
+  ])('is lost if every node says %j of the others', async (doubt) => {
+    expect(await headWith(() => false, doubt)).toContain('no leader  quorum LOST 1/3');
+  });
+
+  it('counts only nodes that hear each other', async () => {
+    const doubt = { belief: 'dead' } as const;
+    expect(await headWith((_, peer) => peer !== 'node1', doubt)).toContain('quorum OK 2/3');
+    expect(await headWith((_, peer) => peer === 'node1', doubt)).toContain('quorum LOST 1/3');
   });
 });
 

@@ -215,7 +215,8 @@ async function waitForLeaders(
     algorithm === 'pbft'
       ? `primary ${control.leader} (view ${control.term})`
       : `leader ${control.leader} (term ${control.term}), ${share}`;
-  progress.done(timed(control.leader === null ? 'no leader responds' : done, attempt));
+  if (control.leader !== null) progress.done(timed(done, attempt));
+  else progress.warn(timed(`no ${algorithm === 'pbft' ? 'primary' : 'leader'} responds`, attempt));
   return { report, isReady };
 }
 
