@@ -60,6 +60,7 @@ import {
   type NodeMoves,
   nodeMoves,
   waitFailed,
+  waitForControl,
   waitForPlacement,
 } from './pending-moves.ts';
 
@@ -87,6 +88,7 @@ export interface JoinResult {
 }
 
 const startLimitMs = 30_000;
+const removalSeenMs = 2_000;
 
 export async function joinNode(
   cluster: Cluster,
@@ -153,7 +155,10 @@ function isListed({ members }: ClusterFile, { node, storageId }: Member): boolea
   return members.some((member) => member.node === node && member.storageId === storageId);
 }
 
-/** If the request certainly failed, the new node's files are deleted. */
+/**
+ * If the request certainly failed, the new node's files are deleted. An interrupted join is refused if the
+ * control group has removed its disk meanwhile.
+ */
 async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<void> {
   try {
     await db.join(draft.member, { timeoutMs: Math.min(limit.timeoutMs, startLimitMs) });
@@ -161,7 +166,13 @@ async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<vo
     const failed = cause instanceof DsysError && cause.outcome === 'failed';
     const isMember = cluster.nodes.includes(draft.name);
     if (failed && draft.isNew && !isMember) removeNode(cluster.paths, draft.name);
-    throw cause;
+    if (draft.isNew || !(cause instanceof DsysError) || cause.code !== 'already-exists')
+      throw cause;
+    // The node that answers may not have applied the removal yet.
+    const state = await waitForControl(db, { ...limit, timeoutMs: removalSeenMs }, ({ row }) =>
+      isGivenUp(row, draft.member),
+    );
+    throw state === null ? cause : removedWhileJoining(cluster, draft.name, state.row, cause.code);
   }
 }
 
@@ -196,19 +207,22 @@ function isGivenUp({ removed }: ControlRow, { storageId }: Member): boolean {
 }
 
 /** The join cannot be continued with this storage, so its mark is deleted. */
-function removedWhileJoining(
-  { paths }: Cluster,
+export function removedWhileJoining(
+  { paths, nodes }: Cluster,
   node: string,
   { settings }: ControlRow,
+  code: DsysError['code'] = 'member-removed',
 ): DsysError {
   markJoined(paths, node);
   const timeout = `${settings.deadNodeTimeoutMs / 1000} s`;
+  // Only a node that is listed in cluster.json can be replaced.
+  const again = nodes.includes(node) ? dsys`replace ${node}` : dsys`join ${node}`;
   return new DsysError({
-    code: 'member-removed',
+    code,
     message: `${node} was removed while it was joining, after ${timeout} without a response`,
     hint: [
       advice`allow more time: ${dsys`configure --dead-node-timeout 10m`}; `,
-      advice`then add it again: ${dsys`replace ${node}`}`,
+      advice`then add it again: ${again}`,
     ],
     details: { node },
   });

@@ -35,6 +35,7 @@ import {
   hasData,
   type JoinResult,
   joiningMember,
+  markJoined,
   removeNode,
   setAside,
 } from './join.ts';
@@ -355,7 +356,10 @@ export async function replaceNode(
   try {
     const old = memberOf(cluster, node);
     // An interrupted command had already added the new member to cluster.json.
-    const isBegun = joiningMember(cluster.paths, node)?.storageId === old.storageId;
+    const isListed = () => joiningMember(cluster.paths, node)?.storageId === old.storageId;
+    // If that member was removed meanwhile, its join cannot continue, and it needs another disk.
+    if (isListed() && (await removedNodes(cluster)).includes(node)) markJoined(cluster.paths, node);
+    const isBegun = isListed();
     if (!isBegun) await assertReplaceable(cluster, node);
     const joined = await withConnection(cluster, async (db) => {
       const lost = { cluster, db, node, how: 'lost', force: true, limit, progress } as const;

@@ -35,7 +35,8 @@ function gatewaySteps({ redis, nodes }: ClusterReport): readonly Advice[] {
 export function removedAdvice(node: string): Advice {
   return [
     advice`${node} was removed from the cluster; `,
-    advice`run ${dsys`replace ${node}`} or ${dsys`leave ${node}`}`,
+    advice`run ${dsys`replace ${node}`} (adds it again with a new disk) `,
+    advice`or ${dsys`leave ${node}`} (takes it off the list)`,
   ];
 }
 

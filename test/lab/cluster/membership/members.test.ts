@@ -18,9 +18,11 @@ import {
   isJoining,
   joiningMember,
   markJoined,
+  removedWhileJoining,
   removeNode,
 } from '../../../../src/lab/cluster/membership/join.ts';
 import { blocksOf, portsOfAddresses } from '../../../../src/lab/cluster/ports/port-blocks.ts';
+import { controlRow } from '../status/report-facts.ts';
 
 const before = process.env.DSYS_HOME;
 const basePort = 11_000;
@@ -128,6 +130,23 @@ describe('preparing a new node', () => {
     draft.release();
     lockMember(cluster.paths, 'node4')();
     expect(isMemberLocked(cluster.paths, 'node4')).toBe(false);
+  });
+});
+
+describe('a node that was removed while it was joining', () => {
+  const row = controlRow({ members: [], placement: [[]] });
+
+  it('is to be replaced if it is listed in cluster.json', () => {
+    expect(removedWhileJoining(cluster, 'node1', row).hint).toContain('dsys replace node1');
+  });
+
+  it('is to join again otherwise, and then gets new storage', async () => {
+    const first = await draftJoin(cluster.paths, 'node4', '');
+    first.release();
+    expect(removedWhileJoining(cluster, 'node4', row).hint).toContain('dsys join node4');
+    const second = await draftJoin(cluster.paths, 'node4', '');
+    second.release();
+    expect(second.member.storageId).not.toBe(first.member.storageId);
   });
 });
 

@@ -35,7 +35,8 @@ describe('the status', () => {
       'resume the paused node: dsys resume node2',
       'start the stopped node: dsys start node1',
       'node4 has not finished joining; continue with: dsys join node4',
-      'node3 was removed from the cluster; run dsys replace node3 or dsys leave node3',
+      'node3 was removed from the cluster; run dsys replace node3 (adds it again with a new disk) ' +
+        'or dsys leave node3 (takes it off the list)',
     ]);
   });
 
