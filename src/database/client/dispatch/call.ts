@@ -93,6 +93,8 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   withoutNodeSince: number | null;
   lastRefusal: Refusal | null;
   refusedBy: NodeId | null;
+  /** Nodes whose refusal was based on former members. They are not asked again. */
+  outdated: readonly NodeId[];
   /** Set while an AbortSignal may end the call. */
   stopListening: (() => void) | null;
 }
@@ -164,6 +166,7 @@ export function newCall(options: CallOptions, settle: Settle, now: number): Call
     lackingReplicasSince: null,
     withoutNodeSince: null,
     refusedBy: null,
+    outdated: [],
     lastRefusal: null,
     stopListening: null,
   };

@@ -201,6 +201,7 @@ export interface DiscoveryOptions {
  *   a connection broke                     the members, from any node
  *   a refusal names an unreachable leader  the members, from the node that refused
  *   no known node can be reached           cluster.json, because all known nodes may have left
+ *   too few replicas are reachable         cluster.json, because the node may count former ones
  *
  * The control group decides who is a member. Its responses carry an index, and older ones are
  * ignored.
@@ -256,6 +257,22 @@ export class Discovery {
     if (!pool.update(nodes)) return false;
     routing.addNodes(nodes.map(({ node }) => nodeId(node)));
     this.onDisconnected();
+    return true;
+  }
+
+  /**
+   * A node that was cut off while its replicas moved still counts the former ones, and misses a majority that
+   * the group has. True if cluster.json shows that, and lists another node that can be asked.
+   */
+  findNewerNodes(replicas: readonly NodeId[], outdated: readonly NodeId[]): boolean {
+    const { pool, routing, readNodes } = this.#options;
+    const listed = readNodes();
+    const names = listed.map(({ node }) => nodeId(node));
+    if (replicas.every((node) => names.includes(node))) return false;
+    pool.update(listed);
+    const canAsk = (node: NodeId) => !outdated.includes(node) && pool.reachabilityOf(node) !== 'down';
+    if (!names.some(canAsk)) return false;
+    routing.addNodes(names);
     return true;
   }
 

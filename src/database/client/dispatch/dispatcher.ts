@@ -243,11 +243,21 @@ export class Dispatcher implements Engine {
     const { random } = this.#platform;
     const openCalls = this.#calls.size;
     const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
-    if (reaction.kind === 'fail') this.#reject(call, reaction.error);
+    if (reaction.kind === 'fail') this.#giveUp(call, { from, refusal, error: reaction.error });
     else if (reaction.kind === 'rename') this.#rename(call, reaction.issueAfter);
     else if (this.#namesUnknownLeader(refusal, from)) call.retryAt = now + newLeaderMs;
     else if (reaction.delayMs === 0) this.#dispatch(call);
     else call.retryAt = now + reaction.delayMs;
+  }
+
+  /** Fails the call, unless the node that refused it is known to be out of date. */
+  #giveUp(call: Call, last: { from: NodeId; refusal: Refusal; error: DsysError }): void {
+    const outdated = [...call.outdated, last.from];
+    const mayAskOthers = call.via === null && last.error.code === 'unavailable';
+    if (mayAskOthers && this.#discovery.findNewerNodes(last.refusal.replicas, outdated)) {
+      call.outdated = outdated;
+      this.#dispatch(call);
+    } else this.#reject(call, last.error);
   }
 
   #rename(call: Call, issueAfter: Timestamp): void {

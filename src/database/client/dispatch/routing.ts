@@ -17,7 +17,8 @@ export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
 
 const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
 
-type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'>;
+type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
+  Partial<Pick<Call, 'outdated'>>;
 
 interface Route {
   replicas: readonly NodeId[];
@@ -109,7 +110,8 @@ export class RoutingTable {
 
   /** The node to ask next. null: no node that could answer is reachable. */
   choose(call: RouteRequest, reachabilityOf: (node: NodeId) => Reachability): NodeId | null {
-    const rankOf = (node: NodeId): number => rank[reachabilityOf(node)];
+    const rankOf = (node: NodeId): number =>
+      call.outdated?.includes(node) ? rank.down : rank[reachabilityOf(node)];
     const leader = this.leaderOf(call.group);
     const needsLeader = call.via === null && call.consistency !== 'one';
     if (needsLeader && leader !== null && rankOf(leader) <= rank.fresh) return leader;
