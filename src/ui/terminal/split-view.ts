@@ -17,7 +17,7 @@ import type { ClusterReport, NodeState } from '../../lab/cluster/status/report.t
 import { nodesOfService } from '../../lab/servers/layout.ts';
 
 export interface SplitFacts {
-  readonly report: Pick<ClusterReport, 'nodes' | 'consensus'>;
+  readonly report: Pick<ClusterReport, 'nodes' | 'consensus' | 'membership'>;
   /** Empty unless the nodes are servers of the user. */
   readonly services: readonly Pick<Service, 'name' | 'count'>[];
   /** The ids of the other active faults. */
@@ -40,7 +40,9 @@ export function splitLines(effect: NetworkEffect, facts: SplitFacts): readonly s
   return lines;
 }
 
-function votersIn({ report: { nodes, consensus }, services }: SplitFacts): Voters {
+function votersIn({ report, services }: SplitFacts): Voters {
+  const { consensus, membership } = report;
+  const nodes = report.nodes.filter(({ name }) => !membership.removed.includes(name));
   const running = nodes.filter(({ state }) => !notRunning.includes(state));
   return {
     nodes: nodes.map(({ name }) => name),
@@ -86,6 +88,7 @@ function trialLines(trial: Trial | null, voters: Voters): readonly string[] {
 function serviceLines(side: Side, services: SplitFacts['services']): readonly string[] {
   const shares = services
     .filter(({ count }) => count > 1)
+    .filter((service) => nodesOfService(service).some((node) => side.nodes.includes(node)))
     .map((service) => {
       const present = nodesOfService(service).filter((node) => side.running.includes(node));
       return `${present.length} of ${service.count} ${service.name} nodes`;

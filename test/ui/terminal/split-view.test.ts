@@ -10,6 +10,7 @@ const namesUpTo = (count: number) => Array.from({ length: count }, (_, at) => `n
 interface Setup {
   readonly nodes: readonly string[];
   readonly states?: Readonly<Record<string, string>>;
+  readonly removed?: readonly string[];
   readonly algorithm?: 'raft' | 'pbft';
   readonly partitions?: readonly (readonly string[])[];
   readonly services?: SplitFacts['services'];
@@ -20,9 +21,10 @@ function linesAfter(groups: readonly (readonly string[])[], setup: Setup): reado
   const { nodes, states = {}, algorithm = 'raft', partitions = [nodes] } = setup;
   const report = {
     nodes: nodes.map((name) => ({ name, state: states[name] ?? 'up' })),
+    membership: { removed: setup.removed ?? [] },
     consensus: {
       algorithm,
-      control: { voters: nodes },
+      control: { voters: nodes.filter((node) => !setup.removed?.includes(node)) },
       partitions: partitions.map((replicas) => ({ replicas })),
     },
   } as unknown as SplitFacts['report'];
@@ -77,6 +79,11 @@ test.each(['killed', 'paused'])('a %s node does not count, and no put goes throu
     '  1 of 3 replicas, fails:    dsys put side node1 --via node1',
     '  1 of 3 replicas, fails:    dsys put side node3 --via node3',
   ]);
+});
+
+test('a removed node is neither counted nor named', () => {
+  const setup = { nodes: namesUpTo(4), removed: ['node4'], partitions: [namesUpTo(3)] };
+  expect(linesAfter([['node1']], setup)[1]).toBe('node2 node3: 2 of 3 nodes, a majority');
 });
 
 test('a side without a running node cannot be tried', () => {

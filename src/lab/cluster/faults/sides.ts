@@ -65,10 +65,7 @@ export function overlap(sides: readonly Side[]): boolean {
   return new Set(nodes).size < nodes.length;
 }
 
-/**
- * Returns null if fewer than two sides have a running node. The best key has a replica on both sides, and a
- * quorum on the same side as the control group, so that its puts do what a reader of the sides expects.
- */
+/** Returns null if fewer than two sides have a running node. */
 export function chooseTrial(sides: readonly Side[], voters: Voters): Trial | null {
   const running = sides.filter((side) => side.running.length > 0);
   const larger = running.find((side) => side.hasQuorum) ?? running[0];
@@ -81,11 +78,21 @@ export function chooseTrial(sides: readonly Side[], voters: Voters): Trial | nul
     const replicas = voters.partitions[groupOfKey(key, voters.partitions.length) - 1] ?? [];
     if (replicas.length === 0) continue;
     const puts = tried.map((side) => putAt(side, replicas, voters.consensus));
-    const agreeing = puts.filter((put, at) => put.hasQuorum === tried[at]?.hasQuorum).length;
-    const score = 2 * agreeing + (puts.every(({ reached }) => reached > 0) ? 1 : 0);
+    const score = rate(puts, tried);
     if (best === null || score > best.score) best = { trial: { key, replicas, puts }, score };
   }
   return best?.trial ?? null;
+}
+
+/**
+ * A good key can be written on one side, preferably on the one that has the control group, as a reader of
+ * the sides expects. It also has a replica on both sides.
+ */
+function rate(puts: readonly TrialPut[], sides: readonly Side[]): number {
+  const succeeds = puts.some((put) => put.hasQuorum);
+  const isAsExpected = puts.every((put, at) => put.hasQuorum === sides[at]?.hasQuorum);
+  const isOnBoth = puts.every(({ reached }) => reached > 0);
+  return 4 * Number(succeeds) + 2 * Number(isAsExpected) + Number(isOnBoth);
 }
 
 function putAt({ running }: Side, replicas: readonly string[], consensus: ConsensusName): TrialPut {
