@@ -15,19 +15,17 @@ const patient = ['--timeout', '200s'];
 
 it('a member that has missed two joins connects to the new members without a restart', async () => {
   await lab.succeed(['put', 'key', 'before', ...patient]);
-  const pidOfNode1 = async () => (await lab.json(['status'])).json.at('nodes', 0, 'pid');
-  await lab.succeed(['isolate', 'node1']);
+  const pidOfNode3 = async () => (await lab.json(['status'])).json.at('nodes', 0, 'pid');
+  await lab.succeed(['isolate', 'node3']);
   for (const node of ['node4', 'node5']) await lab.succeed(['join', node, '--wait', 'none']);
-  for (const node of ['node2', 'node3']) await lab.succeed(['leave', node, '--force', ...patient]);
-  const pid = await pidOfNode1();
-  // A client asks node1 first, which still counts node2 and node3 as the other replicas.
-  expect((await lab.succeed(['scan', ...patient])).stdout).toContain('before');
+  for (const node of ['node1', 'node2']) await lab.succeed(['leave', node, '--force', ...patient]);
+  const pid = await pidOfNode3();
 
   await lab.succeed(['heal']);
   await lab.succeed(['wait', '--for', 'converged', ...patient]);
-  // Without node4, a majority needs the vote of node1.
+  // Without node4, a majority needs the vote of node3.
   await lab.succeed(['kill', 'node4']);
   await lab.succeed(['wait', '--for', 'leader', ...patient]);
   expect((await lab.succeed(['get', 'key', ...patient])).stdout).toBe('before');
-  expect(await pidOfNode1()).toBe(pid);
+  expect(await pidOfNode3()).toBe(pid);
 });

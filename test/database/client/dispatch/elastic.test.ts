@@ -196,3 +196,16 @@ test('a node that has not learned of the feature level yet is asked again', asyn
   await cluster.db.put('key', 'x', { ttlMs: 1000 });
   expect(cluster.nodes.flatMap((node) => node.of('put'))).toHaveLength(6);
 });
+
+test('a node that misses a majority of former members does not fail the call', async () => {
+  const [node1] = cluster.nodes;
+  const replicas = ['node1', 'left1', 'left2'];
+  const groups = [0, 1, 2, 3].map(() => ({ replicas: replicas.map(nodeId), leader: null }));
+  const topology = { members: [memberOf(node1)], partitions: 3, groups };
+  node1.script = ({ operation }) =>
+    operation.kind === 'topology'
+      ? { kind: 'topology', topology }
+      : refused({ reason: 'unavailable', replicas, reachable: ['node1'] });
+  await cluster.db.topology();
+  expect((await cluster.db.put(keyIn(2, 3), 'x')).via).toBe('node2');
+});
