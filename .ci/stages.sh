@@ -18,7 +18,7 @@ mutants      commit   the simulator finds every mutant
 recipe       commit   one anomaly of a real server, and its control
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
-known-seeds  nightly  300 fixed seeds, which must cover every rare event
+more-seeds   nightly  more new seeds, and known ones that cover every event
 peers        nightly  etcd, PostgreSQL, Prometheus, shells and languages
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
@@ -136,7 +136,7 @@ stage_torture() {
   local seed
   seed=$(.ci/simulate --print-seed)
   bench torture --seconds 30 --seed "${CI_SEED:-1}"
-  bench command-sequences --rounds 4 --seed "$seed"
+  bench command-sequences --rounds 3 --jobs 3 --seed "$seed"
 }
 
 stage_slow() {
@@ -149,8 +149,8 @@ stage_slow() {
   bench samples --rounds 4 --seconds 6
 }
 
-stage_known_seeds() {
-  .ci/simulate known
+stage_more_seeds() {
+  .ci/simulate more
 }
 
 stage_peers() {

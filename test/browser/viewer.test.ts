@@ -84,13 +84,13 @@ describe('a simulated run', () => {
     const { page, errors } = await openPage(browser, await serve(finished(story)));
     await seek(page, 7000);
     const later = leaderAt(7000);
-    await waitFor(page, `${later.node} leads in term ${later.term}`);
+    await waitFor(page, `${later.node} leads the control group in term ${later.term}`);
     expect(await node(page, 'node1').getAttribute('aria-label')).toContain('killed');
     await seek(page, 3000);
-    await waitFor(page, 'node1 leads in term 1');
+    await waitFor(page, 'node1 leads the control group in term 1');
     const election = new RegExp(`${later.node} was elected leader.* in term ${later.term}`);
     await page.getByRole('button', { name: election }).click();
-    await waitFor(page, `${later.node} leads in term ${later.term}`);
+    await waitFor(page, `${later.node} leads the control group in term ${later.term}`);
     expect(errors).toEqual([]);
   });
 
@@ -101,8 +101,8 @@ describe('a simulated run', () => {
     for (const colorScheme of ['light', 'dark'] as const) {
       const { page } = await openPage(browser, address, { colorScheme });
       await seek(page, 13_050);
-      const majority = `3 of 5 nodes: ${leader.node} leads in term ${leader.term}`;
-      const minority = `2 of 5 nodes: ${former.node} believes it leads in term ${former.term}`;
+      const majority = `3 of 5 nodes: ${leader.node} leads the control group in term ${leader.term}`;
+      const minority = `2 of 5 nodes: ${former.node} believes it leads the control group in term ${former.term}`;
       await page.getByText(majority).waitFor();
       await page.getByText(minority).waitFor();
       await screenshot(page, `viewer-${colorScheme}`);

@@ -11,6 +11,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { limitInlining } from '../../src/lab/cluster/processes/workers.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';
@@ -144,6 +145,7 @@ function reportProblems(results: readonly BugResult[]): void {
   process.exitCode = 1;
 }
 
+limitInlining();
 const root = process.cwd();
 const bugs = selectBugs(readBugs(root));
 if (isMeasurement) console.log(`--from ${start} --seeds ${seedCount}`);

@@ -270,7 +270,8 @@ export class Discovery {
     const names = listed.map(({ node }) => nodeId(node));
     if (replicas.every((node) => names.includes(node))) return false;
     pool.update(listed);
-    const canAsk = (node: NodeId) => !outdated.includes(node) && pool.reachabilityOf(node) !== 'down';
+    const canAsk = (node: NodeId) =>
+      !outdated.includes(node) && pool.reachabilityOf(node) !== 'down';
     if (!names.some(canAsk)) return false;
     routing.addNodes(names);
     return true;
