@@ -11,7 +11,7 @@ tests        commit   npm test: build, types, linter and the quick tests
 long         commit   the long tests, most of them with real processes
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway and its Lua, compared with a real Redis
-page         commit   the page in Chromium
+page         commit   the page in Chromium: failures, replicas, live clusters
 programs     commit   bugs in users' programs are found, and correct ones pass
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   the simulator finds every mutant
@@ -19,6 +19,7 @@ recipe       commit   one anomaly of a real server, and its control
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
 more-seeds   nightly  more new seeds, and known ones that cover every event
+more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
 peers        nightly  etcd, PostgreSQL, Prometheus, shells and languages
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
@@ -105,9 +106,11 @@ stage_redis() {
   vitest test/peers/vitest.config.ts "${redis_tests[@]}"
 }
 
+page_tests=(test/browser/{failures,replicas,live}.test.ts)
+
 stage_page() {
   need chromium
-  vitest test/browser/vitest.config.ts
+  vitest test/browser/vitest.config.ts "${page_tests[@]}"
 }
 
 stage_programs() {
@@ -141,9 +144,8 @@ stage_torture() {
 
 stage_slow() {
   need_external_data
-  need lsof chromium python3 go rustc
+  need lsof python3 go rustc
   DSYS_TESTS=slow vitest test/vitest.config.ts
-  bench viewer --rounds 1
   bench simulate --rounds 100
   bench services --rounds 300
   bench samples --rounds 4 --seconds 6
@@ -151,6 +153,12 @@ stage_slow() {
 
 stage_more_seeds() {
   .ci/simulate more
+}
+
+stage_more_pages() {
+  need chromium
+  vitest test/browser/vitest.config.ts "${page_tests[@]/#/--exclude=}"
+  bench viewer --rounds 1
 }
 
 stage_peers() {

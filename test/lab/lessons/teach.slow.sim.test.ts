@@ -1,5 +1,5 @@
 // Plays every lesson in the simulator, with right and with wrong answers.
-// test/commands/learn.long.process.test.ts plays them on live clusters, and solves their tasks.
+// test/commands/learn.slow.process.test.ts plays them on live clusters, and solves their tasks.
 
 import { describe, expect, it } from 'vitest';
 import type { Passage } from '../../../src/database/timeline/passage.ts';
