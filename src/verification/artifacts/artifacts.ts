@@ -172,8 +172,9 @@ function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secret
   const text = history?.text ?? '';
   try {
     for (const piece of typeof text === 'string' ? [text] : text) secrets.avoidMasksIn(piece);
-  } catch {
-    // A history that cannot be read gets its warning when its file is written.
+  } catch (cause) {
+    // A history that cannot be read gets its warning when its file is written. Anything else is a bug.
+    if (!(cause instanceof Error && 'code' in cause)) throw cause;
   }
 }
 
