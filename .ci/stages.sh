@@ -10,7 +10,7 @@ list_stages() {
 tests        commit   npm test: build, types, linter and the quick tests
 long         commit   the long tests, most of them with real processes
 package      commit   the README's first commands, from a clone and a package
-redis        commit   the gateway and its Lua, compared with a real Redis
+redis        commit   the gateway's Lua, compared with a real Redis
 page         commit   the page in Chromium: failures, replicas, live clusters
 programs     commit   bugs in users' programs are found, and correct ones pass
 seeds        commit   the simulator, with seeds that are new for each commit
@@ -20,9 +20,10 @@ torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
 more-seeds   nightly  more new seeds, and known ones that cover every event
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
-peers        nightly  etcd, PostgreSQL, Prometheus, shells and languages
+peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
+examples     nightly  the manual's examples, with several test runners
 archive      nightly  the archive for classrooms, without npm and network
 recipes      nightly  every recipe, with all anomalies and controls
 load         nightly  failover, recovery, resizing and restarts under load
@@ -80,7 +81,6 @@ stage_package() {
   cd "$work"
   DSYS_HOME=$work/home-tarball main_job "$work/prefix/bin/dsys"
   DSYS_HOME=$work/home-demo "$work/prefix/bin/dsys" demo
-  node "$root/test/lab/testing/examples.mjs" "$tarball"
 }
 
 # What the README promises first: a value survives the loss of the leader. The arguments are the dsys command.
@@ -99,7 +99,7 @@ main_job() {
   "$@" down
 }
 
-redis_tests=(test/peers/redis/contract.test.ts test/peers/redis/lua-numbers.test.ts)
+redis_tests=(test/peers/redis/lua-numbers.test.ts)
 
 stage_redis() {
   need redis-server
@@ -203,6 +203,13 @@ stage_versions() {
     same_traces "$version"
     DSYS_HOME=$work/home-node-$version node bin/dsys.js demo
   done
+}
+
+stage_examples() {
+  local tarball
+  tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
+  cd "$work"
+  node "$root/test/lab/testing/examples.mjs" "$tarball"
 }
 
 stage_archive() {
