@@ -6,6 +6,7 @@ import timers from 'node:timers';
 import { runInNewContext } from 'node:vm';
 
 // Constants, because tests can replace the properties of the modules as well.
+export const clearImmediate = timers.clearImmediate;
 export const clearTimeout = timers.clearTimeout;
 export const clearInterval = timers.clearInterval;
 export const setInterval = timers.setInterval;

@@ -1,7 +1,7 @@
-// Simulated time for the programs of users: a queue of events that happen one after the other. All promises
-// that an event settles have run before the next one begins, so the order is the same in every run.
+// Simulated time for the programs of users: a queue of events that happen one after the other. All ticks
+// and promises of an event have run before the next one begins, so the order is the same in every run.
 
-import { setImmediate } from '../../foundation/real-time.ts';
+import { clearImmediate, setImmediate } from '../../foundation/real-time.ts';
 
 interface ScheduledEvent {
   readonly atMs: number;
@@ -23,7 +23,7 @@ export class Scheduler {
 
   /** The time until the next event. */
   get freeMs(): number {
-    while (this.#heap[0]?.event === null) this.#pop();
+    this.#dropCanceled();
     return (this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY) - this.#nowMs;
   }
 
@@ -41,22 +41,44 @@ export class Scheduler {
   }
 
   /** Lets time pass until `work` has settled, and returns its result. */
-  async run<Result>(work: Promise<Result>): Promise<Result> {
+  run<Result>(work: Promise<Result>): Promise<Result> {
     let isOver = false;
     const end = (): void => {
       isOver = true;
     };
     work.then(end, end);
-    await promisesDone();
-    while (!isOver) {
+    return new Promise((resolve, reject) => {
+      const step = (): void => {
+        if (isOver) resolve(work);
+        else this.#runNext(step, reject);
+      };
+      setImmediate(step);
+    });
+  }
+
+  /**
+   * Each event is a real immediate. After it, Node.js runs the ticks, then the promises, and then reports
+   * unhandled rejections, as after any callback. Within a promise, the ticks would come last.
+   */
+  #runNext(step: () => void, onError: (error: unknown) => void): void {
+    // Before the event, so that the next one inherits no context that this one enters.
+    const next = setImmediate(step);
+    try {
+      this.#dropCanceled();
       const { atMs, event } = this.#pop();
-      if (event === null) continue;
       this.#nowMs = atMs;
-      const busy = event();
-      if (busy instanceof Promise) await busy;
-      await promisesDone();
+      const busy = event?.();
+      if (!(busy instanceof Promise)) return;
+      clearImmediate(next);
+      busy.then(() => setImmediate(step), onError);
+    } catch (error) {
+      clearImmediate(next);
+      onError(error);
     }
-    return work;
+  }
+
+  #dropCanceled(): void {
+    while (this.#heap[0]?.event === null) this.#pop();
   }
 
   #push(scheduled: ScheduledEvent): void {
@@ -87,9 +109,4 @@ export class Scheduler {
 
 function isBefore(a: ScheduledEvent | undefined, b: ScheduledEvent | undefined): boolean {
   return a !== undefined && b !== undefined && (a.atMs - b.atMs || a.number - b.number) < 0;
-}
-
-/** Node.js runs an immediate only after all microtasks, and after it has reported unhandled rejections. */
-function promisesDone(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
 }

@@ -61,10 +61,8 @@ export function packageIn(stack: string): string | null {
   return names.find((name) => name !== undefined) ?? null;
 }
 
-/** Below the scheduler is the code that waits for the simulation, which is no part of a program. */
 function placesIn(stack: string): readonly string[] {
-  const [frames = ''] = stack.split(/^ +at (?:async )?_?Scheduler\.run /m);
-  return [...frames.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
+  return [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
     .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
     .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
 }

@@ -1,0 +1,79 @@
+// Ticks, promises and timers have the same order in the simulator as in Node.js.
+
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { seededRandom } from '../../../src/core/model/random.ts';
+import { Network } from '../../../src/simulation/network/network.ts';
+import type { NetworkObserver } from '../../../src/simulation/network/observer.ts';
+import { ProcessSockets } from '../../../src/simulation/network/process-sockets.ts';
+import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
+import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
+import { ScriptProcess } from '../../../src/simulation/runtime/script-process.ts';
+
+const deafObserver = new Proxy({} as NetworkObserver, { get: () => () => undefined });
+
+/** What the script has printed when it exits in the simulator. */
+function outputOf(file: string): Promise<string> {
+  const scheduler = new Scheduler();
+  const network = new Network(scheduler, seededRandom(1));
+  let output = '';
+  const onOutput = (text: string) => (output += text);
+  const exited = new Promise<string>((resolve, reject) => {
+    const { guest } = new ScriptProcess({
+      scheduler,
+      random: seededRandom(1),
+      wallMs: () => scheduler.nowMs,
+      argv: [file],
+      env: {},
+      onStdout: onOutput,
+      onStderr: onOutput,
+      onExit: () => resolve(output),
+      onRefusal: reject,
+    });
+    new ProcessSockets(guest, network, network.addHost('script'), deafObserver);
+  });
+  return inRuntime(() => scheduler.run(exited));
+}
+
+const prelude = `
+  const see = console.log;
+  const race = (where) => {
+    Promise.resolve().then(() => see(where, 'promise'));
+    process.nextTick(see, where, 'tick');
+  };
+  const { getBuiltinModule: load } = process;
+  const [http, net] = [load('http'), load('net')];
+`;
+
+const scripts: Readonly<Record<string, string>> = {
+  'the start of CommonJS.cjs': `race('main');`,
+  'the start of an ES module.mjs': `race('main'); await null; race('later');`,
+  'timers.cjs': `
+    setTimeout(() => { race('timer'); setImmediate(race, 'first'); setImmediate(race, 'second'); });`,
+  'sockets.cjs': `
+    const server = net.createServer((socket) => {
+      race('connection');
+      socket.on('data', () => race('data')).on('close', () => race('close'));
+      server.close();
+    });
+    server.listen(0, '127.0.0.1', () => net.connect(server.address().port, '127.0.0.1').end('a'));`,
+  'HTTP.cjs': `
+    const server = http.createServer((_, response) => { race('request'); response.end(); });
+    server.listen(0, '127.0.0.1', () => {
+      const options = { host: '127.0.0.1', port: server.address().port, agent: false };
+      http.get(options, (response) => { race('response'); response.resume(); server.close(); });
+    });`,
+};
+
+test.each(Object.entries(scripts))('%s', async (name, script) => {
+  const folder = mkdtempSync(join(tmpdir(), 'dsys-event-loop-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, name);
+  writeFileSync(file, prelude + script);
+  const real = spawnSync(process.execPath, [file], { encoding: 'utf8' });
+  expect(real).toMatchObject({ status: 0, stdout: expect.stringMatching(/./) });
+  expect(await outputOf(file)).toBe(real.stdout);
+});
