@@ -184,8 +184,8 @@ same_traces() {
   diff "$work/trace-programs-first" "$work/trace-programs-$1"
 }
 
-# Each version runs the traces, the demo and the contract tests of sockets and files. The newest one also runs the
-# quick tests.
+# Each version runs the traces, the demo, the contract tests, and the check that every built-in module and global is
+# known to the simulator. The newest one also runs the quick tests.
 stage_versions() {
   need_external_data
   same_traces first
@@ -195,6 +195,7 @@ stage_versions() {
     PATH=$work/node-$version/node_modules/.bin:$path
     node --version
     tests=(test/simulation/network/ test/simulation/files/contract)
+    tests+=(test/simulation/runtime/{built-ins,process-object,common-js})
     if [ "$version" = "$newest" ]; then
       vitest test/vitest.config.ts --project shared --reporter=dot
       tests+=(test/simulation/runtime/ test/commands/simulate.)

@@ -1,6 +1,7 @@
 // Starts one process of a program, which is either a function or a file.
 
 import { Guest, type GuestOptions, outside } from '../runtime/guest.ts';
+import { watchHostProcess } from '../runtime/host-process.ts';
 import { ScriptProcess } from '../runtime/script-process.ts';
 import type { FileProgram } from './settings.ts';
 import type { Program, World } from './types.ts';
@@ -19,6 +20,7 @@ export interface LaunchOptions extends GuestOptions {
 export function launch(program: Program | FileProgram, options: LaunchOptions): Guest {
   if (typeof program !== 'function') return launchFile(program, options);
   const guest = new Guest(options);
+  watchHostProcess(guest);
   const run = async (): Promise<void> => {
     await program.call(undefined, currentWorld() as World);
     if (guest.isAlive) outside(options.onLoaded);

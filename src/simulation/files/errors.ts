@@ -52,7 +52,14 @@ export function isInjectedFileError(error: unknown): boolean {
 
 /** An error that Node.js itself raises about a path, such as ERR_FS_EISDIR. */
 export function nodeError(code: string, message: string, call?: FailedCall): Error {
-  return Object.assign(new Error(message), { code }, call);
+  return Object.assign(withCode(new Error(message), code), call);
+}
+
+/** The errors of Node.js also show their code when they are turned into a string. */
+export function withCode<Kind extends Error>(error: Kind, code: string): Kind {
+  const value = (): string => `${error.name} [${code}]: ${error.message}`;
+  Object.defineProperty(error, 'toString', { value, writable: true, configurable: true });
+  return Object.assign(error, { code });
 }
 
 export function throwIfAborted(signal: AbortSignal | undefined): void {

@@ -37,8 +37,6 @@ export interface FileSystemOptions {
 
 type Entry = readonly [location: Location, inode: Inode | null];
 
-const umask = 0o022;
-
 export class FileSystem {
   readonly inodes: Inodes;
   readonly capacityPages: number;
@@ -56,13 +54,13 @@ export class FileSystem {
       path += `/${each}`;
       const { parent, name, inode } = this.inodes.locate(path, 'always');
       if (inode?.kind !== 'directory' || path === directory)
-        parent.entries.set(name, this.#newDirectory(0o777, originMs));
+        parent.entries.set(name, this.#newDirectory(0o755, originMs));
     }
   }
 
   createFile(at: Location, mode: number, request: Request): File {
     const body = { kind: 'file', contents: new Contents() } as const;
-    const file = this.inodes.create(body, mode & 0o7777 & ~umask, request.nowMs);
+    const file = this.inodes.create(body, mode & 0o7777, request.nowMs);
     this.#add(at, file, request);
     return file;
   }
@@ -120,7 +118,7 @@ export class FileSystem {
   truncate(file: File, size: number, request: Request): void {
     const { contents } = file;
     this.#change([file], request, () => {
-      file.contents = contents.resized(size);
+      this.#journal.truncate(file, size);
       update(file, { mtimeMs: request.nowMs });
       return () => {
         file.contents = contents;
@@ -165,7 +163,7 @@ export class FileSystem {
 
   #newDirectory(mode: number, nowMs: number): Directory {
     const body = { kind: 'directory', entries: new Map() } as const;
-    return this.inodes.create(body, mode & 0o1777 & ~umask, nowMs);
+    return this.inodes.create(body, mode & 0o1777, nowMs);
   }
 
   #expectEmptyDirectory(inode: Inode): void {

@@ -12,7 +12,9 @@ import { type Guest, outside } from '../runtime/guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from '../runtime/replacement.ts';
 import { mountOf } from './disk.ts';
 import type { Mount } from './mount.ts';
+import { descriptorOf, timeMsOf } from './node/arguments.ts';
 import { callBack, splitCallback } from './node/callbacks.ts';
+import { readSync } from './node/data.ts';
 import { opendir } from './node/dir.ts';
 import { FileHandle } from './node/file-handle.ts';
 import {
@@ -25,7 +27,6 @@ import {
 
 const hints = {
   noDisk: 'keep state in the cluster; import what is only read',
-  unsupported: 'read, list or poll the files with other functions of node:fs',
   early: 'import dsys/sim before the program and its packages',
 };
 
@@ -33,6 +34,8 @@ const hints = {
 const sourceReaders = /^(readFile|realpath|stat|exists|open|read|close)$/;
 
 export function replaceFiles(): void {
+  // `replace` keeps the first replacement of a function.
+  replace(fs, { readSync: syncForm('read', readSync) });
   for (const [name, start] of Object.entries<FileFunction>({ ...functions, opendir })) {
     replace(fs, { [name]: callbackForm(name, start), [`${name}Sync`]: syncForm(name, start) });
   }
@@ -43,11 +46,10 @@ export function replaceFiles(): void {
   replace(fs, {
     exists: existsWithCallback,
     existsSync: syncForm('exists', exists),
+    _toUnixTimestamp: (_, time: unknown) => timeMsOf(time) / 1000,
     createReadStream: createStream,
     createWriteStream: createStream,
   });
-  refuseOthers('fs.', fs);
-  refuseOthers('fs.promises.', fs.promises);
   guardRealFiles();
 }
 
@@ -65,7 +67,8 @@ function callbackForm(name: string, start: FileFunction): Replacement {
   return ({ guest }, ...all: unknown[]) => {
     const mount = expectMount(guest, `fs.${name}`);
     if (name === 'close' && all[1] === undefined) all[1] = throwIfFailed;
-    const [callback, given] = splitCallback(all);
+    if (name in transfers) descriptorOf(all[0]);
+    const [callback, given] = splitCallback(all, name === 'opendir' ? 'callback' : 'cb');
     let result: Promise<unknown>;
     try {
       result = mount.runAsync(start(mount.calls, ...given));
@@ -114,16 +117,6 @@ function expectMount(guest: Guest, what: string): Mount {
   const mount = mountOf(guest);
   if (mount === undefined) throw guest.refuse(what, hints.noDisk);
   return mount;
-}
-
-/** Watchers, globs, and whatever later versions of Node.js add. `replace` skips what is simulated. */
-function refuseOthers(prefix: string, owner: object): void {
-  for (const name of Object.keys(owner).filter((each) => /^[a-z]/.test(each)))
-    replace(owner, {
-      [name]: ({ guest }: Call) => {
-        throw guest.refuse(`${prefix}${name}`, hints.unsupported);
-      },
-    });
 }
 
 /** Source files are read for `require`, for the message of an assertion, and for source maps. */

@@ -73,7 +73,8 @@ export class Inodes {
   #count = 1;
 
   constructor(originMs: number) {
-    this.#originMs = originMs;
+    // They are older than anything that a program writes.
+    this.#originMs = originMs - 60_000;
     this.root = this.#fromReal('/') as Directory;
   }
 

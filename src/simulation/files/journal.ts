@@ -1,5 +1,5 @@
 // What a power cut can take back. The model is a file system that journals its metadata but not its data,
-// such as XFS, or ext4 with data=writeback (Pillai et al., "All File Systems Are Not Created Equal", 2014):
+// such as ext4 with data=writeback (Pillai et al., "All File Systems Are Not Created Equal", 2014):
 //
 // 1. Changes to directories, sizes and attributes are atomic, and are committed in the order in which they
 //    were made. A power cut keeps a prefix of them.
@@ -31,7 +31,7 @@ const [changesMax, writtenBytesMax] = [4096, 32 * 2 ** 20];
 export class Journal {
   /** The oldest first. */
   #uncommitted: Change[] = [];
-  /** A truncation gives a file new contents, so the writes before it last if it does. */
+  /** A truncation gives a file new contents. The old ones keep their writes, in case it is undone. */
   readonly #unsynced = new Map<Contents, Write[]>();
   /** What the writes that a power cut is undoing had written. */
   readonly #droppedBytes = new Map<Contents, number>();
@@ -65,6 +65,20 @@ export class Journal {
       const { bytes } = drop(contents, writes.splice(-1));
       this.#droppedBytes.set(contents, (this.#droppedBytes.get(contents) ?? 0) + bytes);
     };
+  }
+
+  /** The data that stays in the file is as far from the disk as before. Only the size is settled. */
+  truncate(file: File, size: number): void {
+    const remaining = (this.#unsynced.get(file.contents) ?? [])
+      .filter(({ from }) => from < size)
+      .map(({ from, to, overwritten }) => ({
+        from,
+        to: Math.min(to, size),
+        overwritten: overwritten.subarray(0, size - from),
+        sizeBefore: size,
+      }));
+    file.contents = file.contents.resized(size);
+    if (remaining.length > 0) this.#unsynced.set(file.contents, remaining);
   }
 
   sync(inode: Inode): void {

@@ -79,7 +79,10 @@ export class Mount {
     let code: string | null = null;
     try {
       outcome = { value: call.run({ operation, nowMs: this.#now(), injected }) };
-      if (operation.method === 'write' && outcome.value !== operation.bytes) code = 'ENOSPC';
+      if (operation.method === 'write' && outcome.value !== operation.bytes) {
+        code = 'ENOSPC';
+        Object.assign(operation, { written: outcome.value });
+      }
     } catch (error) {
       if (!(error instanceof Errno)) return { error };
       outcome = { error: systemError(error, failsAs) };

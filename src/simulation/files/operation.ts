@@ -42,6 +42,8 @@ export interface FileOperation {
   readonly to?: string;
   /** How much is written, for `write`; the new size, for `truncate`. */
   readonly bytes?: number;
+  /** Set afterwards, for a `write` that has returned a smaller count and no error. */
+  readonly written?: number;
 }
 
 /** Both methods are called in the async context of the program's call, and may kill or pause the guest. */

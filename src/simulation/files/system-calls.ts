@@ -38,6 +38,8 @@ export class SystemCalls {
   readonly random: Random;
   readonly fileSystem: FileSystem;
   readonly guest: Guest;
+  /** The permissions that new files and directories do not get. */
+  umask = 0o022;
   readonly #devices: ReadonlyMap<string, OpenFile>;
 
   constructor(guest: Guest, fileSystem: FileSystem, output: Output) {
@@ -69,7 +71,7 @@ export class SystemCalls {
     return this.#onPath(path, found, description, (request) =>
       this.descriptors.add(() => {
         if (device !== undefined) return device;
-        const inode = this.#open(this.#locate(path, follow), flags, mode, request);
+        const inode = this.#open(this.#locate(path, follow), flags, mode & ~this.umask, request);
         return openFile(inode, request.operation.path, flags);
       }),
     );
@@ -169,9 +171,25 @@ export class SystemCalls {
     return this.realpath(path);
   }
 
+  /** Returns the real path of the directory. */
+  chdir(dest: string): Steps<string> {
+    const failsAs = { syscall: 'chdir', path: resolve(), dest };
+    return this.#onPath(dest, null, { method: 'stat', failsAs }, () => {
+      const at = this.#locate(dest, 'always');
+      if (existing(at).kind !== 'directory') throw new Errno('ENOTDIR');
+      return resolve(at.path);
+    });
+  }
+
+  /** True if the path leads to a file that is not as it is on the real disk. It is no system call. */
+  hasWritten(path: string): boolean {
+    const inode = this.#peek(path, 'always')?.inode;
+    return inode?.kind === 'file' && inode.isSimulated;
+  }
+
   mkdir(path: string, mode: number): Steps<void> {
     return this.#onPath(path, null, { method: 'mkdir' }, (request) =>
-      this.fileSystem.mkdir(this.#locate(path, 'never'), mode, request),
+      this.fileSystem.mkdir(this.#locate(path, 'never'), mode & ~this.umask, request),
     );
   }
 

@@ -45,15 +45,18 @@ function replaceCalendar(): void {
 function replaceUptime(process: NodeJS.Process): void {
   const nanoseconds = ({ guest }: Call): number => Math.round(guest.uptimeMs() * 1e6);
   const uptime = ({ guest }: Call): number => guest.uptimeMs() / 1000;
-  const unused = ({ real }: Call): object =>
-    Object.fromEntries(Object.keys(real() as object).map((name) => [name, 0]));
+  // The real functions reject wrong arguments.
+  const unused = ({ real }: Call, ...given: unknown[]): object =>
+    Object.fromEntries(Object.keys(real(...given) as object).map((name) => [name, 0]));
   replace(os, { uptime });
   replace(process.hrtime, { bigint: (call) => BigInt(nanoseconds(call)) });
   replace(process, {
     uptime,
-    hrtime(call, [seconds, rest]: readonly [number, number] = [0, 0]) {
+    hrtime(call, earlier?: readonly [number, number]) {
+      if (earlier !== undefined) call.real(earlier);
+      const [seconds, rest] = earlier ?? [0, 0];
       const since = nanoseconds(call) - seconds * 1e9 - rest;
-      return [Math.floor(since / 1e9), since % 1e9];
+      return [Math.floor(since / 1e9), ((since % 1e9) + 1e9) % 1e9];
     },
     cpuUsage: unused,
     threadCpuUsage: unused,

@@ -191,6 +191,11 @@ export class ForeignModule {
         enumerable: true,
         configurable: true,
       });
+    this.update();
+  }
+
+  /** Gives its importers the current values of its exports. */
+  update(): void {
     for (const binding of this.#bindings.values()) binding.update();
   }
 

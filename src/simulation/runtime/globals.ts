@@ -4,6 +4,8 @@
 // What a process has added to `globalThis` or replaced in it is put away while another guest runs. Guests
 // that are plain functions use the globals of the host, that is, of the test runner.
 
+import { enterTimeZone } from './time-zone.ts';
+
 type Name = string | symbol;
 
 /** Those of a process are empty while it runs, because they are in `globalThis` then. */
@@ -25,6 +27,7 @@ export function enterGlobals(variables: GlobalVariables | undefined): void {
     Reflect.defineProperty(globalThis, name, descriptor);
   variables?.clear();
   active = variables;
+  enterTimeZone(variables);
 }
 
 /**

@@ -66,6 +66,7 @@ export class Guest {
   #immediates = 0;
   #holds = 0;
   #isIdleCheckDue = false;
+  readonly #undos: (() => void)[] = [];
   readonly #declined: { readonly refusal: DsysError; readonly hasCaused: ErrorTest }[] = [];
 
   constructor(options: GuestOptions) {
@@ -225,6 +226,14 @@ export class Guest {
   /** What it waits for never happens, so no `finally` runs, as after SIGKILL. */
   kill(): void {
     this.#isAlive = false;
+    for (const undo of this.#undos.splice(0).reverse()) outside(undo);
+  }
+
+  /** For a change to the real process, which must not outlive the guest. */
+  atEnd(undo: () => void): void {
+    this.#undos.push(undo);
+    // The code of a guest that has crashed runs on to the end of its event.
+    if (!this.#isAlive) this.kill();
   }
 
   #turn(callback: () => void): void {

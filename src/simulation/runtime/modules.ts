@@ -2,166 +2,69 @@
 // start needs its own state, also in packages.
 
 import { dirname } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { declineAddon } from './addons.ts';
+import { CommonJs, type CommonJsHost } from './common-js.ts';
 import { EsModule, ForeignModule, type ImportedModule } from './es-module.ts';
-import { type Guest, outside } from './guest.ts';
-import {
-  type EsSource,
-  locate,
-  nodeModule,
-  resolveUrl,
-  searchPathsOf,
-  sourceOf,
-} from './sources.ts';
+import type { Guest } from './guest.ts';
+import { explainMissing, usableSource } from './module-limits.ts';
+import { preserve } from './shared-objects.ts';
+import { type EsSource, locate, nodeModule, resolveUrl } from './sources.ts';
+import { builtInModule } from './unsupported-apis.ts';
 
-/** The `module` of CommonJS. */
-interface CommonJsModule {
-  readonly id: string;
-  readonly filename: string;
-  readonly path: string;
-  readonly paths: readonly string[];
-  readonly parent: CommonJsModule | null;
-  readonly children: CommonJsModule[];
-  readonly require: (name: string) => unknown;
-  exports: unknown;
-  loaded: boolean;
-}
-
-const realRequire = nodeModule.createRequire(import.meta.url);
-
-export class Modules {
-  readonly #guest: Guest;
+export class Modules implements CommonJsHost {
+  readonly guest: Guest;
+  readonly process: NodeJS.Process;
   readonly #main: string;
-  readonly #provided: ReadonlyMap<string, unknown>;
-  /** `require.cache`. */
-  readonly #required: Record<string, CommonJsModule> = Object.create(null);
+  readonly #provided: Map<string, unknown>;
   readonly #imported = new Map<string, ImportedModule>();
-  #mainModule: CommonJsModule | undefined;
+  #commonJsIfUsed: CommonJs | undefined;
 
-  /** `provided`: the exports of modules that are not loaded, by names such as `node:process` or `dsys`. */
-  constructor(guest: Guest, main: string, provided: Readonly<Record<string, unknown>>) {
-    const createRequire = (from: string | URL) =>
-      this.#requireFrom(String(from).startsWith('file:') ? fileURLToPath(from) : String(from));
-    const module = { ...nodeModule, createRequire, _cache: this.#required };
-    this.#guest = guest;
-    this.#main = main;
-    this.#provided = new Map(
-      Object.entries({ ...provided, 'node:module': Object.assign(module, { Module: module }) }),
-    );
+  /** `provided`: the exports of modules that are not loaded, by names such as `node:console` or `dsys`. */
+  constructor(guest: Guest, process: NodeJS.Process, provided: Readonly<Record<string, unknown>>) {
+    this.guest = guest;
+    this.process = process;
+    this.#main = process.argv[1] ?? '';
+    this.#provided = new Map(Object.entries({ ...provided, 'node:process': process }));
   }
 
   /** With a top-level await, it may never resolve. */
   async runMain(): Promise<void> {
-    if (sourceOf(this.#main).format === 'module') await this.#import(this.#main);
-    else this.#require(this.#main, null);
+    if (usableSource(this.guest, this.#main).format === 'module') await this.#import(this.#main);
+    else this.#commonJs.Module._load(this.#main, null, true);
   }
 
   /** As `process.getBuiltinModule`. */
   builtin(name: string): unknown {
-    if (!nodeModule.isBuiltin(name)) return undefined;
-    return this.#require(locate(name, this.#main, 'require'), null);
+    return nodeModule.isBuiltin(name) ? this.provide(name) : undefined;
   }
 
-  #locate(name: string, parent: string, how: 'import' | 'require'): string {
-    return this.#provided.has(name) ? name : locate(name, parent, how);
+  isProvided(name: string): boolean {
+    return this.#provided.has(name) || nodeModule.isBuiltin(name);
   }
 
-  #isFile(id: string): boolean {
-    return !id.startsWith('node:') && !this.#provided.has(id);
-  }
-
-  async #import(id: string): Promise<object> {
-    const module = this.#moduleOf(id);
-    if (module instanceof EsModule) module.link();
-    // A module never runs within the call of `import()`.
-    await undefined;
-    await module.evaluate();
-    return module.namespace;
-  }
-
-  #importFrom(parent: string): (name: unknown) => Promise<object> {
-    return async (name) => this.#import(this.#locate(String(name), parent, 'import'));
-  }
-
-  #moduleOf(id: string): ImportedModule {
-    const known = this.#imported.get(id);
-    if (known !== undefined) return known;
-    const source = this.#isFile(id) && !id.endsWith('.node') ? sourceOf(id) : null;
-    const module =
-      source?.format === 'module'
-        ? this.#instantiate(source)
-        : new ForeignModule(() => this.#require(id, null));
-    this.#imported.set(id, module);
-    return module;
-  }
-
-  #instantiate(source: EsSource): EsModule {
-    const { path, url } = source;
-    const meta = {
-      dirname: dirname(path),
-      filename: path,
-      main: path === this.#main,
-      resolve: (name: string): string => resolveUrl(name, url),
-      url,
-    };
-    const context = Object.assign(this.#importFrom(path), { meta });
-    const commonJs = source.seesCommonJs ? this.#variablesOf(this.#create(path, null)) : [];
-    return new EsModule(
-      source,
-      (hooks) => source.enclose(...commonJs)(hooks, context),
-      (name) => this.#moduleOf(this.#locate(name, path, 'import')),
-    );
-  }
-
-  #require(id: string, parent: CommonJsModule | null): unknown {
-    if (!this.#isFile(id)) return this.#provided.get(id) ?? outside(() => realRequire(id));
-    const known = this.#required[id];
-    if (known !== undefined) return known.exports;
-    if (id.endsWith('.node')) throw declineAddon(this.#guest, id);
-    const module = this.#create(id, parent);
-    this.#required[id] = module;
-    try {
-      this.#evaluate(module);
-    } catch (error) {
-      delete this.#required[id];
-      throw error;
+  provide(name: string): unknown {
+    const bare = name.replace(/^node:/, '');
+    if (bare === 'module') return this.#commonJs.Module;
+    const provided = this.#provided.get(name) ?? this.#provided.get(`node:${bare}`);
+    if (provided !== undefined) return provided;
+    if (!nodeModule.isBuiltin(name)) {
+      const error = new Error(`No such built-in module: ${name}`);
+      throw Object.assign(error, { code: 'ERR_UNKNOWN_BUILTIN_MODULE' });
     }
-    module.loaded = true;
-    return module.exports;
+    const exports = builtInModule(bare);
+    preserve(exports);
+    return exports;
   }
 
-  #create(filename: string, parent: CommonJsModule | null): CommonJsModule {
-    const module: CommonJsModule = {
-      id: filename === this.#main ? '.' : filename,
-      filename,
-      path: dirname(filename),
-      paths: searchPathsOf(filename).slice(),
-      parent,
-      children: [],
-      require: (name) => this.#require(this.#locate(name, filename, 'require'), module),
-      exports: {},
-      loaded: false,
-    };
-    parent?.children.push(module);
-    if (filename === this.#main) this.#mainModule ??= module;
-    return module;
+  importFrom(parent: string): (name: unknown) => Promise<object> {
+    return async (name) => this.#import(this.#locate(String(name), parent));
   }
 
-  #evaluate(module: CommonJsModule): void {
-    const { filename, exports } = module;
-    const source = sourceOf(filename);
-    if (source.format === 'json') module.exports = JSON.parse(source.text);
-    else if (source.format === 'module') module.exports = this.#requireEsModule(filename);
-    else source.run.call(exports, ...this.#variablesOf(module), this.#importFrom(filename));
+  syncBuiltinExports(): void {
+    for (const [id, module] of this.#imported)
+      if (module instanceof ForeignModule && id.startsWith('node:')) module.update();
   }
 
-  #variablesOf(module: CommonJsModule): readonly unknown[] {
-    const { exports, filename, path } = module;
-    return [exports, this.#requireFrom(filename), module, filename, path];
-  }
-
-  #requireEsModule(path: string): unknown {
+  requireEsModule(path: string): unknown {
     const module = this.#moduleOf(path) as EsModule;
     module.link();
     if (module.isAsync()) {
@@ -177,19 +80,59 @@ export class Modules {
     return Object.create(null, { ...Object.getOwnPropertyDescriptors(namespace), __esModule });
   }
 
-  #requireFrom(parent: string): (name: string) => unknown {
-    const real = () => nodeModule.createRequire(parent).resolve;
-    const resolve = (name: string, options?: { paths?: string[] }): string => {
-      if (options !== undefined) return outside(() => real()(name, options));
-      return nodeModule.isBuiltin(name) ? name : locate(name, parent, 'require');
+  get #commonJs(): CommonJs {
+    this.#commonJsIfUsed ??= new CommonJs(this);
+    return this.#commonJsIfUsed;
+  }
+
+  #locate(name: string, parent: string): string {
+    try {
+      return this.#provided.has(name) ? name : locate(name, parent, 'import');
+    } catch (error) {
+      throw explainMissing(this.guest, { name, parent, extensions: [] }, error);
+    }
+  }
+
+  async #import(id: string): Promise<object> {
+    const module = this.#moduleOf(id);
+    if (module instanceof EsModule) module.link();
+    // A module never runs within the call of `import()`.
+    await undefined;
+    await module.evaluate();
+    return module.namespace;
+  }
+
+  #moduleOf(id: string): ImportedModule {
+    const module = this.#imported.get(id) ?? this.#create(id);
+    this.#imported.set(id, module);
+    return module;
+  }
+
+  #create(id: string): ImportedModule {
+    if (id.startsWith('node:') || this.#provided.has(id))
+      return new ForeignModule(() => this.provide(id));
+    const source = /\.(json|node)$/.test(id) ? null : usableSource(this.guest, id);
+    if (source?.format === 'module') return this.#instantiate(source);
+    return new ForeignModule(() => this.#commonJs.Module._load(id));
+  }
+
+  #instantiate(source: EsSource): EsModule {
+    const { path, url } = source;
+    const meta = {
+      dirname: dirname(path),
+      filename: path,
+      main: path === this.#main,
+      resolve: (name: string): string => resolveUrl(name, url),
+      url,
     };
-    const require = (name: string): unknown =>
-      this.#require(this.#locate(name, parent, 'require'), this.#required[parent] ?? null);
-    return Object.assign(require, {
-      resolve: Object.assign(resolve, { paths: (name: string) => real().paths(name) }),
-      cache: this.#required,
-      extensions: { ...realRequire.extensions },
-      main: this.#mainModule,
-    });
+    const context = Object.assign(this.importFrom(path), { meta });
+    const commonJs = source.seesCommonJs
+      ? this.#commonJs.variablesOf(this.#commonJs.createModule(path, meta.main), path)
+      : [];
+    return new EsModule(
+      source,
+      (hooks) => source.enclose(...commonJs)(hooks, context),
+      (name) => this.#moduleOf(this.#locate(name, path)),
+    );
   }
 }

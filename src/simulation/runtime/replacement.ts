@@ -33,6 +33,10 @@ export function replace(owner: object, replacements: Readonly<Record<string, Rep
   }
 }
 
+export function isReplacement(value: unknown): boolean {
+  return typeof value === 'function' && proxies.has(value);
+}
+
 function proxyOf(original: AnyFunction, replacement: Replacement): AnyFunction {
   const call = (real: AnyFunction, self: unknown, given: unknown[], isNew: boolean): unknown => {
     const guest = currentGuest();

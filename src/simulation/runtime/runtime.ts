@@ -8,21 +8,26 @@
 
 import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
-import { runInThisContext } from 'node:vm';
 import { replaceFiles } from '../files/files.ts';
 import { replaceNetworkModules } from '../network/modules/modules.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
 import { isNewGlobal, restoreGlobals } from './globals.ts';
+import { releaseHostProcess, replaceProcessListeners } from './host-process.ts';
+import { replaceMachine } from './machine.ts';
+import { replaceProcessEvents } from './process-events.ts';
+import { replaceProcessState } from './process-state.ts';
 import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { replaceSubscriptions } from './shared-objects.ts';
 import { replaceThreadPool } from './thread-pool.ts';
 import { replaceTimers } from './timers.ts';
-import { realIoDetector, refuseUnsupportedApis } from './unsupported-apis.ts';
+import { realIoDetector, refuseUnsupportedApis, unsupportedHost } from './unsupported-apis.ts';
 import { replaceUserTiming } from './user-timing.ts';
 
 /** Can be repeated, for example after a test has installed fake timers. */
 export function installRuntime(): void {
+  if (unsupportedHost() !== null) return;
   replaceTimers();
   replaceClocks();
   replaceUserTiming();
@@ -31,14 +36,17 @@ export function installRuntime(): void {
   replaceAddons();
   replaceFiles();
   replaceNetworkModules();
+  replaceMachine();
+  replaceProcessState();
+  replaceProcessEvents();
+  replaceProcessListeners();
+  replaceSubscriptions();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
   replace(Object, { defineProperty });
   replace(globalThis, { queueMicrotask: guarded });
   replace(process, { nextTick: guarded });
-  // Jest gives tests a copy of `process`, which gets no events.
-  replace(runInThisContext('process'), { emit });
   syncBuiltinESMExports();
 }
 
@@ -46,6 +54,8 @@ let simulations = 0;
 
 /** Guests may run during `work`. */
 export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Result> {
+  const refusal = unsupportedHost();
+  if (refusal !== null) throw refusal;
   installRuntime();
   if (simulations++ === 0) realIoDetector.enable();
   try {
@@ -54,6 +64,7 @@ export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Re
     if (--simulations === 0) {
       realIoDetector.disable();
       restoreGlobals();
+      releaseHostProcess();
     }
   }
 }
@@ -75,15 +86,6 @@ function defineProperty({ real }: Call, target: unknown, name: string, given: ob
 }
 
 function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {
-  real(() => guest.attempt(() => callback(...given)));
-}
-
-/**
- * Node.js reports a rejection in the context of its promise. That of a guest must not reach the test
- * runner.
- */
-function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknown {
-  if (event !== 'unhandledRejection') return real(event, ...given);
-  guest.fail(given[0], event);
-  return true;
+  // Node.js rejects anything else with its own error.
+  real(typeof callback === 'function' ? () => guest.attempt(() => callback(...given)) : callback);
 }

@@ -1,20 +1,25 @@
 // `node SCRIPT` as a guest: with its own modules, global variables, `process`, standard streams and
 // disk. Like a real process, it exits when it has nothing left to wait for.
 
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { Console } from 'node:console';
-import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
-import realProcess from 'node:process';
 import { Readable, Writable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import { inspect } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Disk } from '../files/disk.ts';
 import type { FileObserver } from '../files/operation.ts';
-import { redirectGlobal } from './globals.ts';
-import { currentGuest, type ErrorEvent, Guest, type GuestOptions, outside } from './guest.ts';
+import { createEnvironment } from './environment.ts';
+import { type GlobalVariables, redirectGlobal } from './globals.ts';
+import { type ErrorEvent, Guest, type GuestOptions, outside } from './guest.ts';
 import { Modules } from './modules.ts';
+import { asException, rejectedPromise } from './process-events.ts';
+import { captureCallbackOf, createProcess } from './process-object.ts';
+import { ownerOfGlobal, setOwnObjects } from './process-state.ts';
+import { undoChangesAtEnd } from './shared-objects.ts';
 import { withoutOwnFrames } from './source-locations.ts';
+import { setTimeZone } from './time-zone.ts';
 
 export interface ScriptOptions
   extends Omit<GuestOptions, 'log' | 'onError' | 'onIdle' | 'globals'> {
@@ -36,23 +41,6 @@ export interface ScriptOptions
   readonly onError?: GuestOptions['onError'];
 }
 
-/** Not the listeners and streams of the real process, nor its channel to a test runner. */
-const notInherited = /^(_|std|(send|channel|connected|disconnect|mainModule|exitCode)$)/;
-
-function inheritedMembers(): object {
-  const names = Object.keys(realProcess).filter(
-    (name) => !notInherited.test(name) && !(name in EventEmitter.prototype),
-  );
-  return Object.fromEntries(names.map((name) => [name, Reflect.get(realProcess, name)]));
-}
-
-const ownObjects = new WeakMap<Guest, { process: object; console: object }>();
-
-function ownObjectsNow(): object | undefined {
-  const guest = currentGuest();
-  return guest && ownObjects.get(guest);
-}
-
 const otherRuntimes = ['Deno', 'Bun'];
 /** The exit code of Node.js for a top-level await that can never end. */
 const unsettledAwait = 13;
@@ -60,40 +48,41 @@ const unsettledAwait = 13;
 export class ScriptProcess {
   readonly guest: Guest;
   readonly #options: ScriptOptions;
-  readonly #process: EventEmitter & { exitCode?: number | string } = new EventEmitter();
+  readonly #process: NodeJS.Process & NodeJS.EventEmitter;
+  readonly #globals: GlobalVariables = new Map();
   readonly #stdin = new Readable({ read: () => undefined });
   readonly #modules: Modules;
+  /** Runs code of the program within the current event, when dsys has left its context. */
+  #inside = (work: () => void): void => work();
   #isLoaded = false;
   #isExiting = false;
+  /** An error ends it, whatever its listeners of `exit` do. */
+  #isDying = false;
 
   constructor(options: ScriptOptions) {
-    const { argv, disk, fileObserver, shared } = options;
+    const { disk, fileObserver, shared } = options;
     this.#options = options;
     this.guest = new Guest({
       ...options,
       log: (line) => options.onStderr(`${line}\n`),
       onError: (error, event) => this.#onError(error, event),
-      globals: new Map(),
+      globals: this.#globals,
       onIdle: () => this.#onIdle(),
     });
     const [stdout, stderr] = [this.#output(1, options.onStdout), this.#output(2, options.onStderr)];
-    const process = Object.assign(this.#process, inheritedMembers(), this.#ownMembers(), {
-      stdout,
-      stderr,
-    });
+    const process = this.#createProcess(stdout, stderr);
+    this.#process = process;
     const console = Object.assign(
       new Console({ stdout, stderr, ignoreErrors: false, colorMode: false }),
       { Console },
     );
-    ownObjects.set(this.guest, { process, console });
-    for (const name of ['process', 'console']) redirectGlobal(name, ownObjectsNow);
+    setOwnObjects(this.guest, { process, console });
+    for (const name of ['process', 'console'] as const)
+      redirectGlobal(name, () => ownerOfGlobal(name));
+    undoChangesAtEnd(this.guest);
     const print = { 1: stdout.write.bind(stdout), 2: stderr.write.bind(stderr) };
     disk?.mount(this.guest, fileObserver, (fd, data) => print[fd](Buffer.from(data)));
-    this.#modules = new Modules(this.guest, argv[0] ?? '', {
-      ...shared,
-      'node:process': process,
-      'node:console': console,
-    });
+    this.#modules = new Modules(this.guest, process, { ...shared, 'node:console': console });
     // Its standard input never ends, so a process that has begun to read it stays alive.
     this.#stdin._read = () => {
       this.guest.hold();
@@ -116,37 +105,31 @@ export class ScriptProcess {
   }
 
   async #load(): Promise<void> {
+    this.#inside = AsyncLocalStorage.snapshot();
+    this.#setTimeZone(this.#process.env.TZ);
     await this.#modules.runMain();
     this.#isLoaded = true;
     if (this.guest.isAlive) outside(() => this.#options.onLoaded?.());
   }
 
-  #ownMembers(): object {
+  #createProcess(stdout: Writable, stderr: Writable): NodeJS.Process {
     const { argv, env, random } = this.#options;
-    const pid = random.between(1000, 4_000_000);
-    return {
-      [Symbol.toStringTag]: 'process',
-      argv: [realProcess.execPath, ...argv],
-      execArgv: [],
-      env: { ...env },
-      pid,
-      ppid: 1,
+    return createProcess({
+      ...{ argv, stdout, stderr },
+      env: createEnvironment(env, (zone) => this.#setTimeZone(zone)),
+      pid: random.between(1000, 4_000_000),
       stdin: Object.assign(this.#stdin, { fd: 0 }),
-      getBuiltinModule: (name: string) => this.#modules.builtin(name),
-      emitWarning: (warning: unknown) => this.guest.log(`Warning: ${warning}`),
-      chdir: (): never => {
-        throw this.guest.refuse('process.chdir', 'use absolute paths');
-      },
-      exit: (code?: number): never => {
-        this.#exit(code);
-        throw new Error('the process has ended');
-      },
-      kill: (target: number, signal: NodeJS.Signals | 0 = 'SIGTERM'): true => {
-        if (target !== pid) return realProcess.kill(target, signal);
-        if (signal !== 0) this.signal(signal);
-        return true;
-      },
-    };
+      getBuiltinModule: (name) => this.#modules.builtin(name),
+      exit: () => this.#exit(undefined),
+      end: (code) => this.#end(code),
+      signal: (name) => this.signal(name),
+    });
+  }
+
+  #setTimeZone(zone: string | undefined): void {
+    if (setTimeZone(this.#globals, zone)) return;
+    const hint = 'set TZ for the whole test instead, because a worker cannot change its time zone';
+    throw this.guest.refuse(`the variable TZ=${zone} of a single program`, hint);
   }
 
   #output(fd: number, onText: (text: string) => void): Writable {
@@ -167,20 +150,47 @@ export class ScriptProcess {
   }
 
   #onError(error: unknown, event: ErrorEvent): void {
-    const heard = [event, 'uncaughtException'].find(
-      (name) => this.#process.listenerCount(name) > 0,
-    );
-    if (heard === undefined) this.#die(error, event);
-    else
-      this.guest.after(0, () => {
-        // The handler has dealt with an error of the main module too.
-        this.#isLoaded = true;
-        try {
-          this.#process.emit(heard, error, event);
-        } catch (another) {
-          outside(() => this.#die(another, 'uncaughtException'));
+    this.#inside(() => {
+      try {
+        if (this.#callHandlers(error, event)) {
+          // The handler has dealt with an error of the main module too.
+          this.#isLoaded = true;
+          return;
         }
-      });
+        this.#notifyOfDeath();
+        outside(() => this.#die(error, event));
+      } catch (another) {
+        outside(() => this.#die(another, 'uncaughtException'));
+      }
+    });
+  }
+
+  /** Returns false if it has none for this error. */
+  #callHandlers(error: unknown, event: ErrorEvent): boolean {
+    const process = this.#process;
+    const promise = rejectedPromise(this.guest);
+    if (event === 'unhandledRejection' && process.listenerCount(event) > 0) {
+      this.guest.attempt(() => process.emit(event, error, promise));
+      return true;
+    }
+    const exception = event === 'unhandledRejection' ? asException(error) : error;
+    process.emit('uncaughtExceptionMonitor', exception, event);
+    const capture = captureCallbackOf(process);
+    capture?.(exception);
+    return capture !== undefined || process.emit('uncaughtException', exception, event);
+  }
+
+  /** Node.js emits `exit` after an uncaught error too, and ignores the errors of those listeners. */
+  #notifyOfDeath(): void {
+    if (this.#isExiting) return;
+    this.#isDying = true;
+    this.#process.exitCode = 1;
+    try {
+      this.#emitExit();
+    } catch (error) {
+      if (this.guest.isAlive) this.guest.log(withoutOwnFrames(inspect(error)));
+    }
+    this.#isDying = false;
   }
 
   #die(error: unknown, event: ErrorEvent): void {
@@ -204,15 +214,18 @@ export class ScriptProcess {
   #exit(code: number | undefined): void {
     const process = this.#process;
     if (code !== undefined) process.exitCode = code;
-    if (!this.#isExiting) {
-      this.#isExiting = true;
-      this.guest.attempt(() => process.emit('exit', Number(process.exitCode ?? 0)));
-    }
+    if (!this.#isExiting) this.guest.attempt(() => this.#emitExit());
     this.#end(Number(process.exitCode ?? 0));
   }
 
+  #emitExit(): void {
+    this.#isExiting = true;
+    Reflect.set(this.#process, '_exiting', true);
+    this.#process.emit('exit', Number(this.#process.exitCode ?? 0));
+  }
+
   #end(code: number): void {
-    if (!this.guest.isAlive) return;
+    if (!this.guest.isAlive || this.#isDying) return;
     this.guest.kill();
     outside(() => this.#options.onExit(code));
   }

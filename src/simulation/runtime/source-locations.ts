@@ -77,8 +77,11 @@ export function withoutOwnFrames(stack: string): string {
     .join('\n');
 }
 
+/** A guest may have changed its own current directory. */
+const realCwd = process.cwd.bind(process);
+
 /** Relative to the current directory, if it is inside of it. */
 function nearby(path: string): string {
-  const short = relative('.', path);
+  const short = relative(realCwd(), path);
   return short.startsWith('..') ? path : short;
 }

@@ -19,15 +19,26 @@ import {
 } from './module-syntax.ts';
 import type { AnyFunction } from './replacement.ts';
 
-export type Source =
-  | EsSource
-  | { readonly format: 'commonjs'; readonly run: AnyFunction }
-  | { readonly format: 'json'; readonly text: string };
+export type Source = EsSource | CommonJsSource;
+
+interface CommonJsSource {
+  readonly format: 'commonjs';
+  readonly run: AnyFunction;
+  /** The names of the namespaces of TypeScript that it declares. */
+  readonly namespaces: readonly string[];
+}
+
+/** It cannot be compiled, because of a decorator in this line. */
+interface DecoratedSource {
+  readonly format: 'decorated';
+  readonly line: number;
+}
 
 export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
   readonly format: 'module';
   readonly path: string;
   readonly url: string;
+  readonly namespaces: readonly string[];
   /** TypeScript outside a package of ES modules is compiled to CommonJS, so it may use `require`. */
   readonly seesCommonJs: boolean;
   /** Takes the values of `commonJsNames`, and returns the function of the module. */
@@ -36,8 +47,17 @@ export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
   ): (hooks: ModuleHooks, context: object) => Generator | AsyncGenerator;
 }
 
+/** The members that `require` itself uses. */
+export interface NodeModule {
+  readonly globalPaths: readonly string[];
+  _findPath(...given: unknown[]): unknown;
+  _nodeModulePaths(directory: string): string[];
+  _resolveFilename(name: string, parent: object, isMain: boolean, options?: object): string;
+  _resolveLookupPaths(name: string, parent: object): unknown;
+}
+
 /** Jest replaces this module by one with its own resolver. */
-export const nodeModule: typeof import('node:module') =
+export const nodeModule: typeof import('node:module') & NodeModule =
   runInThisContext('process').getBuiltinModule('node:module');
 
 const commonJsNames = 'exports, require, module, __filename, __dirname';
@@ -57,44 +77,72 @@ export const locate = remembered((name: string, parent: string, how: 'import' | 
 /** As `import.meta.resolve`. */
 export const resolveUrl = remembered(importMetaResolve);
 
+/** Like `locate`, for a `require` with its own folders. `search`: the JSON of `paths` and `options`. */
+export const locateFrom = remembered((name: string, filename: string, search: string): string => {
+  const { paths, options } = JSON.parse(search);
+  return nodeModule._resolveFilename(name, { id: filename, filename, paths }, false, options);
+});
+
 /** The folders in which `require` looks for packages. */
-export const searchPathsOf = remembered(
-  (path: string): readonly string[] => nodeModule.createRequire(path).resolve.paths('name') ?? [],
+export const searchPathsOf = remembered((directory: string): readonly string[] =>
+  nodeModule._nodeModulePaths(directory),
 );
 
+export const textOf = remembered((path: string) =>
+  readFileSync(path, 'utf8').replace(/^\uFEFF/, ''),
+);
+
+/** For each path, by its text. A hook of `require` can change the text. */
+const compiled = new Map<string, Map<string, () => Source | DecoratedSource>>();
+
+export function sourceOf(path: string, text = textOf(path)): Source | DecoratedSource {
+  const versions = compiled.get(path) ?? new Map();
+  compiled.set(path, versions);
+  if (!versions.has(text)) versions.set(text, outcomeOf(compileFile, path, text));
+  return versions.get(text)();
+}
+
 /** As Node.js decides the format: by the extension, then by package.json, then by the syntax. */
-export const sourceOf = remembered((path: string): Source => {
-  const saved = readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
+function compileFile(path: string, saved: string): Source | DecoratedSource {
   const extension = extname(path);
-  if (extension === '.json') return { format: 'json', text: saved };
-  const text = (isTypeScript(path) ? withoutTypes(saved, path) : saved).replace(/^#!/, '//');
+  const isTyped = isTypeScript(path);
   const isModule =
     extension.startsWith('.m') ||
     (!extension.startsWith('.c') && packageType(dirname(path)) === 'module');
-  if (isModule) return esSource(text, path, false);
+  const declared = isTyped ? saved.matchAll(/^(?:export )?namespace (\w+)/gm) : [];
+  const namespaces = [...declared].map(([, name = '']) => name);
+  let text = saved;
   try {
-    return commonJsSource(text, path);
+    text = (isTyped ? withoutTypes(saved, path) : saved).replace(/^#!/, '//');
+    const commonJs = isModule ? null : commonJsFunction(text, path, extension === '.cjs');
+    if (commonJs !== null) return { format: 'commonjs', run: commonJs, namespaces };
+    return { ...esSource(text, path, isTyped && !isModule), namespaces };
   } catch (error) {
-    if (extension === '.cjs') throw located(error, path);
-    return esSource(text, path, isTypeScript(path));
-  }
-});
-
-function commonJsSource(text: string, path: string): Source {
-  const head = `function (${commonJsNames}, ${importName}) {`;
-  return { format: 'commonjs', run: compile(head, rewriteCommonJs(text), path, path) };
-}
-
-function esSource(text: string, path: string, seesCommonJs: boolean): EsSource {
-  try {
-    const { head, body, ...syntax } = rewriteModule(text);
-    const url = pathToFileURL(path).href;
-    const outer = `function (${seesCommonJs ? commonJsNames : ''}) { return ${head}`;
-    const enclose = compile(outer, `${body}\n}`, path, url) as EsSource['enclose'];
-    return { ...syntax, format: 'module', path, url, seesCommonJs, enclose };
-  } catch (error) {
+    const { line, column } = Object(Object(error).loc);
+    // The two parsers count columns differently.
+    const rest = text.split('\n')[line - 1]?.slice(Math.max(0, column - 1));
+    if (/^.?@[\w$(]/.test(rest ?? '')) return { format: 'decorated', line };
     throw located(error, path);
   }
+}
+
+/** null: it may be an ES module. */
+function commonJsFunction(text: string, path: string, isCertain: boolean): AnyFunction | null {
+  const head = `function (${commonJsNames}, ${importName}) {`;
+  try {
+    return compile(head, rewriteCommonJs(text), path, path);
+  } catch (error) {
+    if (isCertain) throw error;
+    return null;
+  }
+}
+
+function esSource(text: string, path: string, seesCommonJs: boolean): Omit<EsSource, 'namespaces'> {
+  const { head, body, ...syntax } = rewriteModule(text);
+  const url = pathToFileURL(path).href;
+  const outer = `function (${seesCommonJs ? commonJsNames : ''}) { return ${head}`;
+  const enclose = compile(outer, `${body}\n}`, path, url) as EsSource['enclose'];
+  return { ...syntax, format: 'module', path, url, seesCommonJs, enclose };
 }
 
 /** Jest runs dsys in a context of its own, whose globals only `eval` can reach. */
@@ -115,36 +163,41 @@ function located(error: unknown, path: string): unknown {
 }
 
 /** Also remembers errors, because packages look for optional modules at every start. */
-function remembered<Given extends string[], Result>(find: (...given: Given) => Result) {
+export function remembered<Given extends string[], Result>(find: (...given: Given) => Result) {
   const known = new Map<string, () => Result>();
-  const attempt = (given: Given): (() => Result) => {
-    try {
-      const result = find(...given);
-      return () => result;
-    } catch (error) {
-      return () => {
-        throw error;
-      };
-    }
-  };
   return (...given: Given): Result => {
     const key = given.join('\0');
-    const outcome = known.get(key) ?? outside(() => attempt(given));
+    const outcome = known.get(key) ?? outcomeOf(find, ...given);
     known.set(key, outcome);
     return outcome();
   };
+}
+
+/** Returns a function that returns or throws what `find` has. */
+function outcomeOf<Given extends string[], Result>(
+  find: (...given: Given) => Result,
+  ...given: Given
+): () => Result {
+  try {
+    const result = outside(() => find(...given));
+    return () => result;
+  } catch (error) {
+    return () => {
+      throw error;
+    };
+  }
 }
 
 function isTypeScript(path: string): boolean {
   return /\.[cm]?ts$/.test(path);
 }
 
-function isFile(path: string): boolean {
+export function isFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 }
 
 /** TypeScript lets a program name the compiled file, or leave the extension out. */
-function typedFile(path: string): string | undefined {
+export function typedFile(path: string): string | undefined {
   return [path, path.replace(/js$/, 'ts'), `${path}.ts`, `${path}.js`, join(path, 'index.ts')].find(
     isFile,
   );

@@ -1,54 +1,154 @@
 // What guests cannot use, because its result or its timing would not follow from the seed. This keeps honest
 // programs from being failed by a false positive. It is no protection against hostile ones.
+//
+// Only a use is refused. Any module can be imported, because packages import much that they never use.
 
 import { createHook } from 'node:async_hooks';
-import childProcess from 'node:child_process';
-import dgram from 'node:dgram';
-import dns from 'node:dns';
-import http2 from 'node:http2';
-import threads from 'node:worker_threads';
+import { runInThisContext } from 'node:vm';
+import { DsysError } from '../../foundation/errors.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
-import { currentGuest } from './guest.ts';
+import {
+  globals,
+  hints,
+  innerObjects,
+  listedNames,
+  type Members,
+  mixedModules,
+  namesIn,
+  wholeModules,
+} from './built-ins.ts';
+import { currentGuest, outside } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
 import { stackHere } from './source-locations.ts';
 
-const hints = {
-  dns: 'use dns.lookup with the name of a program',
-  processes: 'run the other program as a simulated one, or leave it out',
-  exit: 'return from the program, or call crash()',
-  early: 'import dsys/sim before the program, and all modules before the simulation begins',
-};
+const earlyHint =
+  'import dsys/sim before the program, and all modules before the simulation begins';
 
+/** Jest gives tests a copy of `process`. */
+const realProcess: NodeJS.Process = runInThisContext('process');
+/** Loading these changes the process, so they are left alone until somebody else has loaded them. */
+const loadedOnDemand = ['domain', 'repl', 'test'];
+const whole = new Set(listedNames(wholeModules));
+const builtIns = new Map<string, object>();
+const guarded = new Set<string>();
+
+/** Bun and Deno imitate the modules of Node.js with their own sockets and files, which would stay real. */
+export function unsupportedHost(): DsysError | null {
+  const name = ['Bun', 'Deno'].find((each) => each.toLowerCase() in process.versions);
+  if (name === undefined) return null;
+  const message = `the simulator runs only on Node.js, not on ${name}`;
+  return new DsysError({ code: 'not-simulated', message, hint: 'start the test with node' });
+}
+
+/** After the simulated functions have been replaced, which then stay as they are. */
 export function refuseUnsupportedApis(): void {
-  refuse('new ', globalThis, ['WebSocket', 'EventSource'], 'use a package such as ws');
-  refuse('http2.', http2, ['connect', 'createServer', 'createSecureServer'], 'use HTTP/1.1');
-  refuse('dgram.', dgram, ['createSocket', 'Socket'], 'use TCP');
-  refuse('dns.', dns, [...queriesOf(dns), 'Resolver'], hints.dns);
-  refuse('dns.promises.', dns.promises, [...queriesOf(dns.promises), 'Resolver'], hints.dns);
-  refuse('child_process.', childProcess, functionsOf(childProcess), hints.processes);
-  refuse('process.', process, ['kill'], hints.processes);
-  refuse('process.', process, ['exit', 'abort'], hints.exit);
-  for (const owner of [globalThis, threads])
-    refuse('new ', owner, ['Worker', 'MessageChannel', 'BroadcastChannel'], hints.processes);
-  refuse('Atomics.', Atomics, ['wait', 'waitAsync'], 'wait with a timer');
+  const loaded: readonly string[] = Reflect.get(realProcess, 'moduleLoadList');
+  for (const name of Object.keys(mixedModules))
+    if (!loadedOnDemand.includes(name) || loaded.includes(`NativeModule ${name}`)) guardIfAny(name);
+  refuse('process.', process, mixedModules.process ?? {});
+  for (const [path, members] of Object.entries(innerObjects)) {
+    const owner = path.split('.').reduce((outer, name) => Object(outer)[name], globalThis);
+    refuse(`${path}.`, Object(owner), members);
+  }
+  refuse('', globalThis, globals);
 }
 
-function functionsOf(owner: object): readonly string[] {
-  return Object.keys(owner).filter((name) => /^[a-z]/.test(name));
+/** The exports of a built-in module, by its name without `node:`. */
+export function builtInModule(name: string): object {
+  const known = builtIns.get(name);
+  if (known !== undefined) return known;
+  const exports = outside(() => load(name));
+  // `node:test` is itself the function that begins a test.
+  const module = { [name]: exports };
+  if (name === 'test') refuseCall('node:', module, name, hints.tests);
+  builtIns.set(name, module[name] as object);
+  if (whole.has(name)) return exports;
+  const members = mixedModules[name] ?? {};
+  // Test runners add their own functions to `process`.
+  const others = name === 'process' ? {} : { unknown: '*' };
+  const refused = { ...members.refused, ...others };
+  outside(() => refuse(`${name.replace('/', '.')}.`, exports, { ...members, refused }));
+  return module[name] as object;
 }
 
-/** Those that are simulated have been replaced before, and stay as they are. */
-function queriesOf(owner: object): readonly string[] {
-  return functionsOf(owner).filter((name) => /^(lookup|resolve|reverse|setServers)/.test(name));
+/** Some modules are missing in this version or build of Node.js, or in a worker. */
+function guardIfAny(name: string): void {
+  if (guarded.has(name)) return;
+  guarded.add(name);
+  if (isAvailable(name)) builtInModule(name);
 }
 
-function refuse(prefix: string, owner: object, names: readonly string[], hint: string): void {
-  for (const name of names)
-    replace(owner, {
-      [name]: ({ guest }: Call) => {
-        throw guest.refuse(`${prefix}${name}`, hint);
-      },
-    });
+function isAvailable(name: string): boolean {
+  try {
+    return load(name) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** An experimental module warns when it is loaded, although the user may never have asked for it. */
+function load(name: string): object {
+  const { emitWarning } = realProcess;
+  realProcess.emitWarning = () => undefined;
+  try {
+    return realProcess.getBuiltinModule(`node:${name}`) as object;
+  } finally {
+    realProcess.emitWarning = emitWarning;
+  }
+}
+
+function refuse(prefix: string, owner: object, members: Members): void {
+  for (const [key, list] of Object.entries(members.refused ?? {})) {
+    const hint = hints[key as keyof typeof hints];
+    for (const name of namesIn(list)) {
+      const [className, isClass] = [name.slice(0, -2), name.endsWith('.*')];
+      if (isClass) {
+        const prototype = Object(Reflect.get(owner, className)?.prototype);
+        for (const method of unlistedFunctions(prototype, { pure: 'constructor' }))
+          refuseCall(`${prefix}${className}.`, prototype, method, hint);
+      } else if (key === 'storage') refuseStorage(name, hint);
+      else
+        for (const each of name === '*' ? unlistedFunctions(owner, members) : [name])
+          refuseCall(prefix, owner, each, hint);
+    }
+  }
+}
+
+/** Getters are left out, because they may load a module or print a warning. */
+function unlistedFunctions(owner: object, members: Members): readonly string[] {
+  const listed = new Set(listedNames(members));
+  return Object.entries(Object.getOwnPropertyDescriptors(owner))
+    .filter(([name, { value }]) => typeof value === 'function' && !listed.has(name))
+    .map(([name]) => name);
+}
+
+function refuseCall(prefix: string, owner: object, name: string, hint: string): void {
+  // The classes of threads are globals too, and programs know them by that name.
+  const isGlobal = /^(Worker|\w+Channel)$/.test(name) && prefix === 'worker_threads.';
+  replace(owner, {
+    [name]: ({ guest, isNew }: Call) => {
+      throw guest.refuse(`${isNew ? 'new ' : ''}${isGlobal ? '' : prefix}${name}`, hint);
+    },
+  });
+}
+
+/** Packages ask whether the global exists, so only the use of its properties is refused. */
+function refuseStorage(name: string, hint: string): void {
+  const original = Object.getOwnPropertyDescriptor(globalThis, name);
+  if (original?.get === undefined || guarded.has(name)) return;
+  guarded.add(name);
+  const use = (): never => {
+    throw currentGuest()?.refuse(name, hint) ?? new TypeError(`${name} belongs to a simulation`);
+  };
+  const storage = new Proxy(
+    {},
+    { get: use, set: use, has: use, ownKeys: use, deleteProperty: use },
+  );
+  const get = (): unknown => {
+    const real: unknown = outside(() => original.get?.call(globalThis));
+    return real === undefined || currentGuest() === undefined ? real : storage;
+  };
+  Reflect.defineProperty(globalThis, name, { ...original, get });
 }
 
 /** By the type of the resource in async_hooks. */
@@ -68,6 +168,6 @@ export const realIoDetector = createHook({
     if (guest && type === 'Immediate' && /\(node:timers:.*\n.*\(node:/.test(stackHere()))
       return void guest.waitFor(() => new Promise((resolve) => setImmediate(resolve)));
     const what = guest && realWork.find(([types]) => types.test(type))?.[1];
-    if (what) guest?.refuse(what, hints.early);
+    if (what) guest?.refuse(what, earlyHint);
   },
 });

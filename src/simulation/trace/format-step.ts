@@ -16,7 +16,7 @@ import type { MessageCause } from '../../verification/faults/nemesis.ts';
 import type { CallFault, NodeEffect } from '../../verification/faults/planned-fault.ts';
 import type { EndReason } from '../cluster/observers/observers.ts';
 import { textOf } from '../cluster/plans/generate-operations.ts';
-import { formatFileOperation, formatLoss } from '../files/operation.ts';
+import { formatBytes, formatFileOperation, formatLoss } from '../files/operation.ts';
 import {
   formatConnectionFault,
   formatMessage,
@@ -65,7 +65,7 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
     case 'network-failure':
       return formatNetworkFailure(event.failure, event.request, purpose);
     case 'file':
-      return `${formatFileAccess(event, purpose)}${event.errorCode ? ` → ${event.errorCode}` : ''}`;
+      return formatFileStep(event, event.errorCode, purpose);
     case 'data-loss':
       return purpose === 'trace'
         ? `loses data: ${event.loss.kind}`
@@ -125,6 +125,19 @@ function formatFileAccess({ operation, directory }: FileAccess, purpose: Purpose
   return purpose === 'trace' ? operation.method : formatFileOperation(operation, directory);
 }
 
+function formatFileStep(access: FileAccess, errorCode: string | null, purpose: Purpose): string {
+  const outcome = formatShortWrite(access, purpose) ?? errorCode;
+  return `${formatFileAccess(access, purpose)}${outcome ? ` → ${outcome}` : ''}`;
+}
+
+/** null: it is no short write. The program gets a count, and no error that it could catch. */
+function formatShortWrite(site: FaultSite, purpose: Purpose): string | null {
+  const written = 'operation' in site && purpose !== 'trace' ? site.operation.written : undefined;
+  return written === undefined
+    ? null
+    : `a short write of ${formatBytes(written)}, without an error`;
+}
+
 function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): string {
   const { trigger, effect, durationMs } = fault;
   if (effect.kind === 'connection' && ('message' in at || 'peer' in at))
@@ -143,8 +156,11 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     case 'pause-program':
       // A program cannot be stopped within a write, so the message is on its way in any case.
       return `is paused for ${timeOf(durationMs)} ${'message' in at ? `after ${site}` : moment}`;
-    case 'file-error':
+    case 'file-error': {
+      const short = formatShortWrite(at, purpose);
+      if (short !== null) return `${site} runs out of space: ${short}`;
       return `${site} ${effect.code === 'EIO' ? 'fails' : 'runs out of space'} (${effect.code})`;
+    }
     case 'crash-host':
       return `loses power ${moment}`;
     default:

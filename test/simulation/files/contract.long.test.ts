@@ -299,3 +299,58 @@ test.each(Object.entries(scenarios))('%s', (_, scenario) =>
     return scenario(directory);
   }),
 );
+
+describe('rare uses', () => {
+  test('a name that is not UTF-8 keeps its bytes', () =>
+    expectSameAsReal(async (directory) => {
+      const path = Buffer.concat([Buffer.from(`${directory}/é`), Buffer.of(0xff, 0xd8)]);
+      // APFS accepts only UTF-8.
+      if (process.platform === 'darwin') return null;
+      fs.writeFileSync(path, 'text');
+      const names = [fs.readdirSync(directory, 'buffer'), fs.readdirSync(directory)];
+      fs.unlinkSync(path);
+      return names;
+    }));
+
+  test('a recursive list of names enters a linked directory', () =>
+    expectSameAsReal((directory) => {
+      populate(directory);
+      fs.symlinkSync('../full', `${directory}/empty/door`);
+      return fs.readdirSync(`${directory}/empty`, recursive).sort();
+    }));
+
+  test('a signal that aborts while a file is opened ends the write', () =>
+    expectSameAsReal(async (directory) => {
+      const controller = new AbortController();
+      const { signal } = controller;
+      const written = settled(
+        fs.promises.writeFile(`${directory}/a`, Readable.from([]), { signal }),
+      );
+      controller.abort();
+      return written;
+    }));
+
+  test('a directory refuses synchronous calls during an asynchronous one', () =>
+    expectSameAsReal(async (directory) => {
+      const dir = fs.opendirSync(directory);
+      const first = dir.read();
+      const second = await settled((async () => dir.readSync())());
+      return [await first, second, dir.closeSync()];
+    }));
+
+  test('wrong arguments have the messages of Node.js', () =>
+    expectSameAsReal((directory) => {
+      const fd = fs.openSync(`${directory}/a`, 'w+');
+      const calls = [
+        () => fs.renameSync('a', 1 as never),
+        () => fs.mkdirSync(`${directory}/b`, { recursive: 'yes' as never }),
+        () => fs.readSync(fd, Buffer.alloc(1), 0, 2, 0),
+        () => fs.readSync(fd, Buffer.alloc(1), 0, 1, 0.5),
+        () => fs.readSync(fd, Buffer.alloc(0), 0, 1, 0),
+        () => fs.cpSync('a', 'b', { force: 1 as never }),
+      ];
+      const errors = calls.map(async (call) => call());
+      fs.closeSync(fd);
+      return Promise.all(errors.map((error) => error.catch(String)));
+    }));
+});

@@ -130,7 +130,7 @@ test('times come from the clock of the guest', async () => {
     const { birthtimeMs, mtime } = fs.statSync('/data/a');
     return [birthtimeMs, +mtime, fs.statSync('package.json').mtimeMs];
   });
-  expect(times).toEqual([startMs, startMs + 500, startMs]);
+  expect(times).toEqual([startMs, startMs + 500, startMs - 60_000]);
 });
 
 test('names, numbers and the order of concurrent calls follow from the seed', async () => {

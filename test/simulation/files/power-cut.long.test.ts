@@ -52,6 +52,15 @@ test('a crash keeps what was not synced', async () => {
   expect(await machine.run(describeFiles)).toBe('a=new');
 });
 
+test('a truncation does not save the data before it', async () => {
+  const states = await statesAfter(() => {
+    fs.writeFileSync('/data/b', 'newer');
+    fs.truncateSync('/data/b', 3);
+    fs.renameSync('/data/b', '/data/a');
+  });
+  expect(namesOf(states)).toEqual(expect.arrayContaining(['a=000', 'a=new']));
+});
+
 test('write, fsync, rename and fsync of the directory lose nothing', async () => {
   const states = await statesAfter(() => {
     fs.writeFileSync('/data/b', 'new', flush);

@@ -1,54 +1,11 @@
 // Scripts as guests. Most of them also run in the real Node.js, which must print the same.
 
-import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { Guest } from '../../../src/simulation/runtime/guest.ts';
 import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
 import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
-import {
-  type ScriptOptions,
-  ScriptProcess,
-} from '../../../src/simulation/runtime/script-process.ts';
-
-type Files = Readonly<Record<string, string>>;
-
-/** Returns the path of the first one. */
-function save(files: Files): string {
-  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'dsys-script-')));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  for (const [name, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, name)), { recursive: true });
-    writeFileSync(join(folder, name), text);
-  }
-  return join(folder, Object.keys(files)[0] ?? '');
-}
-
-function start(main: string, scheduler: Scheduler, options: Partial<ScriptOptions> = {}) {
-  const printed = { stdout: '', stderr: '' };
-  return new Promise<{ status: number } & typeof printed>((resolve, reject) => {
-    new ScriptProcess({
-      scheduler,
-      random: seededRandom(1),
-      wallMs: () => scheduler.nowMs,
-      argv: [main, 'first'],
-      env: { COLOR: 'red' },
-      onStdout: (text) => (printed.stdout += text),
-      onStderr: (text) => (printed.stderr += text),
-      onExit: (status) => resolve({ status, ...printed }),
-      onRefusal: reject,
-      ...options,
-    });
-  });
-}
-
-function run(main: string, options: Partial<ScriptOptions> = {}) {
-  const scheduler = new Scheduler();
-  return inRuntime(() => scheduler.run(start(main, scheduler, options)));
-}
+import { expectSameAsNode, type Files, run, save, start } from './scripts.ts';
 
 const programs: Readonly<Record<string, Files>> = {
   'exports and live bindings': {
@@ -144,13 +101,7 @@ const programs: Readonly<Record<string, Files>> = {
   'an await that never ends': { 'main.mjs': `console.log('waits'); await new Promise(() => {});` },
 };
 
-test.each(Object.entries(programs))('as in Node.js: %s', async (_, files) => {
-  const main = save(files);
-  const options = { encoding: 'utf8', env: { COLOR: 'red' } } as const;
-  const { status, stdout, stderr } = spawnSync(process.execPath, [main, 'first'], options);
-  expect(stderr).not.toContain('Error');
-  expect(await run(main)).toMatchObject({ status, stdout });
-});
+test.each(Object.entries(programs))('as in Node.js: %s', (_, files) => expectSameAsNode(files));
 
 test('each start has fresh modules, except for the shared ones', async () => {
   const main = save({

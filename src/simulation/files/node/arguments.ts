@@ -3,6 +3,8 @@
 import { constants } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { inspect, types } from 'node:util';
+import { withCode } from '../errors.ts';
+import { bytesOfName, nameOfBytes } from '../names.ts';
 
 /** The options of all functions. */
 export interface Options {
@@ -23,20 +25,29 @@ const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constan
 export function optionsOf(given: unknown): Options {
   if (given === undefined || given === null || typeof given === 'function') return {};
   if (typeof given !== 'string' && typeof given !== 'object')
-    throw wrongType('options', 'a string or an object', given);
+    throw wrongType('options', 'one of type string or object', given);
   const options = (typeof given === 'string' ? { encoding: given } : given) as Options;
-  const { encoding } = options;
+  const { encoding, signal } = options;
   if (encoding && encoding !== 'buffer' && !Buffer.isEncoding(encoding))
-    throw wrongValue('encoding', encoding);
+    throw wrongValue('encoding', encoding, 'is invalid encoding');
+  if (signal !== undefined && !('aborted' in Object(signal)))
+    throw wrongType('options.signal', 'an instance of AbortSignal', signal);
   return options;
 }
 
-export function pathOf(given: unknown): string {
+export function expectBoolean(name: string, given: unknown): void {
+  if (given !== undefined && typeof given !== 'boolean')
+    throw wrongType(name, 'of type boolean', given);
+}
+
+export function pathOf(given: unknown, name = 'path'): string {
   let path = given;
-  if (types.isUint8Array(given)) path = Buffer.from(given).toString();
+  if (types.isUint8Array(given)) path = nameOfBytes(given);
   else if (Object(given).href && Object(given).protocol) path = fileURLToPath(given as URL);
-  if (typeof path !== 'string') throw wrongType('path', 'a string, a Buffer or a URL', given);
-  if (path.includes('\0')) throw wrongValue('path', path);
+  if (typeof path !== 'string')
+    throw wrongType(name, 'of type string or an instance of Buffer or URL', given);
+  if (path.includes('\0'))
+    throw wrongValue(name, path, 'must be a string, Uint8Array, or URL without null bytes');
   return path;
 }
 
@@ -55,9 +66,10 @@ export function flagsOf(given: unknown, fallback: string): number {
   return access | creation | bitsOf('x', O_EXCL) | bitsOf('s', O_SYNC);
 }
 
-export function modeOf(given: unknown, fallback?: number): number {
-  if (typeof given !== 'string') return integerOf('mode', given ?? fallback, 0, 2 ** 32 - 1);
-  if (!/^[0-7]+$/.test(given)) throw wrongValue('mode', given);
+export function modeOf(given: unknown, fallback?: number, name = 'mode'): number {
+  if (typeof given !== 'string') return integerOf(name, given ?? fallback, 0, 2 ** 32 - 1);
+  if (!/^[0-7]+$/.test(given))
+    throw wrongValue(name, given, 'must be a 32-bit unsigned integer or an octal string');
   return Number.parseInt(given, 8);
 }
 
@@ -66,26 +78,33 @@ export function timeMsOf(given: unknown): number {
   if (types.isDate(given)) return given.getTime();
   const seconds = typeof given === 'string' ? Number(given) : given;
   if (typeof seconds !== 'number' || !Number.isFinite(seconds))
-    throw wrongType('time', 'a Date or a number of seconds', given);
+    throw wrongType('time', 'an instance of Date or an Time in seconds', given);
   return seconds < 0 ? Date.now() : Math.round(seconds * 1e6) / 1000;
 }
 
-export function integerOf(name: string, given: unknown, min: number, max: number): number {
-  if (typeof given !== 'number') throw wrongType(name, 'a number', given);
-  if (Number.isInteger(given) && given >= min && given <= max) return given;
-  const message = `"${name}" must be an integer from ${min} to ${max}. Received ${given}`;
-  throw Object.assign(new RangeError(message), { code: 'ERR_OUT_OF_RANGE' });
+export function integerOf(
+  name: string,
+  given: unknown,
+  min = Number.MIN_SAFE_INTEGER,
+  max = Number.MAX_SAFE_INTEGER,
+): number {
+  if (typeof given !== 'number') throw wrongType(name, 'of type number', given);
+  if (!Number.isInteger(given)) throw outOfRange(name, 'an integer', given);
+  if (given < min || given > max) throw outOfRange(name, `>= ${min} && <= ${max}`, given);
+  return given;
 }
+
+const views = 'an instance of Buffer, TypedArray, or DataView';
 
 /** Shares the memory of `given`. */
 export function viewOf(given: unknown): Uint8Array {
-  if (!ArrayBuffer.isView(given)) throw wrongType('buffer', 'a Buffer or another view', given);
+  if (!ArrayBuffer.isView(given)) throw wrongType('buffer', views, given);
   return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);
 }
 
-export function bytesOf(data: unknown, encoding: unknown): Uint8Array {
+export function bytesOf(data: unknown, encoding: unknown, name = 'data'): Uint8Array {
   if (ArrayBuffer.isView(data)) return viewOf(data);
-  if (typeof data !== 'string') throw wrongType('data', 'a string, a Buffer or another view', data);
+  if (typeof data !== 'string') throw wrongType(name, `of type string or ${views}`, data);
   return Buffer.from(
     data,
     Buffer.isEncoding(String(encoding)) ? (encoding as BufferEncoding) : 'utf8',
@@ -94,15 +113,39 @@ export function bytesOf(data: unknown, encoding: unknown): Uint8Array {
 
 /** A name or a path, in the encoding that the caller has asked for. */
 export function encoded(name: string, { encoding }: Options): string | Buffer {
-  return encoding === 'buffer' ? Buffer.from(name) : Buffer.from(name).toString(encoding ?? 'utf8');
+  const bytes = bytesOfName(name);
+  return encoding === 'buffer' ? bytes : bytes.toString(encoding ?? 'utf8');
 }
 
 export function wrongType(name: string, expected: string, given: unknown): TypeError {
-  const message = `The "${name}" argument must be ${expected}. Received ${inspect(given)}`;
-  return Object.assign(new TypeError(message), { code: 'ERR_INVALID_ARG_TYPE' });
+  const message = `The "${name}" ${roleOf(name)} must be ${expected}. Received ${describe(given)}`;
+  return withCode(new TypeError(message), 'ERR_INVALID_ARG_TYPE');
 }
 
-function wrongValue(name: string, given: unknown): TypeError {
-  const message = `The argument '${name}' is invalid. Received ${inspect(given)}`;
-  return Object.assign(new TypeError(message), { code: 'ERR_INVALID_ARG_VALUE' });
+export function wrongValue(name: string, given: unknown, reason = 'is invalid'): TypeError {
+  const message = `The ${roleOf(name)} '${name}' ${reason}. Received ${inspect(given)}`;
+  return withCode(new TypeError(message), 'ERR_INVALID_ARG_VALUE');
+}
+
+export function outOfRange(name: string, range: string, given: number | bigint): RangeError {
+  const isLarge =
+    (typeof given === 'bigint' || Number.isInteger(given)) && Math.abs(Number(given)) > 2 ** 32;
+  const shown = inspect(given, { numericSeparator: isLarge });
+  const message = `The value of "${name}" is out of range. It must be ${range}. Received ${shown}`;
+  return withCode(new RangeError(message), 'ERR_OUT_OF_RANGE');
+}
+
+function roleOf(name: string): string {
+  return name.includes('.') ? 'property' : 'argument';
+}
+
+function describe(given: unknown): string {
+  if (given === undefined || given === null) return String(given);
+  if (typeof given === 'function') return `function ${given.name}`;
+  if (typeof given === 'object')
+    return given.constructor?.name
+      ? `an instance of ${given.constructor.name}`
+      : inspect(given, { depth: -1 });
+  const text = inspect(given);
+  return `type ${typeof given} (${text.length > 28 ? `${text.slice(0, 25)}...` : text})`;
 }

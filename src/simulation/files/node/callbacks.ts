@@ -5,9 +5,12 @@ import type { AnyFunction } from '../../runtime/replacement.ts';
 import { wrongType } from './arguments.ts';
 
 /** Returns the callback, and the arguments before it. */
-export function splitCallback(given: readonly unknown[]): readonly [AnyFunction, unknown[]] {
+export function splitCallback(
+  given: readonly unknown[],
+  name = 'cb',
+): readonly [AnyFunction, unknown[]] {
   const at = given.findLastIndex((each) => typeof each === 'function');
-  if (at === -1) throw wrongType('cb', 'a function', given.at(-1));
+  if (at === -1) throw wrongType(name, 'of type function', given.at(-1));
   return [given[at] as AnyFunction, given.slice(0, at)];
 }
 

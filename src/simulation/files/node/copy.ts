@@ -6,7 +6,7 @@ import { nodeError } from '../errors.ts';
 import type { Inode } from '../inodes.ts';
 import { awaited, type Steps, unless } from '../steps.ts';
 import type { SystemCalls } from '../system-calls.ts';
-import { optionsOf, pathOf } from './arguments.ts';
+import { integerOf, pathOf, wrongType } from './arguments.ts';
 import { copyFile } from './data.ts';
 import { mkdir } from './directories.ts';
 
@@ -30,7 +30,26 @@ interface Copy {
 }
 
 export function cp(calls: SystemCalls, from: unknown, to: unknown, given?: unknown): Steps<void> {
-  return copyAny(calls, pathOf(from), pathOf(to), optionsOf(given));
+  return copyAny(calls, pathOf(from, 'src'), pathOf(to, 'dest'), copyOptionsOf(given));
+}
+
+const switches = /^(dereference|errorOnExist|force|preserveTimestamps|recursive|verbatimSymlinks)$/;
+
+function copyOptionsOf(given: unknown): CopyOptions {
+  if (given === undefined) return {};
+  if (typeof given !== 'object' || given === null)
+    throw wrongType('options', 'of type object', given);
+  const options: CopyOptions = given;
+  for (const [name, value] of Object.entries(options))
+    if (switches.test(name) && typeof value !== 'boolean')
+      throw wrongType(`options.${name}`, 'of type boolean', value);
+  integerOf('mode', options.mode ?? 0, 0, 7);
+  if (options.dereference && options.verbatimSymlinks)
+    throw nodeError(
+      'ERR_INCOMPATIBLE_OPTION_PAIR',
+      'the options dereference and verbatimSymlinks cannot be used together',
+    );
+  return options;
 }
 
 function* copyAny(calls: SystemCalls, from: string, to: string, options: CopyOptions): Steps<void> {
@@ -77,8 +96,20 @@ function* copyDirectory(calls: SystemCalls, copy: Copy, options: CopyOptions): S
 
 function* copyLink(calls: SystemCalls, { from, to, target }: Copy, options: CopyOptions) {
   const text = yield* calls.readlink(from);
-  if (target?.kind === 'symlink') yield* calls.remove('unlink', to);
-  yield* calls.symlink(options.verbatimSymlinks ? text : resolve(dirname(from), text), to);
+  const wanted = options.verbatimSymlinks ? text : resolve(dirname(from), text);
+  if (target?.kind === 'symlink') {
+    const present = resolve(dirname(to), yield* calls.readlink(to));
+    if (isWithin(present, resolve(wanted)))
+      throw copyError('CP_EINVAL', `cannot copy ${wanted} into itself`, to);
+    if (isWithin(resolve(wanted), present))
+      throw copyError(
+        'CP_SYMLINK_TO_SUBDIRECTORY',
+        `cannot overwrite ${present} with ${wanted}`,
+        to,
+      );
+    yield* calls.remove('unlink', to);
+  }
+  yield* calls.symlink(wanted, to);
 }
 
 function* copyRegularFile(calls: SystemCalls, copy: Copy, options: CopyOptions): Steps<void> {
@@ -91,6 +122,10 @@ function* copyRegularFile(calls: SystemCalls, copy: Copy, options: CopyOptions):
   yield* copyFile(calls, from, to, options.mode ?? constants.COPYFILE_FICLONE);
   const { atimeMs, mtimeMs } = source.attributes;
   if (options.preserveTimestamps) yield* calls.setAttributes(to, 'utimes', { atimeMs, mtimeMs });
+}
+
+function isWithin(path: string, directory: string): boolean {
+  return join(path, '/').startsWith(join(directory, '/'));
 }
 
 function copyError(code: string, reason: string, path: string): Error {

@@ -8,15 +8,19 @@ import type { SystemCalls } from '../system-calls.ts';
 import {
   bytesOf,
   descriptorOf,
+  expectBoolean,
   flagsOf,
   integerOf,
   modeOf,
   type Options,
   optionsOf,
+  outOfRange,
   pathOf,
   viewOf,
   wrongType,
+  wrongValue,
 } from './arguments.ts';
+import { nodeMajor, warnOnce } from './warnings.ts';
 
 const { COPYFILE_EXCL, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 
@@ -30,13 +34,28 @@ interface Range {
   readonly position?: unknown;
 }
 
-export function* read(calls: SystemCalls, fd: unknown, first?: unknown, ...rest: unknown[]) {
+export function* read(calls: SystemCalls, given: unknown, first?: unknown, ...rest: unknown[]) {
+  const fd = descriptorOf(given);
   const hasBuffer = ArrayBuffer.isView(first) || (first !== undefined && typeof first !== 'object');
   const range: Range = hasBuffer ? { ...rangeOf(rest), buffer: first } : (first ?? {});
   const { buffer = Buffer.alloc(defaultReadBytes) } = range;
-  const target = partOf(viewOf(buffer), range);
-  const bytesRead = yield* calls.read(descriptorOf(fd), target, positionOf(range.position));
+  const view = viewOf(buffer);
+  if (view.length === 0 && range.length)
+    throw wrongValue('buffer', buffer, 'is empty and cannot be written');
+  const target = partOf(view, range);
+  const bytesRead = yield* calls.read(fd, target, readPositionOf(range.position));
   return { bytesRead, buffer };
+}
+
+/** Unlike the other forms, it needs a buffer, and a single argument after that must be the options. */
+export function readSync(calls: SystemCalls, fd: unknown, buffer?: unknown, ...rest: unknown[]) {
+  const [options] = rest;
+  descriptorOf(fd);
+  viewOf(buffer);
+  const isObject = typeof options === 'object' && !Array.isArray(options);
+  if (rest.length === 1 && options !== undefined && !isObject)
+    throw wrongType('options', 'of type object', options);
+  return read(calls, fd, buffer, ...rest);
 }
 
 export function* readv(calls: SystemCalls, fd: unknown, buffers: unknown, position?: unknown) {
@@ -51,7 +70,8 @@ export function* readv(calls: SystemCalls, fd: unknown, buffers: unknown, positi
 export function* write(calls: SystemCalls, fd: unknown, buffer: unknown, ...rest: unknown[]) {
   const isText = typeof buffer === 'string';
   const range = isText ? { position: rest[0] } : rangeOf(rest);
-  const data = isText ? bytesOf(buffer, rest[1]) : partOf(viewOf(buffer), range);
+  const data = isText ? bytesOf(buffer, rest[1]) : partOf(bytesOf(buffer, null, 'buffer'), range);
+  integerOf('length', data.length, 0, 2 ** 31 - 1);
   const bytesWritten = yield* calls.write(descriptorOf(fd), data, positionOf(range.position));
   return { bytesWritten, buffer };
 }
@@ -97,11 +117,15 @@ export function ftruncate(calls: SystemCalls, fd: unknown, length?: unknown): St
 
 export function truncate(calls: SystemCalls, path: unknown, length?: unknown): Steps<void> {
   const bytes = lengthOf(length);
+  if (typeof path === 'number' && nodeMajor < 24) {
+    warnOnce(calls.guest, 'truncateDescriptor');
+    return ftruncate(calls, path, length);
+  }
   return withFile(calls, pathOf(path), [O_RDWR], (fd) => calls.ftruncate(fd, bytes));
 }
 
 export function* copyFile(calls: SystemCalls, from: unknown, to: unknown, mode?: unknown) {
-  const [path, dest] = [pathOf(from), pathOf(to)];
+  const [path, dest] = [pathOf(from, 'src'), pathOf(to, 'dest')];
   const isExclusive = (integerOf('mode', mode ?? 0, 0, 7) & COPYFILE_EXCL) !== 0;
   try {
     yield* withFile(calls, path, [O_RDONLY], (fd) => copyTo(calls, fd, dest, isExclusive));
@@ -135,6 +159,7 @@ function* writeChunks(
   chunks: Iterator<unknown> | AsyncIterator<unknown>,
   { encoding, flag, mode, flush, signal }: Options,
 ): Steps<void> {
+  expectBoolean('options.flush', flush ?? undefined);
   throwIfAborted(signal);
   yield* withFile(calls, file, [flagsOf(flag || null, 'w'), modeOf(mode, 0o666)], function* (fd) {
     for (
@@ -145,6 +170,7 @@ function* writeChunks(
       throwIfAborted(signal);
       yield* writeAll(calls, fd, bytesOf(next.value, encoding));
     }
+    throwIfAborted(signal);
     if (flush) yield* calls.fsync(fd);
   });
 }
@@ -194,9 +220,23 @@ function rangeOf([offset, length, position]: readonly unknown[]): Range {
 }
 
 function partOf(view: Uint8Array, range: Range): Uint8Array {
-  const offset = integerOf('offset', range.offset ?? 0, 0, view.length);
+  const offset = countOf('offset', range.offset ?? 0, view.length);
   const rest = view.length - offset;
-  return view.subarray(offset, offset + integerOf('length', range.length ?? rest, 0, rest));
+  return view.subarray(offset, offset + countOf('length', range.length ?? rest, rest));
+}
+
+function countOf(name: string, given: unknown, max: number): number {
+  const count = integerOf(name, given);
+  if (count < 0 || count > max) throw outOfRange(name, count < 0 ? '>= 0' : `<= ${max}`, count);
+  return count;
+}
+
+/** `read` rejects what the other functions take for the current position. */
+function readPositionOf(given: unknown): number | null {
+  if (typeof given !== 'bigint') return positionOf(integerOf('position', given ?? -1, -1));
+  const max = 2n ** 63n - 1n;
+  if (given < -1n || given > max) throw outOfRange('position', `>= -1 && <= ${max}`, given);
+  return positionOf(Math.min(Number(given), Number.MAX_SAFE_INTEGER));
 }
 
 function positionOf(given: unknown): number | null {
@@ -205,13 +245,10 @@ function positionOf(given: unknown): number | null {
 }
 
 function lengthOf(given: unknown): number {
-  return Math.max(
-    0,
-    integerOf('len', given ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
-  );
+  return Math.max(0, integerOf('len', given === undefined ? 0 : given));
 }
 
 function viewsOf(buffers: unknown): readonly Uint8Array[] {
-  if (!Array.isArray(buffers)) throw wrongType('buffers', 'an array of views', buffers);
+  if (!Array.isArray(buffers)) throw wrongType('buffers', 'an ArrayBufferView[]', buffers);
   return buffers.map(viewOf);
 }

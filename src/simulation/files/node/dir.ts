@@ -6,12 +6,14 @@ import type { AnyFunction } from '../../runtime/replacement.ts';
 import { nodeError } from '../errors.ts';
 import type { Steps } from '../steps.ts';
 import type { SystemCalls } from '../system-calls.ts';
-import { optionsOf, pathOf } from './arguments.ts';
+import { integerOf, optionsOf, pathOf, wrongType } from './arguments.ts';
 import { callBack } from './callbacks.ts';
 import { direntsOf } from './directories.ts';
 
 export function* opendir(calls: SystemCalls, given?: unknown, options?: unknown): Steps<Dir> {
   const path = pathOf(given);
+  const { bufferSize = 1 } = Object(options);
+  integerOf('options.bufferSize', bufferSize, 1, 2 ** 32 - 1);
   return new Dir(calls.guest, path, yield* direntsOf(calls, path, optionsOf(options)));
 }
 
@@ -20,6 +22,8 @@ class Dir {
   readonly #guest: Guest;
   /** null: it is closed. */
   #remaining: Iterator<Dirent, undefined> | null;
+  /** Asynchronous calls that have not ended. */
+  #pending = 0;
 
   constructor(guest: Guest, path: string, entries: readonly Dirent[]) {
     this.path = path;
@@ -28,20 +32,21 @@ class Dir {
   }
 
   readSync(): Dirent | null {
-    return this.#expectOpen().next().value ?? null;
+    this.#expectIdle();
+    return this.#next();
   }
 
   closeSync(): void {
-    this.#expectOpen();
-    this.#remaining = null;
+    this.#expectIdle();
+    this.#close();
   }
 
   read(callback?: AnyFunction): unknown {
-    return this.#later(() => this.readSync(), callback);
+    return this.#later(() => this.#next(), callback);
   }
 
   close(callback?: AnyFunction): unknown {
-    return this.#later(() => this.closeSync(), callback);
+    return this.#later(() => this.#close(), callback);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<unknown> {
@@ -60,13 +65,36 @@ class Dir {
     if (this.#remaining !== null) await this.close();
   }
 
+  #next(): Dirent | null {
+    return this.#expectOpen().next().value ?? null;
+  }
+
+  #close(): void {
+    this.#expectOpen();
+    this.#remaining = null;
+  }
+
+  #expectIdle(): void {
+    if (this.#pending === 0) return;
+    throw nodeError(
+      'ERR_DIR_CONCURRENT_OPERATION',
+      'Cannot do synchronous work on directory handle with concurrent asynchronous operations',
+    );
+  }
+
   #expectOpen(): Iterator<Dirent, undefined> {
     if (this.#remaining === null) throw nodeError('ERR_DIR_CLOSED', 'Directory handle was closed');
     return this.#remaining;
   }
 
   #later(work: () => unknown, callback: AnyFunction | undefined): unknown {
-    const result = this.#guest.sleep(0).then(work);
+    if (callback !== undefined && typeof callback !== 'function')
+      throw wrongType('callback', 'of type function', callback);
+    this.#pending += 1;
+    const result = this.#guest.sleep(0).then(() => {
+      this.#pending -= 1;
+      return work();
+    });
     return callback === undefined ? result : callBack(callback, result);
   }
 }

@@ -7,8 +7,9 @@ import { attributedTo, errnoOf, nodeError } from '../errors.ts';
 import type { Inode } from '../inodes.ts';
 import { type Steps, unless } from '../steps.ts';
 import type { SystemCalls } from '../system-calls.ts';
-import { encoded, modeOf, type Options, optionsOf, pathOf } from './arguments.ts';
+import { encoded, expectBoolean, modeOf, type Options, optionsOf, pathOf } from './arguments.ts';
 import { direntOf } from './stats.ts';
+import { warnOnce } from './warnings.ts';
 
 const nameCharacters = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789'];
 
@@ -17,6 +18,7 @@ const kindOf = ({ kind }: Inode): Inode['kind'] => kind;
 export function* mkdir(calls: SystemCalls, given: unknown, second?: unknown) {
   const options: Options = typeof second === 'object' ? (second ?? {}) : { mode: second };
   const [path, mode] = [pathOf(given), modeOf(options.mode, 0o777)];
+  expectBoolean('options.recursive', options.recursive);
   if (!options.recursive) return yield* calls.mkdir(path, mode);
   try {
     return yield* mkdirWithParents(calls, path, mode);
@@ -46,7 +48,8 @@ function* mkdirWithParents(
 }
 
 export function* mkdtemp(calls: SystemCalls, given: unknown, second?: unknown) {
-  const [prefix, options] = [pathOf(given), optionsOf(second)];
+  const [prefix, options] = [pathOf(given, 'prefix'), optionsOf(second)];
+  if (prefix.endsWith('X')) warnOnce(calls.guest, 'templateWithX');
   for (;;) {
     const suffix = Array.from({ length: 6 }, () => pick(calls.random, nameCharacters)).join('');
     const path = `${prefix}${suffix}`;
@@ -75,19 +78,28 @@ export function* direntsOf(calls: SystemCalls, path: string, options: Options): 
   return entries.map(({ name, inode, parent }) => direntOf(encoded(name, options), inode, parent));
 }
 
-function* entriesOf(calls: SystemCalls, path: string, { recursive }: Options, syscall: string) {
+function* entriesOf(calls: SystemCalls, path: string, options: Options, syscall: string) {
+  // Node.js follows links to directories only when it lists plain names.
+  const followsLinks = syscall === 'scandir' && !options.withFileTypes;
   const entries: { name: string; inode: Inode; parent: string }[] = [];
   const parents = [path];
   for (const parent of parents)
     for (const [name, inode] of yield* calls.readdir(parent, syscall)) {
       entries.push({ name, inode, parent });
-      if (recursive && inode.kind === 'directory') parents.push(join(parent, name));
+      if (!options.recursive) continue;
+      const child = join(parent, name);
+      const kind =
+        inode.kind === 'symlink' && followsLinks
+          ? yield* unless(['ENOENT', 'ENOTDIR', 'ELOOP'], calls.stat(child, 'stat', kindOf))
+          : inode.kind;
+      if (kind === 'directory') parents.push(child);
     }
   return entries;
 }
 
 export function* rmdir(calls: SystemCalls, given: unknown, second?: unknown): Steps<void> {
   const [path, { recursive }] = [pathOf(given), optionsOf(second)];
+  if (recursive) warnOnce(calls.guest, 'recursiveRmdir');
   if (recursive && (yield* calls.stat({ link: path }, 'lstat', kindOf)) === 'directory')
     yield* removeTree(calls, path, 'directory');
   else yield* calls.remove('rmdir', path);

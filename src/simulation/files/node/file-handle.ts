@@ -5,10 +5,9 @@ import fs from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { currentGuest } from '../../runtime/guest.ts';
-import type { AnyFunction } from '../../runtime/replacement.ts';
 import { nodeError } from '../errors.ts';
 import type { Mount } from '../mount.ts';
-import { callBack } from './callbacks.ts';
+import { callBack, splitCallback } from './callbacks.ts';
 import { type FileFunction, promiseFunctions } from './functions.ts';
 
 export class FileHandle extends EventEmitter {
@@ -79,9 +78,20 @@ export class FileHandle extends EventEmitter {
 
   /** Makes a stream of Node.js that uses the descriptor, and ends together with this handle. */
   stream(create: (options: object) => fs.ReadStream | fs.WriteStream, options: object): unknown {
-    const close = (_: number, callback: AnyFunction): void => callBack(callback, this.close());
-    const { read, write, writev, fsync } = fs;
-    const stream = create({ ...options, fd: this.#fd, fs: { read, write, writev, fsync, close } });
+    if (Object(options).fs !== undefined)
+      throw nodeError(
+        'ERR_METHOD_NOT_IMPLEMENTED',
+        'The FileHandle with fs method is not implemented',
+      );
+    const through =
+      (method: 'close' | 'read' | 'sync' | 'write' | 'writev') =>
+      (_: number, ...all: unknown[]): void => {
+        const [callback, given] = splitCallback(all);
+        callBack(callback, this[method](...(given as [])), (both) => Object.values(Object(both)));
+      };
+    const [read, write, writev] = [through('read'), through('write'), through('writev')];
+    const methods = { read, write, writev, fsync: through('sync'), close: through('close') };
+    const stream = create({ ...options, fd: this.#fd, fs: methods });
     this.once('close', () => stream.close());
     return stream;
   }

@@ -2,7 +2,7 @@
 // more than one system call are defined here.
 
 import { constants } from 'node:fs';
-import { Errno, errnoOf } from '../errors.ts';
+import { Errno, errnoOf, nodeError } from '../errors.ts';
 import { type Steps, unless } from '../steps.ts';
 import type { SystemCalls, Target } from '../system-calls.ts';
 import {
@@ -49,9 +49,9 @@ export const functions = {
   copyFile: data.copyFile,
   truncate: data.truncate,
   ftruncate: data.ftruncate,
-  rename: (calls, from, to) => calls.rename(pathOf(from), pathOf(to)),
-  link: (calls, from, to) => calls.link(pathOf(from), pathOf(to)),
-  symlink: (calls, target, path) => calls.symlink(pathOf(target), pathOf(path)),
+  rename: (calls, from, to) => calls.rename(pathOf(from, 'oldPath'), pathOf(to, 'newPath')),
+  link: (calls, from, to) => calls.link(pathOf(from, 'existingPath'), pathOf(to, 'newPath')),
+  symlink,
   unlink: (calls, path) => calls.remove('unlink', pathOf(path)),
   readlink: resolving('readlink'),
   realpath: resolving('realpathByNames'),
@@ -95,6 +95,21 @@ export function* exists(calls: SystemCalls, path?: unknown): Steps<boolean> {
     if (errnoOf(error) === undefined && !(error instanceof TypeError)) throw error;
     return false;
   }
+}
+
+/** The type matters only on Windows. */
+function symlink(
+  calls: SystemCalls,
+  target?: unknown,
+  path?: unknown,
+  type?: unknown,
+): Steps<void> {
+  if (typeof type === 'string' && !['dir', 'file', 'junction'].includes(type))
+    throw nodeError(
+      'ERR_FS_INVALID_SYMLINK_TYPE',
+      `Symlink type must be one of "dir", "file", or "junction". Received "${type}"`,
+    );
+  return calls.symlink(pathOf(target, 'target'), pathOf(path));
 }
 
 /** Permissions are stored but not enforced, as for root. */

@@ -1,0 +1,309 @@
+// `node:module` of one simulated process. As in Node.js, `require` goes through the members of `Module`,
+// which packages for aliases, other languages and instrumentation replace:
+//
+//   require ─► prototype.require ─► _load ─► _resolveFilename
+//                                      └► prototype.load ─► _extensions ─► prototype._compile
+
+import fs from 'node:fs';
+import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { wrongType, wrongValue } from '../files/node/arguments.ts';
+import { declineAddon } from './addons.ts';
+import { type Guest, outside } from './guest.ts';
+import { explainMissing, usableSource } from './module-limits.ts';
+import {
+  locate,
+  locateFrom,
+  type NodeModule,
+  nodeModule,
+  searchPathsOf,
+  textOf,
+} from './sources.ts';
+
+export interface CommonJsModule {
+  id: string;
+  filename: string | null;
+  path: string;
+  paths?: string[];
+  parent: CommonJsModule | null | undefined;
+  children: CommonJsModule[];
+  exports: unknown;
+  loaded: boolean;
+  require(name: string): unknown;
+  load(filename: string): void;
+  _compile(text: string, filename: string): unknown;
+}
+
+type Parent = CommonJsModule | null | undefined;
+type Extension = (module: CommonJsModule, filename: string) => unknown;
+
+interface ResolveOptions {
+  readonly paths?: readonly string[];
+}
+
+interface ModuleClass {
+  new (id?: string, parent?: Parent): CommonJsModule;
+  prototype: CommonJsModule;
+  _cache: Record<string, CommonJsModule | undefined>;
+  _extensions: Record<string, Extension | undefined>;
+  globalPaths: readonly string[];
+  _load(name: string, parent?: Parent, isMain?: boolean): unknown;
+  _nodeModulePaths(directory: string): string[];
+  _resolveFilename(
+    name: string,
+    parent: Parent,
+    isMain?: boolean,
+    options?: ResolveOptions,
+  ): string;
+}
+
+/** What CommonJS needs of its process. */
+export interface CommonJsHost {
+  readonly guest: Guest;
+  readonly process: NodeJS.Process;
+  /** True for the modules of Node.js, and for those that the process shares with its host. */
+  isProvided(name: string): boolean;
+  provide(name: string): unknown;
+  requireEsModule(path: string): unknown;
+  importFrom(parent: string): (name: unknown) => Promise<object>;
+  syncBuiltinExports(): void;
+}
+
+const standardExtensions = ['.js', '.json', '.node'];
+const hostNodePath = process.env.NODE_PATH;
+
+export class CommonJs {
+  readonly Module: ModuleClass;
+  readonly #host: CommonJsHost;
+  #main: CommonJsModule | undefined;
+  /** From the variable NODE_PATH, unless it is that of the host. */
+  #nodePaths: readonly string[] = [];
+
+  constructor(host: CommonJsHost) {
+    // Not a class, because packages call it without `new` to inherit from it.
+    function Module(this: CommonJsModule, id = '', parent?: Parent): void {
+      Object.assign(this, { id, path: dirname(id), exports: {}, filename: null, loaded: false });
+      this.children = [];
+      Object.defineProperty(this, 'parent', { value: parent, writable: true, configurable: true });
+      parent?.children?.push(this);
+    }
+    this.#host = host;
+    this.Module = Object.assign(Module, nodeModule, this.#statics(), { Module }) as never;
+    Object.assign(Module.prototype, this.#methods());
+    this.#initPaths();
+  }
+
+  /** For an ES module that can use `require`. */
+  createModule(filename: string, isMain = false): CommonJsModule {
+    const module = new this.Module(isMain ? '.' : filename, isMain ? null : undefined);
+    if (isMain) this.#setMain(module);
+    module.path = dirname(filename);
+    module.paths = this.Module._nodeModulePaths(module.path);
+    return Object.assign(module, { filename });
+  }
+
+  /** The values of `exports`, `require`, `module`, `__filename` and `__dirname`. */
+  variablesOf(module: CommonJsModule, filename: string): readonly unknown[] {
+    return [module.exports, this.#requireOf(module), module, filename, dirname(filename)];
+  }
+
+  #statics(): object {
+    const { guest } = this.#host;
+    const extensions: Record<string, Extension> = {
+      '.js': (module, filename) => module._compile(textOf(filename), filename),
+      '.json': (module, filename) => {
+        module.exports = parseJson(filename);
+      },
+      '.node': (_, filename) => {
+        throw declineAddon(guest, filename);
+      },
+    };
+    return {
+      _cache: Object.create(null),
+      _pathCache: Object.create(null),
+      _extensions: Object.assign(Object.create(null), extensions),
+      _load: this.#load.bind(this),
+      _resolveFilename: this.#resolveFilename.bind(this),
+      _nodeModulePaths: (directory: string) => [...searchPathsOf(absolute(directory))],
+      _findPath: (...given: unknown[]) => outside(() => nodeModule._findPath(...given)),
+      _stat: kindOf,
+      _initPaths: () => this.#initPaths(),
+      _preloadModules: (names: readonly string[] = []) => {
+        for (const name of names) this.createModule(absolute('preload')).require(name);
+      },
+      createRequire: (from: unknown) => this.#requireOf(this.createModule(filenameIn(from))),
+      runMain: (path = this.#host.process.argv[1] ?? '') => this.Module._load(path, null, true),
+      syncBuiltinESMExports: () => this.#host.syncBuiltinExports(),
+    };
+  }
+
+  #methods(): Pick<CommonJsModule, 'require' | 'load' | '_compile'> {
+    const loader = this;
+    return {
+      require(this: CommonJsModule, name) {
+        if (typeof name !== 'string') throw wrongType('id', 'of type string', name);
+        if (name === '') throw wrongValue('id', name, 'must be a non-empty string');
+        return loader.Module._load(name, this, false);
+      },
+      load(this: CommonJsModule, filename) {
+        this.filename = filename;
+        this.paths = loader.Module._nodeModulePaths(dirname(filename));
+        loader.#extensionFor(filename)(this, filename);
+        this.loaded = true;
+      },
+      _compile(this: CommonJsModule, text, filename) {
+        return loader.#compile(this, text, filename);
+      },
+    };
+  }
+
+  #load(name: string, parent?: Parent, isMain = false): unknown {
+    const { Module } = this;
+    if (name.startsWith('node:')) return this.#host.provide(name);
+    const filename = this.#expectFilename(name, parent, isMain);
+    const known = Module._cache[filename];
+    if (known !== undefined) {
+      if (parent?.children?.includes(known) === false) parent.children.push(known);
+      return known.exports;
+    }
+    if (this.#host.isProvided(filename)) return this.#host.provide(filename);
+    const module = new Module(filename, parent);
+    if (isMain) this.#setMain(Object.assign(module, { id: '.' }));
+    Module._cache[filename] = module;
+    try {
+      module.load(filename);
+    } catch (error) {
+      delete Module._cache[filename];
+      if (parent?.children) parent.children = parent.children.filter((each) => each !== module);
+      throw error;
+    }
+    return module.exports;
+  }
+
+  #expectFilename(name: string, parent: Parent, isMain: boolean): string {
+    try {
+      return this.Module._resolveFilename(name, parent, isMain);
+    } catch (error) {
+      throw explainMissing(
+        this.#host.guest,
+        { name, parent: parent?.filename ?? '', extensions: Object.keys(this.Module._extensions) },
+        error,
+      );
+    }
+  }
+
+  #resolveFilename(name: string, parent: Parent, _?: boolean, options?: ResolveOptions): string {
+    if (this.#host.isProvided(name)) return name;
+    try {
+      return this.#find(name, parent, options);
+    } catch (error) {
+      // Node.js knows only the extensions that the host has registered.
+      const added = Object.keys(this.Module._extensions).filter(
+        (each) => !standardExtensions.includes(each),
+      );
+      const names = [name, `${name}/index`].flatMap((stem) => added.map((each) => stem + each));
+      for (const each of names)
+        try {
+          return this.#find(each, parent, options);
+        } catch (another) {
+          if (Object(another).code !== 'MODULE_NOT_FOUND') throw another;
+        }
+      throw error;
+    }
+  }
+
+  #find(name: string, parent: Parent, options: ResolveOptions | undefined): string {
+    const filename = parent?.filename ?? absolute('[eval]');
+    const paths = [...(parent?.paths ?? []), ...this.#nodePaths];
+    const usual = searchPathsOf(dirname(filename));
+    const isUsual = paths.length === usual.length && paths.every((path, at) => path === usual[at]);
+    if (options?.paths === undefined && (isUsual || isAbsolute(name)))
+      return locate(name, filename, 'require');
+    return locateFrom(name, filename, JSON.stringify({ paths, options }));
+  }
+
+  /** The longest one that is registered decides. */
+  #extensionFor(filename: string): Extension {
+    const { _extensions } = this.Module;
+    const name = basename(filename);
+    for (let at = name.indexOf('.', 1); at !== -1; at = name.indexOf('.', at + 1)) {
+      const extension = _extensions[name.slice(at)];
+      if (extension !== undefined) return extension;
+    }
+    return _extensions['.js'] as Extension;
+  }
+
+  #compile(module: CommonJsModule, text: string, filename: string): unknown {
+    const host = this.#host;
+    const source = usableSource(host.guest, filename, text);
+    if (source.format === 'commonjs') {
+      const variables = this.variablesOf(module, filename);
+      return source.run.call(module.exports, ...variables, host.importFrom(filename));
+    }
+    module.exports = host.requireEsModule(filename);
+    return undefined;
+  }
+
+  #requireOf(module: CommonJsModule): (name: string) => unknown {
+    const { Module } = this;
+    const expectName = (name: unknown): string => {
+      if (typeof name !== 'string') throw wrongType('request', 'of type string', name);
+      return name;
+    };
+    const resolve = (name: string, options?: ResolveOptions): string =>
+      Module._resolveFilename(expectName(name), module, false, options);
+    const paths = (name: string): unknown =>
+      nodeModule._resolveLookupPaths(expectName(name), module);
+    const require = (name: string): unknown => module.require(name);
+    return Object.assign(require, {
+      resolve: Object.assign(resolve, { paths }),
+      main: this.#main,
+      extensions: Module._extensions,
+      cache: Module._cache,
+    });
+  }
+
+  #setMain(module: CommonJsModule): void {
+    this.#main = module;
+    Reflect.set(this.#host.process, 'mainModule', module);
+  }
+
+  #initPaths(): void {
+    const { NODE_PATH } = this.#host.process.env;
+    const given = NODE_PATH === hostNodePath ? '' : (NODE_PATH ?? '');
+    this.#nodePaths = given.split(delimiter).filter((path) => path !== '');
+    this.Module.globalPaths = [...this.#nodePaths, ...(nodeModule as NodeModule).globalPaths];
+  }
+}
+
+function absolute(path: string): string {
+  return isAbsolute(path) ? path : join(process.cwd(), path);
+}
+
+/** As libuv reports it: 0 for a file, 1 for a directory, and the code of ENOENT for nothing. */
+function kindOf(path: string): number {
+  const stats = fs.statSync(path, { throwIfNoEntry: false });
+  return stats === undefined ? -2 : Number(stats.isDirectory());
+}
+
+function parseJson(filename: string): unknown {
+  try {
+    return JSON.parse(textOf(filename));
+  } catch (error) {
+    if (error instanceof SyntaxError) error.message = `${filename}: ${error.message}`;
+    throw error;
+  }
+}
+
+/** For the argument of `createRequire`, which may also name a directory. */
+function filenameIn(given: unknown): string {
+  const text = given instanceof URL ? given.href : given;
+  if (typeof text !== 'string' || !(isAbsolute(text) || text.startsWith('file:')))
+    throw wrongValue(
+      'filename',
+      given,
+      'must be a file URL object, file URL string, or absolute path string',
+    );
+  const path = fileURLToPath(isAbsolute(text) ? pathToFileURL(text) : text);
+  return path.endsWith('/') ? `${path}noop.js` : path;
+}

@@ -1,0 +1,136 @@
+// Programs that are functions share the real `process` with the test runner. What such a guest changes in it
+// is undone when the guest ends, so that neither a later run nor the exit of the runner is affected.
+//
+// The runner may change the process at the same time, for example its exit code. A snapshot could not tell
+// the two apart, so the changes are noted when a guest makes them.
+
+import { syncBuiltinESMExports } from 'node:module';
+import realProcess from 'node:process';
+import { Readable } from 'node:stream';
+import { environmentProxy } from './environment.ts';
+import { redirectGlobal } from './globals.ts';
+import { currentGuest, type Guest } from './guest.ts';
+import { ownerOfGlobal, scriptProcessOf, setOwnObjects } from './process-state.ts';
+import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { stackHere } from './source-locations.ts';
+
+type Name = string | symbol;
+
+/** A module that Node.js loads during a run stays loaded, so what it has set up must stay too. */
+export function isLoadingModule(guest: Guest): boolean {
+  if (scriptProcessOf(guest) !== undefined) return false;
+  return /\(node:internal\/modules\/(cjs\/loader|esm\/module_job):/.test(stackHere());
+}
+
+/** The properties of one object that guests have changed. */
+class Changes implements ProxyHandler<object> {
+  /** For each property, what it was before each guest changed it, the earliest first. */
+  readonly #earlier = new Map<Name, { guest: Guest; restore: () => void }[]>();
+
+  get(target: object, name: Name): unknown {
+    return Reflect.get(target, name);
+  }
+
+  set(target: object, name: Name, value: unknown): boolean {
+    return this.#change(target, name, () => Reflect.set(target, name, value));
+  }
+
+  defineProperty(target: object, name: Name, descriptor: PropertyDescriptor): boolean {
+    return this.#change(target, name, () => Reflect.defineProperty(target, name, descriptor));
+  }
+
+  deleteProperty(target: object, name: Name): boolean {
+    return this.#change(target, name, () => Reflect.deleteProperty(target, name));
+  }
+
+  #change(target: object, name: Name, change: () => boolean): boolean {
+    const guest = currentGuest();
+    const earlier = this.#earlier.get(name) ?? [];
+    // An EventEmitter counts its listeners in its own properties.
+    const isExempt = guest === undefined || String(name).startsWith('_events');
+    if (isExempt || earlier.at(-1)?.guest === guest || isLoadingModule(guest)) return change();
+    const entry = { guest, restore: restorerOf(target, name) };
+    const isChanged = change();
+    this.#earlier.set(name, earlier);
+    earlier.push(entry);
+    guest.atEnd(() => {
+      const at = earlier.indexOf(entry);
+      const later = earlier[at + 1];
+      earlier.splice(at, 1);
+      // The value of a guest that still runs stays until that one ends.
+      if (later === undefined) entry.restore();
+      else later.restore = entry.restore;
+    });
+    return isChanged;
+  }
+}
+
+function restorerOf(target: object, name: Name): () => void {
+  const descriptor = Object.getOwnPropertyDescriptor(target, name);
+  const value: unknown = Reflect.get(target, name);
+  return () => {
+    if (descriptor === undefined) Reflect.deleteProperty(target, name);
+    else if (Object.hasOwn(target, name) && descriptor.set) Reflect.set(target, name, value);
+    else if (!descriptor.writable || !Reflect.set(target, name, value))
+      Reflect.defineProperty(target, name, descriptor);
+  };
+}
+
+class ProcessChanges extends Changes {
+  readonly #inputs = new WeakMap<Guest, Readable>();
+
+  /** The real standard input belongs to the test runner. That of a guest stays silent. */
+  override get(target: object, name: Name): unknown {
+    const guest = name === 'stdin' ? currentGuest() : undefined;
+    if (guest === undefined) return super.get(target, name);
+    const input = this.#inputs.get(guest) ?? new Readable({ read: () => undefined });
+    this.#inputs.set(guest, input);
+    return input;
+  }
+}
+
+const watchedProcess = new Proxy<NodeJS.Process>(realProcess, new ProcessChanges());
+/** null: no function has run since the simulations began. */
+let environments: { readonly real: NodeJS.ProcessEnv; readonly watched: object } | null = null;
+
+/** Before a guest that is a function begins. */
+export function watchHostProcess(guest: Guest): void {
+  setOwnObjects(guest, { process: watchedProcess });
+  redirectGlobal('process', () => ownerOfGlobal('process'));
+  if (environments !== null) return;
+  const real = realProcess.env;
+  realProcess.env = environmentProxy(real, new Changes());
+  environments = { real, watched: realProcess.env };
+  syncBuiltinESMExports();
+}
+
+/** After the last simulation. */
+export function releaseHostProcess(): void {
+  if (environments === null) return;
+  if (realProcess.env === environments.watched) realProcess.env = environments.real;
+  environments = null;
+  syncBuiltinESMExports();
+}
+
+/** The listeners that guests have added. Those of the test runner are not theirs to remove. */
+const ofGuests = new WeakSet<object>();
+
+/** `once` and `prependOnceListener` end in these methods. */
+export function replaceProcessListeners(): void {
+  replace(realProcess, { on: add, addListener: add, prependListener: add, removeAllListeners });
+}
+
+function add({ guest, real }: Call, event: string, listener: AnyFunction): unknown {
+  const result = real(event, listener);
+  ofGuests.add(listener);
+  if (!isLoadingModule(guest)) guest.atEnd(() => realProcess.removeListener(event, listener));
+  return result;
+}
+
+function removeAllListeners({ self }: Call, event?: Name): unknown {
+  const emitter: NodeJS.EventEmitter = realProcess;
+  for (const name of event === undefined ? emitter.eventNames() : [event])
+    for (const listener of emitter.rawListeners(name))
+      if (ofGuests.has(listener)) emitter.removeListener(name, listener as AnyFunction);
+  return self;
+}

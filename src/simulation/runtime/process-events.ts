@@ -1,0 +1,63 @@
+// Passes the events that Node.js emits on the real `process` for the code of a guest on to that guest. They
+// must not reach the test runner.
+
+import { inspect } from 'node:util';
+import { runInThisContext } from 'node:vm';
+import { nodeError } from '../files/errors.ts';
+import { type Guest, outside } from './guest.ts';
+import { deliverWarning } from './process-object.ts';
+import { scriptProcessOf } from './process-state.ts';
+import { type Call, replace } from './replacement.ts';
+
+/** Jest gives tests a copy of `process`, which gets no events. */
+const realProcess: NodeJS.Process = runInThisContext('process');
+/** While a guest is told of a rejection. */
+let rejected: Promise<unknown> | undefined;
+
+export function replaceProcessEvents(): void {
+  replace(realProcess, { emit });
+}
+
+/** Node.js reports a rejection in the context of its promise. */
+function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknown {
+  if (event === 'unhandledRejection') {
+    rejected = given[1] as Promise<unknown>;
+    guest.fail(given[0], event);
+    rejected = undefined;
+    return true;
+  }
+  const own = event === 'warning' ? scriptProcessOf(guest) : undefined;
+  if (own === undefined) return real(event, ...given);
+  guest.attempt(() => deliverWarning(own, given[0] as Error));
+  return true;
+}
+
+/** The promises whose rejection a guest has survived. */
+const reported = new WeakMap<object, Guest>();
+let listeningGuests = 0;
+
+/** The promise of the rejection that is being reported. The guest is told if it gets a handler later. */
+export function rejectedPromise(guest: Guest): Promise<unknown> | undefined {
+  if (rejected === undefined) return undefined;
+  reported.set(rejected, guest);
+  if (listeningGuests++ === 0) outside(() => realProcess.on('rejectionHandled', onHandled));
+  guest.atEnd(() => {
+    if (--listeningGuests === 0) realProcess.off('rejectionHandled', onHandled);
+  });
+  return rejected;
+}
+
+/** Node.js reports this outside the context of the promise, but before the next event of the scheduler. */
+function onHandled(promise: Promise<unknown>): void {
+  const guest = reported.get(promise);
+  guest?.after(0, () => scriptProcessOf(guest)?.emit('rejectionHandled', promise));
+}
+
+/** What a listener of `uncaughtException` gets for a rejection. */
+export function asException(reason: unknown): unknown {
+  if (typeof reason === 'object' && reason !== null && 'stack' in reason) return reason;
+  const message = `A promise was rejected with the reason ${inspect(reason)}, and nothing has handled it.`;
+  return Object.assign(nodeError('ERR_UNHANDLED_REJECTION', message), {
+    name: 'UnhandledPromiseRejection',
+  });
+}

@@ -1,0 +1,141 @@
+// All guests share the built-in modules. A program that is a file changes them again at each start, as
+// instrumentation does with `http`, so its changes are undone when the last such program has ended. Its
+// subscriptions and hooks end with its own process.
+
+import hooks from 'node:async_hooks';
+import channels from 'node:diagnostics_channel';
+import dns from 'node:dns';
+import net from 'node:net';
+import type { Guest } from './guest.ts';
+import { isLoadingModule } from './host-process.ts';
+import { scriptProcessOf } from './process-state.ts';
+import {
+  type AnyFunction,
+  type Call,
+  isReplacement,
+  type Replacement,
+  replace,
+} from './replacement.ts';
+
+type Name = string | symbol;
+
+/** The properties of an object at one moment. */
+interface Snapshot {
+  readonly owner: Record<Name, unknown>;
+  readonly names: readonly Name[];
+  /** Only those with a value. Getters are not called, because they may load a module. */
+  readonly values: readonly (readonly [Name, PropertyDescriptor])[];
+}
+
+/** By the exports of a module. They are used again for as long as they are right. */
+const snapshots = new WeakMap<object, readonly Snapshot[]>();
+/** The modules that the running processes have loaded. */
+const inUse = new Set<object>();
+let processes = 0;
+
+/** When a program that is a file starts. */
+export function undoChangesAtEnd(guest: Guest): void {
+  processes += 1;
+  // Packages for source maps change how all stack traces look.
+  preserve(Error);
+  guest.atEnd(() => {
+    if (--processes > 0) return;
+    for (const exports of inUse) for (const each of snapshots.get(exports) ?? []) restore(each);
+    inUse.clear();
+  });
+}
+
+/** Before such a program gets these exports. */
+export function preserve(exports: object): void {
+  if (inUse.has(exports) || processes === 0) return;
+  inUse.add(exports);
+  if (snapshots.get(exports)?.every(isCurrent)) return;
+  const own = snapshotOf(exports);
+  const prototypes = own.values.flatMap(([name, { value }]) =>
+    /^(prototype|[A-Z].*)$/.test(String(name)) ? (value?.prototype ?? []) : [],
+  );
+  const all = new Set<object>([...prototypes, Reflect.get(exports, 'prototype') ?? {}]);
+  snapshots.set(exports, [own, ...[...all].map(snapshotOf)]);
+}
+
+function snapshotOf(owner: object): Snapshot {
+  const names = Reflect.ownKeys(owner);
+  const values = names.flatMap((name) => {
+    const descriptor = Object.getOwnPropertyDescriptor(owner, name) ?? {};
+    return 'value' in descriptor ? [[name, descriptor] as const] : [];
+  });
+  return { owner: owner as Snapshot['owner'], names, values };
+}
+
+function isCurrent({ owner, names, values }: Snapshot): boolean {
+  return (
+    values.every(([name, { value }]) => Object.is(owner[name], value)) &&
+    Reflect.ownKeys(owner).length === names.length
+  );
+}
+
+function restore(snapshot: Snapshot): void {
+  if (isCurrent(snapshot)) return;
+  const { owner, names, values } = snapshot;
+  for (const [name, descriptor] of values)
+    if (!isReplacement(owner[name])) Reflect.defineProperty(owner, name, descriptor);
+  // Node.js itself adds data to some of its objects.
+  for (const name of Reflect.ownKeys(owner).filter((each) => !names.includes(each))) {
+    const { value } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
+    if (typeof value === 'function' && !isReplacement(value)) Reflect.deleteProperty(owner, name);
+  }
+}
+
+let subscribedPrototype: object | undefined;
+
+export function replaceSubscriptions(): void {
+  subscribedPrototype ??= findSubscribedPrototype();
+  replace(subscribedPrototype, { subscribe });
+  replace(hooks, { AsyncLocalStorage: disabledAtEnd, createHook: disabledAtEnd });
+  replace(net, {
+    setDefaultAutoSelectFamily: resetAtEnd(net.getDefaultAutoSelectFamily),
+    setDefaultAutoSelectFamilyAttemptTimeout: resetAtEnd(
+      net.getDefaultAutoSelectFamilyAttemptTimeout,
+    ),
+  });
+  for (const owner of [dns, dns.promises])
+    replace(owner, { setDefaultResultOrder: resetAtEnd(dns.getDefaultResultOrder) });
+}
+
+/** For a function that sets a default. It is reset when all guests that have set it have ended. */
+function resetAtEnd(get: () => unknown): Replacement {
+  let first: unknown;
+  let changes = 0;
+  return ({ guest, real }, value: unknown) => {
+    const before = get();
+    real(value);
+    if (isLoadingModule(guest)) return;
+    if (changes++ === 0) first = before;
+    guest.atEnd(() => {
+      if (--changes === 0) real(first);
+    });
+  };
+}
+
+/** A channel changes its class when it gets its first subscriber. */
+function findSubscribedPrototype(): object {
+  const channel = channels.channel(Symbol('dsys'));
+  const ignore = (): void => undefined;
+  channel.subscribe(ignore);
+  const prototype = Object.getPrototypeOf(channel);
+  channel.unsubscribe(ignore);
+  return prototype;
+}
+
+function subscribe({ guest, self, real }: Call, subscriber: AnyFunction): void {
+  real(subscriber);
+  if (!isLoadingModule(guest))
+    guest.atEnd(() => (self as channels.Channel).unsubscribe(subscriber));
+}
+
+/** Node.js calls each enabled hook and storage for every promise, so they would slow down all later runs. */
+function disabledAtEnd({ guest, real }: Call, ...given: unknown[]): unknown {
+  const made = real(...given) as { disable(): unknown };
+  if (scriptProcessOf(guest) !== undefined) guest.atEnd(() => made.disable());
+  return made;
+}

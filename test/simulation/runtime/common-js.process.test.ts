@@ -1,0 +1,103 @@
+// `node:module` of a script, in the ways that packages use it, and the modules that cannot be loaded.
+
+import { expect, test } from 'vitest';
+import { expectSameAsNode, type Files, run, save } from './scripts.ts';
+
+const programs: Readonly<Record<string, Files>> = {
+  'an alias through _resolveFilename': {
+    'main.js': `const Module = module.constructor, resolve = Module._resolveFilename;
+      Module._resolveFilename = (name, ...rest) => resolve(name.replace('@', __dirname + '/'), ...rest);
+      console.log(require('@prices'), require.resolve('@prices'), Module === require('node:module'));`,
+    'prices.js': 'exports.tea = 3;',
+  },
+  'more folders through paths, _nodeModulePaths and NODE_PATH': {
+    'main.js': `const Module = require('module'), usual = Module._nodeModulePaths;
+      module.paths.push(__dirname + '/a');
+      Module._nodeModulePaths = (from) => [...usual(from), __dirname + '/b'];
+      process.env.NODE_PATH = __dirname + '/c';
+      Module._initPaths();
+      console.log(require('first'), require.resolve('./second', { paths: [__dirname + '/b'] }));`,
+    'a/first.js': `module.exports = require('second');`,
+    'b/second.js': `module.exports = require('third');`,
+    'c/third.js': 'module.exports = 3;',
+  },
+  'extensions, and a hook that changes the text': {
+    'main.js': `require.extensions['.sql'] = (module, path) => {
+        module.exports = require('node:fs').readFileSync(path, 'utf8');
+      };
+      const load = require.extensions['.js'];
+      require.extensions['.js'] = (module, path) => {
+        const compile = module._compile;
+        module._compile = (text) => compile.call(module, text.replace('ANSWER', 42), path);
+        load(module, path);
+      };
+      console.log(require('./query'), require('./answer'));`,
+    'query.sql': 'select 1',
+    'answer.js': 'module.exports = ANSWER;',
+  },
+  'instrumentation through prototype.require and _load': {
+    'main.js': `const Module = require('module'), { _load } = Module, load = Module.prototype.require;
+      Module.prototype.require = function (name) {
+        console.log(name, Module._resolveFilename(name, this));
+        return load.call(this, name);
+      };
+      Module._load = (name, ...rest) => (name === 'absent' ? 'mocked' : _load(name, ...rest));
+      require('./child');
+      console.log(load.call(module, 'absent'), module.children.length, process.mainModule === module);`,
+    'child.js': `require('http'); require('node:path');`,
+  },
+  'a module from a string': {
+    'main.js': `const made = new (require('module'))('made', module);
+      made._compile('exports.name = __filename;', __dirname + '/made.js');
+      console.log(made.exports, made instanceof module.constructor);`,
+  },
+  'wrong names': {
+    'main.js': `for (const name of ['', 1, 'node:absent', './broken.json'])
+        try { require(name); } catch (error) { console.log(error.code ?? error.message.split(':')[0]); }`,
+    'broken.json': '{',
+  },
+};
+
+test.each(Object.entries(programs))('as in Node.js: %s', (_, files) => expectSameAsNode(files));
+
+const tsconfig = `{ // Comments and final commas are allowed.
+  "compilerOptions": { "paths": { "@/*": ["./src/*"], }, }, }`;
+const aliased = {
+  'tsconfig.json': '{ "extends": "./base" }',
+  'base.json': tsconfig,
+  'src/lib.ts': '',
+};
+
+test.each<[RegExp, Files]>([
+  [/^the decorator in line 2 of .*main\.ts/, { 'main.ts': 'export {};\n@sealed class A {}' }],
+  [/^the decorator/, { 'main.ts': 'class A { constructor(@Inject() b: string) {} }' }],
+  [/^the decorator/, { 'main.js': `import('./a.mts').catch(() => {});`, 'a.mts': '@a class A {}' }],
+  [/^the namespace A/, { 'main.ts': 'namespace A { export const b = 1; }\nconsole.log(A.b);' }],
+  [/^the import of @\/lib through the paths/, { 'main.ts': `import '@/lib';`, ...aliased }],
+  [/^the import of @\/lib through the paths/, { 'main.ts': `require('@/lib');`, ...aliased }],
+  [/^module\.register /, { 'main.js': `require('node:module').register('./hooks.mjs');` }],
+  [/^the import of a data: URL/, { 'main.mjs': `import 'data:text/javascript,1';` }],
+])('%s is refused, with the advice to compile', async (message, files) => {
+  await expect(run(save(files))).rejects.toMatchObject({
+    code: 'not-simulated',
+    message: expect.stringMatching(message),
+    hint: expect.stringContaining('compile'),
+  });
+});
+
+test('a module that no alias finds is an error of the program', async () => {
+  const main = save({ 'main.ts': `import '@/absent';`, ...aliased });
+  expect(await run(main)).toMatchObject({ status: 1 });
+});
+
+test('a namespace of types does no harm', async () => {
+  const main = save({ 'main.ts': 'namespace A { export type B = 1; }\nconst b: A.B = 1;' });
+  expect(await run(main)).toMatchObject({ status: 0 });
+});
+
+test('a module that the program has written is refused', async () => {
+  const main = save({
+    'main.js': `require('node:fs').writeFileSync('/data/a.json', '1'); require('/data/a');`,
+  });
+  await expect(run(main)).rejects.toMatchObject({ code: 'not-simulated' });
+});

@@ -1,0 +1,74 @@
+// Nothing that a run changes in the real process outlives it.
+
+import channels from 'node:diagnostics_channel';
+import http from 'node:http';
+import net from 'node:net';
+import imported, { env } from 'node:process';
+import { expect, test } from 'vitest';
+import { simulate } from '../../../src/simulation/api/simulate.ts';
+import type { Program } from '../../../src/simulation/api/types.ts';
+import { save } from './scripts.ts';
+
+function stateNow(): unknown {
+  return {
+    env: { ...process.env },
+    listeners: ['exit', 'SIGTERM', 'warning'].map((event) => process.listenerCount(event)),
+    facts: [process.exitCode, process.title, process.umask(), process.cwd(), process.argv],
+    others: [channels.hasSubscribers('orders'), net.getDefaultAutoSelectFamilyAttemptTimeout()],
+    http: [http.request, http.Server.prototype.emit, Error.prepareStackTrace],
+  };
+}
+
+const change: Program = ({ dir, name }) => {
+  process.on('exit', () => undefined);
+  imported.once('SIGTERM', () => undefined);
+  process.removeAllListeners('warning');
+  process.env.SHOP_OWNER = name;
+  env.SHOP_IMPORTED = name;
+  delete imported.env.PATH;
+  process.env = { ...process.env, SHOP_REPLACED: name };
+  Object.assign(process, { exitCode: 3, title: name, argv: [] });
+  process.umask(0o077);
+  process.chdir(dir);
+  channels.subscribe('orders', () => undefined);
+  net.setDefaultAutoSelectFamilyAttemptTimeout(1234);
+};
+
+test('what functions change in the process ends with their run', async () => {
+  const [before, realEnv] = [stateNow(), process.env];
+  const seen: unknown[] = [];
+  const setup = () => void seen.push([process.env.SHOP_OWNER, process.exitCode]);
+  await simulate({ seeds: 2, faults: [], setup, programs: { change } }, async (world) => {
+    change(world);
+    await world.crash('change');
+    await world.sleep(1000);
+  });
+  expect(stateNow()).toEqual(before);
+  expect(process.env).toBe(realEnv);
+  expect(seen).toEqual(seen.map(() => [undefined, undefined]));
+});
+
+test('a variable that the setup has set reaches all programs of its run', async () => {
+  const file = save({ 'main.js': `if (process.env.SHOP_MODE !== 'strict') throw new Error();` });
+  const setup = () => void Object.assign(process.env, { SHOP_MODE: 'strict' });
+  await simulate(
+    { seeds: 1, faults: [], setup, programs: { app: { file } } },
+    async ({ sleep }) => {
+      await sleep(1);
+      expect(structuredClone(process.env).SHOP_MODE).toBe('strict');
+    },
+  );
+});
+
+test('what a file changes in built-in modules ends with its run', async () => {
+  const before = stateNow();
+  const file = save({
+    'main.js': `const http = require('node:http');
+      if (http.request.isWrapped) throw new Error('wrapped twice');
+      http.request = Object.assign(() => {}, { isWrapped: true });
+      http.Server.prototype.emit = Error.prepareStackTrace = () => {};
+      require('node:diagnostics_channel').subscribe('orders', () => {});`,
+  });
+  await simulate({ seeds: 2, faults: [], programs: { app: { file } } }, ({ sleep }) => sleep(1));
+  expect(stateNow()).toEqual(before);
+});
