@@ -45,3 +45,25 @@ describe.each(stages)('stage $number', (stage) => {
 it.each(finalChecks)('the last solution passes $flags', async ({ flags }) => {
   expect(await course.test(flags, course.solution(6))).toEqual({ verdict: 'valid' });
 });
+
+it('the last solution drops a line that a power cut has torn', async () => {
+  const { stdout, stderr } = await course.shell(`mkdir torn
+    printf '{"term":1,"votedFor":null}\\n\\0\\0\\0"votedFor":"n2"}\\n' >torn/raft.jsonl
+    DSYS_DIR=torn node --input-type=module -e "
+      import { Persistence } from './raft-course/js/stage6.mjs';
+      new Persistence().recover();
+      process.exit();"
+    cat torn/raft.jsonl`);
+  expect(stdout, stderr).toBe('{"term":1,"votedFor":null}\n');
+});
+
+it('the search finds a last solution that responds before it saves', async () => {
+  await course.shell(`echo "import { on, reply } from './raft-course/js/node.mjs';
+    import { Persistence } from './raft-course/js/stage6.mjs';
+    class Late extends Persistence { save(record) { process.nextTick(() => super.save(record)); } }
+    on('init', (request) => { new Late().start(); reply(request, { type: 'init_ok' }); });" >late.mjs`);
+  const { flags = '' } = finalChecks.find((each) => each.flags.includes('power-cut')) ?? {};
+  expect(await course.test(`${flags} --seed 1 --seeds 100`, 'node late.mjs')).toMatchObject({
+    verdict: 'invalid',
+  });
+});

@@ -116,6 +116,31 @@ const counting = (flush: boolean) =>
       ${serving(`start, count++, fs.appendFileSync(dir + '/log', '.')`)}`,
   });
 
+test('a power cut inside an event finds a node that responds before it saves', async () => {
+  const program = (steps: string) =>
+    written({
+      'order.cjs': `const fs = require('fs'), file = fs.openSync(process.env.DSYS_DIR + '/count', 'a');
+        let count = fs.fstatSync(file).size;
+        const save = () => { fs.writeSync(file, '.'); fs.fsyncSync(file); };
+        require('readline').createInterface({ input: process.stdin }).on('line', (line) => {
+          const { src, dest, body: { type, msg_id } } = JSON.parse(line);
+          const body = { type: type + '_ok', in_reply_to: msg_id, id: dest + '-' + count++ };
+          const respond = () => console.log(JSON.stringify({ src: dest, dest: src, body }));
+          if (type === 'init') { count--; respond(); } else { ${steps} }
+        });`,
+    });
+  const tested = (steps: string) =>
+    simulated('unique-ids --time 3s --seeds 12 --faults power-cut', program(steps));
+  const [{ story, replay }] = (await tested('respond(); save();')).failures;
+  expect(story.filter((line: string) => line.includes('cut the power'))).toEqual([
+    expect.stringMatching(
+      /of n\d after it has sent generate_ok, and before `\w+ .*count`.*order.cjs:3/,
+    ),
+  ]);
+  expect(await dsys('replay', replay)).toMatchObject({ verdict: 'fails-as-before' });
+  expect(await tested('save(); respond();')).toMatchObject({ verdict: 'valid' });
+});
+
 test('only a power cut shows a missing fsync', async () => {
   const tested = (faults: string, flush: boolean) =>
     simulated(`unique-ids --time 3s --seeds 9 --faults ${faults}`, counting(flush));

@@ -82,3 +82,14 @@ it('only the bug forgotten-vote votes again after restarts that cut off a line',
             raft.file.close()`);
   expect(printed).toEqual(['True', 'False', 'True', 'True', 'True', 'True']);
 });
+
+it('the last solution drops a line that a power cut has torn', async () => {
+  const printed = await python(`
+    os.environ["DSYS_DIR"] = tempfile.mkdtemp(dir=".")
+    with open(os.environ["DSYS_DIR"] + "/raft.jsonl", "wb") as file:
+        file.write(b'{"term": 1, "voted_for": null}\\n\\0\\0\\0"voted_for": "n2"}\\n')
+    raft = Persistence()
+    raft.start()
+    print(raft.term, raft.voted_for)`);
+  expect(printed).toEqual(['1 None']);
+});

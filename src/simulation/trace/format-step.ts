@@ -29,6 +29,7 @@ import type {
   ClusterEvent,
   FaultSite,
   FileAccess,
+  InterruptedEvent,
   ProgramEvent,
   Purpose,
   Value,
@@ -37,6 +38,8 @@ import type {
 export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'reader'): string {
   switch (event.kind) {
     case 'fault-start':
+      if (event.interrupts)
+        return `${formatEffect(event.effect)} ${formatMoment(event.interrupts, purpose)}`;
       return `${formatEffect(event.effect)}${event.cause ? `, ${formatCause(event.cause)}` : ''}`;
     case 'fault-end':
       return formatFaultEnd(event.effect);
@@ -93,6 +96,11 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
 
 function formatCause({ node, type, agoMs }: MessageCause): string {
   return `${agoMs === 0 ? `as ${node} begins` : `${agoMs} ms after ${node} began`} to send ${type}`;
+}
+
+function formatMoment({ sent, ...access }: InterruptedEvent, purpose: Purpose): string {
+  const before = `before \`${formatFileAccess(access, purpose)}\``;
+  return sent === null ? before : `after it has sent ${sent}, and ${before}`;
 }
 
 const diskFaults = {

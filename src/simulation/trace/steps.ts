@@ -28,7 +28,7 @@ export interface Step {
 export type Location = string | LazyLocation | null;
 
 export type ProgramEvent =
-  | NemesisEvent
+  | (NemesisEvent & { readonly interrupts?: InterruptedEvent })
   | { readonly kind: 'program-fault'; readonly fault: CallFault; readonly site: FaultSite }
   | { readonly kind: 'crash'; readonly isUnhandledError: boolean }
   | { readonly kind: 'restart' | 'return' | 'heal' }
@@ -69,6 +69,12 @@ export interface FileAccess {
   readonly operation: FileOperation;
   /** That of the program. */
   readonly directory: string;
+}
+
+/** Where a node was when it lost power. */
+export interface InterruptedEvent extends FileAccess {
+  /** The type of a message that it had sent in the same event. */
+  readonly sent: string | null;
 }
 
 export type Value = string | Uint8Array | null;

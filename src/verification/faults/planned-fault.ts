@@ -58,6 +58,14 @@ export interface DiskEffect {
   readonly kind: 'disk';
   readonly how: (typeof diskFaultKinds)[number];
   readonly node: NodeId;
+  /** For a power cut: after its trigger, it waits for this moment inside an event of the node. */
+  readonly inside?: DiskMoment;
+}
+
+/** Just before a call that changes the disk. */
+export interface DiskMoment {
+  /** The type of a message that the node has sent in the same event; null: the call is an `fsync`. */
+  readonly afterSending: string | null;
 }
 
 /** Hits the program that has reached the trigger. `lose` hits the request, or `after` it the response. */

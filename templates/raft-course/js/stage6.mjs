@@ -18,8 +18,10 @@ export class Persistence extends Reads {
 
   recover() {
     const bytes = fs.readFileSync(this.file);
-    // A crash during a write can leave a line without its end. Nobody has heard of that change.
-    const length = bytes.lastIndexOf('\n') + 1;
+    // A power cut can tear the last line: it may lack its end, or have zeros in the middle. Nobody has
+    // heard of that change, because it was not synced.
+    const zero = bytes.indexOf(0);
+    const length = bytes.subarray(0, zero === -1 ? undefined : zero).lastIndexOf('\n') + 1;
     fs.ftruncateSync(this.file, length);
     fs.fsyncSync(this.file);
     for (const line of bytes.toString('utf8', 0, length).split('\n').slice(0, -1)) {

@@ -19,8 +19,9 @@ class Persistence(Reads):
     def recover(self):
         self.file.seek(0)
         data = self.file.read()
-        # A crash during a write can leave a line without its end. Nobody has heard of that change.
-        length = data.rfind(b"\n") + 1
+        # A power cut can tear the last line: it may lack its end, or have zeros in the middle. Nobody has
+        # heard of that change, because it was not synced.
+        length = data.partition(b"\0")[0].rfind(b"\n") + 1
         self.file.truncate(length)
         os.fsync(self.file.fileno())
         for record in map(json.loads, data[:length].splitlines()):

@@ -13,7 +13,7 @@ const plan: TestPlan = {
 };
 const open = { timeMs: true, rate: true, timeoutMs: true, settleMs: true };
 const seen = (facts: Partial<Observations>): Observations => ({
-  ...{ types: {}, timersMs: [], firstSuccessMs: 1, idleCost: 0 },
+  ...{ types: {}, timersMs: [], firstSuccessMs: 1, idleCost: 0, diskMoments: [] },
   ...facts,
 });
 

@@ -5,7 +5,7 @@ import type { Random } from '../../../core/model/random.ts';
 import type { TimelineEvent } from '../../../database/timeline/event.ts';
 import type { Disk } from '../../../simulation/files/disk.ts';
 import {
-  type FileObserver,
+  type FileOperation,
   type InjectedErrorCode,
   injectableErrors,
   type Loss,
@@ -52,14 +52,12 @@ export class DiskFaults implements DiskInjector {
     return this.#hit.has(effect);
   }
 
-  observerOf(node: string): FileObserver {
-    const before: FileObserver['before'] = ({ method }) => {
-      const failing = this.#failing.get(node);
-      if (!failing?.code || !injectableErrors(method).includes(failing.code)) return null;
-      this.#hit.add(failing.effect);
-      return failing.code;
-    };
-    return { before, after: () => undefined };
+  /** Before a call of the node. Returns the error to inject. */
+  errorFor(node: string, { method }: FileOperation): InjectedErrorCode | null {
+    const failing = this.#failing.get(node);
+    if (!failing?.code || !injectableErrors(method).includes(failing.code)) return null;
+    this.#hit.add(failing.effect);
+    return failing.code;
   }
 
   /** Returns false if no disk error explains why the node has exited. */
@@ -104,7 +102,7 @@ export function diskEventOf({ t, who, event }: Step): TimelineEvent | null {
     kind: 'fault',
     id: `disk of ${effect.node}`,
     phase: event.kind === 'fault-start' ? 'start' : 'end',
-    text: formatProgramEvent({ kind: 'fault-start', effect }),
+    text: formatProgramEvent(event.interrupts ? event : { kind: 'fault-start', effect }),
     nodes: [effect.node],
     cuts: [],
     disturbed: [],

@@ -29,6 +29,7 @@ interface Context {
   readonly members: readonly NodeId[];
   readonly kinds: readonly TestFaultKind[];
   readonly types: Observations['types'];
+  readonly diskMoments: Observations['diskMoments'];
   readonly timeMs: number;
   readonly scaleMs: number;
   /** Of a request between two nodes and its response. */
@@ -67,7 +68,7 @@ export function generatePlan(
   if (kinds.length === 0) return { seed, test, faults: [] };
   const faults = generateFaults({
     ...{ random, kinds, scaleMs, members: nodeNames(test), types: seen.types },
-    ...{ timeMs: test.timeMs, tripMs: 2 * test.latency.meanMs },
+    ...{ timeMs: test.timeMs, tripMs: 2 * test.latency.meanMs, diskMoments: seen.diskMoments },
   });
   const gapsMs = faults.map(({ trigger }) =>
     trigger.kind === 'message' ? (seen.types[trigger.type]?.gapMs ?? 0) : 0,
@@ -97,6 +98,8 @@ function generateLoad(
 
 function generateFaults(context: Context): readonly PlannedFault[] {
   const { random, members, kinds, types } = context;
+  const mayCutInside = kinds.includes('power-cut') && context.diskMoments.length > 0;
+  if (mayCutInside && random.stream('inside').chance(0.3)) return generateInsideCuts(context);
   const hasMessages = members.length > 1 && Object.keys(types).length > 0;
   const maySplitVote = members.length > 2 && kinds.includes('partition') && kinds.includes('pause');
   const mayInterrupt = hasMessages && interruptionsOf(kinds).length > 0;
@@ -220,6 +223,27 @@ function generateLeaderChanges(context: Context): readonly PlannedFault[] {
     durationMs: generateMs(context, 5, 15),
     effect: generateEffect(context, kind, members.slice(0, 1)),
   }));
+}
+
+/**
+ * All nodes but one lose power between a message and the disk, so they may forget what they have told the
+ * last one. That one then stays off for longer, or it would repair the loss.
+ */
+function generateInsideCuts(context: Context): readonly PlannedFault[] {
+  const { random, diskMoments, timeMs } = context;
+  const planned: PlannedFault[] = [];
+  for (let afterMs = generateMs(context, 1, 4) % timeMs; afterMs < timeMs; ) {
+    const inside = pick(random, diskMoments);
+    const cuts = shuffled(random, context.members).map(
+      (node) => ({ kind: 'disk', how: 'power-cut', node }) as const,
+    );
+    const last = cuts.length > 1 ? cuts.pop() : undefined;
+    const [offMs, longerMs] = [generateMs(context, 0.25, 1), generateMs(context, 3, 6)];
+    planned.push(...cuts.map((cut) => timed(afterMs, { ...cut, inside }, offMs)));
+    if (last !== undefined) planned.push(timed(afterMs + offMs, last, longerMs));
+    afterMs += offMs + longerMs + generateMs(context, 1, 3);
+  }
+  return planned;
 }
 
 function interruptionsOf(kinds: readonly TestFaultKind[]): readonly TestFaultKind[] {

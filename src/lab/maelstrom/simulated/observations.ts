@@ -3,6 +3,7 @@
 // just become a candidate or a leader. Such moments are the injection points.
 
 import { DefaultMap } from '../../../simulation/cluster/observers/observers.ts';
+import type { DiskMoment } from '../../../verification/faults/planned-fault.ts';
 
 /** A type of message between nodes. */
 export interface MessageType {
@@ -20,6 +21,8 @@ export interface Observations {
   readonly firstSuccessMs: number | null;
   /** What a simulated millisecond costs even without requests, in timers that fire. */
   readonly idleCost: number;
+  /** Where the power can be cut inside an event. */
+  readonly diskMoments: readonly DiskMoment[];
 }
 
 /** A message costs about as much as this many timers. */
@@ -60,7 +63,7 @@ export class Observer {
     return silenceMs;
   }
 
-  summary(nowMs: number): Observations {
+  summary(nowMs: number, diskMoments: readonly DiskMoment[]): Observations {
     const ascending = (values: Iterable<number>) => [...values].sort((a, b) => a - b);
     const types = [...this.#types].map(([type, { count, sentAt, gapsMs }]) => {
       const weight = Math.ceil(Math.sqrt(count) / sentAt.size ** 2);
@@ -71,6 +74,7 @@ export class Observer {
       timersMs: ascending(this.#timersMs),
       firstSuccessMs: this.#firstSuccessMs,
       idleCost: this.#idleCost / Math.max(1, nowMs),
+      diskMoments,
     };
   }
 }

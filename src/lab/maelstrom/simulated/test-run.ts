@@ -6,12 +6,14 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
 import { Disk } from '../../../simulation/files/disk.ts';
+import type { FileOperation } from '../../../simulation/files/operation.ts';
+import { outside } from '../../../simulation/runtime/guest.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
 import { usersStackHere } from '../../../simulation/runtime/source-locations.ts';
 import type { RunResult } from '../../../simulation/search/search.ts';
 import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
-import type { Step } from '../../../simulation/trace/steps.ts';
+import type { InterruptedEvent, Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { Nemesis, type NemesisEvent } from '../../../verification/faults/nemesis.ts';
@@ -26,6 +28,7 @@ import { TimelineWriter } from '../timeline-writer.ts';
 import { DiskFaults, diskEventOf } from './disk-faults.ts';
 import type { SimulatedTestPlan } from './generate-faults.ts';
 import { type Observations, Observer } from './observations.ts';
+import { InsideCuts, isInsideCut } from './power-cuts.ts';
 
 export interface SimulatedTestResult extends RunResult {
   readonly observations: Observations;
@@ -69,12 +72,16 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #nemesis: Nemesis;
   readonly #diskFaults: DiskFaults;
   readonly #observer = new Observer();
+  readonly #insideCuts = new InsideCuts();
   readonly #nodes = new Map<string, NodeState>();
   readonly #steps: Step[] = [];
   readonly #trace: string[] = [];
   /** How many messages of each type were sent. */
   readonly #types = new Map<string, number>();
   #printed = 0;
+  /** While a power cut begins inside an event. */
+  #interrupted: { readonly interrupts: InterruptedEvent; readonly location: string | null } | null =
+    null;
 
   constructor(plan: SimulatedTestPlan, context: RunContext) {
     const { run } = context;
@@ -103,7 +110,10 @@ export class SimulatedTestRun implements ProgramHost {
       onLoss: (node, loss) =>
         this.#record(node, { kind: 'data-loss', loss, directory: directoryOf(node) }),
     });
-    const onEvent = (event: NemesisEvent): void => this.#record('', event);
+    const onEvent = (event: NemesisEvent): void => {
+      const { interrupts, location } = this.#interrupted ?? {};
+      this.#record('', { ...event, ...(interrupts && { interrupts }) }, location);
+    };
     this.#nemesis = new Nemesis(system, this.#scheduler, onEvent, this.#diskFaults);
   }
 
@@ -123,7 +133,7 @@ export class SimulatedTestRun implements ProgramHost {
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
-    const observations = this.#observer.summary(this.monotonicMs());
+    const observations = this.#observer.summary(this.monotonicMs(), this.#insideCuts.moments);
     return {
       ...{ verdict, why, checkedRun, provedMs, evidence, observations },
       isUnresponsive: checkedRun.isUnresponsive,
@@ -152,6 +162,7 @@ export class SimulatedTestRun implements ProgramHost {
     this.#context.onMessage();
     if (this.#timeline?.isRecordingMessages) this.#timeline.noteStack(message, usersStackHere());
     if (typeof message.body.type !== 'string') return;
+    if (message.dest !== usher) this.#insideCuts.onMessage(type);
     const { silenceMs = releasedSilenceMs } = this.#plan.test;
     if (!isClient(message.dest)) {
       if (this.#observer.onMessage(node, type, this.monotonicMs()) >= silenceMs)
@@ -176,8 +187,17 @@ export class SimulatedTestRun implements ProgramHost {
       argv: command,
       env,
       disk: state.disk,
-      fileObserver: this.#diskFaults.observerOf(node),
-      onTurn: () => this.#context.onTurn(node),
+      fileObserver: {
+        before: (operation) => {
+          this.#cutPowerIfDue(node, operation);
+          return this.#diskFaults.errorFor(node, operation);
+        },
+        after: () => undefined,
+      },
+      onTurn: () => {
+        this.#insideCuts.onTurn();
+        this.#context.onTurn(node);
+      },
       onTimerSet: (ms) => this.#observer.onTimerSet(ms),
       onTimer: () => this.#observer.onTimer(node, this.monotonicMs()),
       onStdout: (text) => this.#mayPrint(text) && stdoutLines.add(text),
@@ -202,6 +222,18 @@ export class SimulatedTestRun implements ProgramHost {
     };
   }
 
+  /** The node is dead when this returns, so the call has no effect. */
+  #cutPowerIfDue(node: string, operation: FileOperation): void {
+    const cut = this.#insideCuts.take(node, operation);
+    if (cut === null || this.#nemesis.isDisarmed) return;
+    const { effect, durationMs } = cut;
+    const sent = effect.inside.afterSending ?? this.#insideCuts.lastSent;
+    const interrupts = { operation, directory: directoryOf(node), sent };
+    this.#interrupted = { interrupts, location: usersStackHere()[0] ?? null };
+    outside(() => this.#nemesis.start(effect, durationMs));
+    this.#interrupted = null;
+  }
+
   #stateOf(node: string): NodeState {
     const state = this.#nodes.get(node) ?? {
       disk: new Disk({ directory: directoryOf(node) }),
@@ -212,8 +244,8 @@ export class SimulatedTestRun implements ProgramHost {
     return state;
   }
 
-  #record(who: string, event: Step['event']): void {
-    const step = { t: this.monotonicMs(), who, event };
+  #record(who: string, event: Step['event'], location: string | null = null): void {
+    const step = { t: this.monotonicMs(), who, event, location };
     this.#steps.push(step);
     const shown = this.#timeline && diskEventOf(step);
     if (shown) this.#timeline?.add(shown);
@@ -221,7 +253,11 @@ export class SimulatedTestRun implements ProgramHost {
 
   /** Resolves when the time of the workload is over, and everything is healed. */
   async #playFaults(): Promise<FaultCounts> {
-    this.#nemesis.arm(this.#plan.faults);
+    const { faults } = this.#plan;
+    this.#nemesis.arm(faults.filter((fault) => !isInsideCut(fault)));
+    for (const cut of faults.filter(isInsideCut))
+      if (cut.trigger.kind === 'time')
+        this.#scheduler.after(cut.trigger.afterMs, () => this.#insideCuts.arm(cut));
     await this.#scheduler.sleep(this.#plan.test.timeMs);
     await this.#nemesis.heal();
     return this.#nemesis.counts;

@@ -1,0 +1,59 @@
+// Cuts the power of a node in the middle of an event. A node that responds first and saves afterwards does
+// both in one event, so a cut between two events would never lose what it has confirmed.
+
+import { changesDisk, type FileOperation } from '../../../simulation/files/operation.ts';
+import type {
+  DiskEffect,
+  DiskMoment,
+  PlannedFault,
+} from '../../../verification/faults/planned-fault.ts';
+
+export type InsideCut = PlannedFault & {
+  readonly effect: DiskEffect & { readonly inside: DiskMoment };
+};
+
+export function isInsideCut(fault: PlannedFault): fault is InsideCut {
+  return fault.effect.kind === 'disk' && fault.effect.inside !== undefined;
+}
+
+export class InsideCuts {
+  /** All that the nodes have reached in this run. */
+  readonly #reached = new Set<DiskMoment['afterSending']>();
+  /** By node. A later cut replaces one whose moment has not come. */
+  readonly #armed = new Map<string, InsideCut>();
+  /** The types of the messages that have been sent in the current event. */
+  #sent: string[] = [];
+
+  get moments(): readonly DiskMoment[] {
+    return [...this.#reached].map((afterSending) => ({ afterSending }));
+  }
+
+  /** The type of the last message of the current event. */
+  get lastSent(): string | null {
+    return this.#sent.at(-1) ?? null;
+  }
+
+  arm(cut: InsideCut): void {
+    this.#armed.set(cut.effect.node, cut);
+  }
+
+  onTurn(): void {
+    if (this.#sent.length > 0) this.#sent = [];
+  }
+
+  onMessage(type: string): void {
+    this.#sent.push(type);
+  }
+
+  /** Before a call of the node. Returns the cut that has waited for this moment. */
+  take(node: string, { method }: FileOperation): InsideCut | null {
+    if (!changesDisk(method)) return null;
+    const moments: readonly DiskMoment['afterSending'][] =
+      method === 'fsync' ? [...this.#sent, null] : this.#sent;
+    for (const moment of moments) this.#reached.add(moment);
+    const cut = this.#armed.get(node);
+    if (cut === undefined || !moments.includes(cut.effect.inside.afterSending)) return null;
+    this.#armed.delete(node);
+    return cut;
+  }
+}
