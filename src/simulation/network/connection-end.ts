@@ -17,10 +17,18 @@ export interface EndLink {
   onRead(totalBytes: number): void;
   /** The program has learned of an error, or of the end of the stream. */
   onEndSeen(code: EndCode): void;
+  onKeepAliveSet(): void;
   onClosed(): void;
 }
 
-export type EndCode = 'EOF' | 'ECONNRESET' | 'EPIPE';
+export type EndCode = 'EOF' | 'ECONNRESET' | 'EPIPE' | 'ETIMEDOUT';
+
+export interface KeepAlive {
+  /** The time without traffic before the first probe. */
+  readonly idleMs: number;
+  /** From the first probe without an answer to the end of the connection. */
+  readonly probingMs: number;
+}
 
 const bufferBytes = 256 << 10;
 /** libuv reads this much at a time. */
@@ -30,8 +38,8 @@ export class ConnectionEnd implements Endpoint {
   readonly link: EndLink;
   /** Called when reading or writing may be possible again. It must not use the end before it returns. */
   onChange = (): void => undefined;
-  /** The idle time before the first keep-alive probe; null: there are none. */
-  keepAliveMs: number | null = null;
+  #keepAlive: KeepAlive | null = null;
+  #sentBytes = 0;
   #received: Buffer[] = [];
   #receivedBytes = 0;
   #readBytes = 0;
@@ -43,6 +51,29 @@ export class ConnectionEnd implements Endpoint {
 
   constructor(link: EndLink) {
     this.link = link;
+  }
+
+  /** null: it sends no probes. */
+  get keepAlive(): KeepAlive | null {
+    return this.#keepAlive;
+  }
+
+  set keepAlive(keepAlive: KeepAlive | null) {
+    this.#keepAlive = keepAlive;
+    this.link.onKeepAliveSet();
+  }
+
+  get sentBytes(): number {
+    return this.#sentBytes;
+  }
+
+  get arrivedBytes(): number {
+    return this.#readBytes + this.#receivedBytes;
+  }
+
+  /** True if a reset is all that is left to read. */
+  get isAtReset(): boolean {
+    return this.#error === 'ECONNRESET' && this.#receivedBytes === 0;
   }
 
   get isFull(): boolean {
@@ -80,6 +111,13 @@ export class ConnectionEnd implements Endpoint {
     this.link.onClosed();
   }
 
+  /** The other side learns of it when it can be reached again. */
+  timeOut(): void {
+    this.#error ??= 'ETIMEDOUT';
+    this.link.send('reset');
+    this.reset();
+  }
+
   setReading(maySend: boolean): void {
     const hasWaited = maySend && !this.#maySend;
     this.#maySend = maySend;
@@ -101,8 +139,11 @@ export class ConnectionEnd implements Endpoint {
   /** Sends as much as the network takes now, and returns the rest. */
   send(bytes: Buffer): Buffer | EndCode {
     let sent = 0;
-    for (; sent < bytes.length && this.#maySend && !this.isOver; sent += chunkBytes)
-      this.link.send(bytes.subarray(sent, sent + chunkBytes));
+    for (; sent < bytes.length && this.#maySend && !this.isOver; sent += chunkBytes) {
+      const chunk = bytes.subarray(sent, sent + chunkBytes);
+      this.#sentBytes += chunk.length;
+      this.link.send(chunk);
+    }
     return this.#error ?? bytes.subarray(sent);
   }
 

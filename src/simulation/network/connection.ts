@@ -3,7 +3,7 @@
 
 import type { Random } from '../../core/model/random.ts';
 import { type Direction, FaultyConnection } from '../../database/faults/streams/connection.ts';
-import type { StreamRule } from '../../database/faults/streams/stream.ts';
+import type { Piece, StreamRule } from '../../database/faults/streams/stream.ts';
 import { originHere } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Address } from './address.ts';
@@ -11,6 +11,7 @@ import { ConnectionEnd, type EndCode } from './connection-end.ts';
 import type { NetworkObserver } from './observer.ts';
 import { Conversation } from './protocols/conversation.ts';
 import type { Message } from './protocols/message.ts';
+import { SilenceTimer } from './silence.ts';
 
 /** One side of a connection. */
 export interface Party {
@@ -48,6 +49,9 @@ export class Connection {
   readonly #streams: FaultyConnection;
   readonly #conversation: Conversation;
   readonly #faults = new Map<StreamRule, Direction>();
+  readonly #silences: Readonly<Record<Direction, SilenceTimer>>;
+  /** The fault of a side that has lost its power. */
+  #powerCut: StreamRule | null = null;
   #linkRules: readonly StreamRule[] = [];
   /** The messages that their receiver has not read yet. */
   readonly #inFlight: Record<Direction, InFlight[]> = { requests: [], responses: [] };
@@ -62,6 +66,11 @@ export class Connection {
       responses: caller.host,
     });
     this.ends = { requests: this.#createEnd('requests'), responses: this.#createEnd('responses') };
+    const { requests, responses } = this.ends;
+    this.#silences = {
+      requests: new SilenceTimer(scheduler, requests, responses),
+      responses: new SilenceTimer(scheduler, responses, requests),
+    };
     const clock = {
       monotonicMs: () => scheduler.nowMs,
       after: (ms: number, callback: () => void) => scheduler.after(Math.ceil(ms), callback),
@@ -85,10 +94,11 @@ export class Connection {
   /** The other side finds out only when the host is back and gets bytes or a keep-alive probe from it. */
   cutPower(host: string, durationMs: number): void {
     const survivor = host === this.hosts[0] ? 'responses' : 'requests';
-    const { keepAliveMs } = this.ends[survivor];
-    this.#inject(survivor, { isHalfOpen: true }, durationMs);
-    if (keepAliveMs !== null)
-      this.#options.scheduler.after(keepAliveMs, () => this.#streams.push(survivor, noBytes));
+    const { probeInMs } = this.#silences[survivor];
+    this.#powerCut = { isHalfOpen: true };
+    this.#inject(survivor, this.#powerCut, durationMs);
+    if (probeInMs !== null)
+      this.#options.scheduler.after(probeInMs, () => this.#streams.push(survivor, noBytes));
   }
 
   heal(): void {
@@ -117,6 +127,18 @@ export class Connection {
       ...[...this.#faults].filter(([, hit]) => hit === direction).map(([rule]) => rule),
     ];
     this.#streams.apply({ requests: rulesOf('requests'), responses: rulesOf('responses') });
+    // The faults of single messages are those of a proxy, which still answers probes.
+    const isSilent =
+      this.#linkRules.some(({ isCut }) => isCut) ||
+      (this.#powerCut !== null && this.#faults.has(this.#powerCut));
+    this.#silences.requests.setSilent(isSilent);
+    this.#silences.responses.setSilent(isSilent);
+  }
+
+  #send(direction: Direction, piece: Piece): void {
+    this.#streams.push(direction, piece);
+    this.#silences.requests.onTraffic();
+    this.#silences.responses.onTraffic();
   }
 
   #createEnd(direction: Direction): ConnectionEnd {
@@ -126,11 +148,13 @@ export class Connection {
       local: self.address,
       remote: other.address,
       beforeWrite: (bytes) => this.#beforeWrite(direction, bytes, self.observer),
-      send: (piece) => this.#streams.push(direction, piece),
+      send: (piece) => this.#send(direction, piece),
       sendLater: (piece) => void scheduler.after(0, () => this.#streams.push(direction, piece)),
       onRead: (totalBytes) => this.#onRead(opposite[direction], totalBytes, self.observer),
       onEndSeen: (code) => this.#onEndSeen(direction, code, self.observer),
+      onKeepAliveSet: () => this.#silences[direction].restart(),
       onClosed: () => {
+        this.#silences[direction].restart();
         if (this.ends.requests.isOver && this.ends.responses.isOver) onClosed();
       },
     });

@@ -11,6 +11,7 @@ export type SystemErrorCode =
   | 'ENOENT'
   | 'ENOTCONN'
   | 'EPIPE'
+  | 'EPROTO'
   | 'ETIMEDOUT';
 
 /** As libuv returns it. */

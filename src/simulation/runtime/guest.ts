@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Random } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { enterDispatchers } from './dispatchers.ts';
 import { enterGlobals, type GlobalVariables } from './globals.ts';
 import type { UseKind, UseLog } from './leftover-state.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -98,9 +99,14 @@ export class Guest {
     };
   }
 
+  /** For dsys itself. It does not count as a look at the clock. */
+  get ageMs(): number {
+    return this.#options.scheduler.nowMs - this.#startMs;
+  }
+
   uptimeMs(): number {
     this.#countClockRead();
-    return this.#options.scheduler.nowMs - this.#startMs;
+    return this.ageMs;
   }
 
   wallMs(): number {
@@ -240,6 +246,7 @@ export class Guest {
     this.#clockReads = 0;
     this.#immediates = 0;
     enterGlobals(this.#options.globals);
+    enterDispatchers(this, this.#options.globals !== undefined);
     this.#options.onTurn?.();
     running.run(this, () => this.attempt(callback));
   }

@@ -12,6 +12,7 @@ import { replaceFiles } from '../files/files.ts';
 import { replaceNetworkModules } from '../network/modules/modules.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
+import { enterDispatchers } from './dispatchers.ts';
 import { isNewGlobal, restoreGlobals } from './globals.ts';
 import { releaseHostProcess, replaceProcessListeners } from './host-process.ts';
 import { replaceMachine } from './machine.ts';
@@ -65,6 +66,7 @@ export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Re
       realIoDetector.disable();
       restoreGlobals();
       releaseHostProcess();
+      enterDispatchers();
     }
   }
 }

@@ -1,6 +1,8 @@
-// The timers of guests.
+// The timers of guests. Invalid arguments go to the real functions, which reject them before they start a
+// timer, so the errors are those of Node.js.
 
 import { AsyncResource } from 'node:async_hooks';
+import { addAbortListener } from 'node:events';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import type { Guest } from './guest.ts';
@@ -9,90 +11,130 @@ import { type AnyFunction, type Call, replace } from './replacement.ts';
 export function replaceTimers(): void {
   for (const owner of [globalThis, timers])
     replace(owner, {
-      setTimeout: ({ guest }, callback: unknown, ms: unknown, ...given: unknown[]) =>
-        new Timer(guest, bound(callback, given), delayOf(ms), false),
-      setInterval: ({ guest }, callback: unknown, ms: unknown, ...given: unknown[]) =>
-        new Timer(guest, bound(callback, given), delayOf(ms), true),
-      setImmediate: ({ guest }, callback: unknown, ...given: unknown[]) =>
-        new Timer(guest, bound(callback, given), 0, false),
+      setTimeout: (call, callback: unknown, ms: unknown, ...given: unknown[]) =>
+        new Timeout(call.guest, checked(call, callback), given, delayOf(ms), false),
+      setInterval: (call, callback: unknown, ms: unknown, ...given: unknown[]) =>
+        new Timeout(call.guest, checked(call, callback), given, delayOf(ms), true),
+      setImmediate: (call, callback: unknown, ...given: unknown[]) =>
+        new Immediate(call.guest, checked(call, callback), given),
       clearTimeout: clear,
       clearInterval: clear,
       clearImmediate: clear,
     });
   replace(promises, {
-    setTimeout: ({ guest }, ms: unknown, value: unknown, options?: Abortable) =>
-      wait(guest, delayOf(ms), value, options),
-    setImmediate: ({ guest }, value: unknown, options?: Abortable) =>
-      wait(guest, 0, value, options),
+    setTimeout: (call, ms: unknown, value: unknown, options?: Abortable) =>
+      wait(call.guest, { ms, value, options }, () => call.real(ms, value, options)),
+    setImmediate: (call, value: unknown, options?: Abortable) =>
+      wait(call.guest, { value, options }, () => call.real(value, options)),
     setInterval: beats,
   });
   replace(promises.scheduler, {
-    wait: ({ guest }, ms: unknown, options?: Abortable) =>
-      wait(guest, delayOf(ms), undefined, options),
-    yield: ({ guest }) => wait(guest, 0, undefined),
+    wait: ({ guest, real }, ms: unknown, options?: Abortable) =>
+      wait(guest, { ms, options }, () => real(ms, options)),
+    yield: ({ guest, real }) => wait(guest, {}, real),
   });
   replace(AbortSignal, { timeout });
 }
 
-/** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
-const numbered = new WeakMap<Guest, Timer[]>();
+const delayMsMax = 2 ** 31 - 1;
 
-/** Has the methods of a Timeout of Node.js. */
-class Timer {
+/** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
+const numbered = new WeakMap<Guest, Timeout[]>();
+
+/** Packages read the fields of Node's timers, so these classes have them too. */
+abstract class Timer {
+  _destroyed = false;
   readonly #guest: Guest;
-  readonly #callback: (timer: Timer) => void;
-  /** 0: an immediate. */
-  readonly #ms: number;
-  readonly #repeats: boolean;
-  /** null: it is cleared. */
-  #cancel: (() => void) | null = () => undefined;
-  #number: number | null = null;
+  /** The callback keeps the context of the program's own AsyncLocalStorage. */
+  readonly #context = new AsyncResource('SimulatedTimer');
+  #cancel: (() => void) | null = null;
   #hasRef = true;
-  #isPending = false;
   #release: (() => void) | null = null;
 
-  constructor(guest: Guest, callback: (timer: Timer) => void, ms: number, repeats: boolean) {
+  constructor(guest: Guest) {
     this.#guest = guest;
-    this.#callback = callback;
-    this.#ms = ms;
-    this.#repeats = repeats;
-    this.refresh();
-  }
-
-  refresh(): this {
-    if (this.#cancel === null) return this;
-    this.#cancel();
-    const fire = (): void => {
-      if (this.#repeats) this.refresh();
-      else this.#setPending(false);
-      this.#callback(this);
-    };
-    this.#cancel = this.#ms === 0 ? this.#guest.soon(fire) : this.#guest.setTimer(this.#ms, fire);
-    return this.#setPending(true);
-  }
-
-  close(): this {
-    this.#cancel?.();
-    this.#cancel = null;
-    return this.#setPending(false);
   }
 
   ref(): this {
     this.#hasRef = true;
-    return this.#setPending(this.#isPending);
+    return this.#updateHold();
   }
 
   unref(): this {
     this.#hasRef = false;
-    return this.#setPending(this.#isPending);
+    return this.#updateHold();
   }
 
   hasRef(): boolean {
     return this.#hasRef;
   }
 
+  close(): this {
+    this._destroyed = true;
+    return this.setPending(null);
+  }
+
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  get isPending(): boolean {
+    return this.#cancel !== null;
+  }
+
+  /** Replaces its event by the one that `cancel` cancels. */
+  setPending(cancel: (() => void) | null): this {
+    this.#cancel?.();
+    this.#cancel = cancel;
+    return this.#updateHold();
+  }
+
+  invoke(callback: AnyFunction | null, given: readonly unknown[] = []): void {
+    if (callback) this.#context.runInAsyncScope(() => Reflect.apply(callback, this, given));
+  }
+
+  /** It holds its guest while it is pending and referenced. */
+  #updateHold(): this {
+    if (this.isPending && this.#hasRef) this.#release ??= this.#guest.hold();
+    else {
+      this.#release?.();
+      this.#release = null;
+    }
+    return this;
+  }
+}
+
+class Timeout extends Timer {
+  /** -1: it is cleared. */
+  _idleTimeout: number;
+  _idleStart = 0;
+  _onTimeout: AnyFunction | null;
+  _timerArgs: readonly unknown[] | undefined;
+  _repeat: number | null;
+  readonly #guest: Guest;
+  #number: number | null = null;
+
+  constructor(guest: Guest, callback: AnyFunction, given: unknown[], ms: number, repeats: boolean) {
+    super(guest);
+    this.#guest = guest;
+    this._idleTimeout = ms;
+    this._onTimeout = callback;
+    this._timerArgs = given.length > 0 ? given : undefined;
+    this._repeat = repeats ? ms : null;
+    this.refresh();
+  }
+
+  refresh(): this {
+    if (this._idleTimeout < 0) return this;
+    this._destroyed = false;
+    this._idleStart = this.#guest.ageMs;
+    return this.setPending(this.#guest.setTimer(Math.trunc(this._idleTimeout), () => this.#fire()));
+  }
+
+  override close(): this {
+    if (!this._destroyed) this._idleTimeout = -1;
+    this._onTimeout = null;
+    return super.close();
   }
 
   [Symbol.toPrimitive](): number {
@@ -102,15 +144,41 @@ class Timer {
     return this.#number;
   }
 
-  /** It holds its guest while it is pending and referenced. */
-  #setPending(isPending: boolean): this {
-    this.#isPending = isPending;
-    if (isPending && this.#hasRef) this.#release ??= this.#guest.hold();
-    else {
-      this.#release?.();
-      this.#release = null;
+  #fire(): void {
+    this.setPending(null);
+    try {
+      this.invoke(this._onTimeout, this._timerArgs);
+    } finally {
+      if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
+        this._idleTimeout = this._repeat;
+        this.refresh();
+      } else if (!this.isPending) this._destroyed = true;
     }
-    return this;
+  }
+}
+
+class Immediate extends Timer {
+  _onImmediate: AnyFunction | null;
+
+  constructor(guest: Guest, callback: AnyFunction, given: readonly unknown[]) {
+    super(guest);
+    this._onImmediate = callback;
+    const fire = (): void => {
+      // Node.js exits without running an immediate that is unreferenced, if nothing else is left.
+      if (!this.hasRef() && !guest.isHeld) return void this.close();
+      const latest = this._onImmediate;
+      this.close().invoke(latest, given);
+    };
+    this.setPending(guest.soon(fire));
+  }
+
+  override hasRef(): boolean {
+    return !this._destroyed && super.hasRef();
+  }
+
+  override close(): this {
+    this._onImmediate = null;
+    return super.close();
   }
 }
 
@@ -120,17 +188,20 @@ function clear({ guest, real }: Call, timer: unknown): void {
   else numbered.get(guest)?.[Number(timer) - 1]?.close();
 }
 
-/** The callback keeps the context of the program's own AsyncLocalStorage. */
-function bound(callback: unknown, given: readonly unknown[]): (timer: Timer) => void {
-  if (typeof callback !== 'function') throw new TypeError('the callback must be a function');
-  const context = new AsyncResource('SimulatedTimer');
-  return (timer) => context.runInAsyncScope(callback as AnyFunction, timer, ...given);
+function checked({ real }: Call, callback: unknown): AnyFunction {
+  if (typeof callback !== 'function') real(callback);
+  return callback as AnyFunction;
 }
 
 /** Node.js takes everything that is not between 1 and 2^31 - 1 for 1. */
 function delayOf(given: unknown): number {
-  const ms = Math.trunc(Number(given));
-  return ms >= 1 && ms < 2 ** 31 ? ms : 1;
+  const ms = Number(given);
+  if (ms > delayMsMax)
+    process.emitWarning(
+      `${ms} does not fit into a 32-bit signed integer.\nTimeout duration was set to 1.`,
+      'TimeoutOverflowWarning',
+    );
+  return ms >= 1 && ms <= delayMsMax ? ms : 1;
 }
 
 interface Abortable {
@@ -138,39 +209,60 @@ interface Abortable {
   readonly ref?: boolean;
 }
 
-function wait(
-  guest: Guest,
-  ms: number,
-  value: unknown,
-  { signal, ref = true }: Abortable = {},
-): Promise<unknown> {
-  return new Promise((resolve, reject) => {
+interface Wait {
+  /** Absent for an immediate. */
+  readonly ms?: unknown;
+  readonly value?: unknown;
+  readonly options?: Abortable | undefined;
+}
+
+/** Whether the real function would reject its arguments, or find the signal aborted. */
+function failsAtOnce({ ms, options = {} }: Wait): boolean {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) return true;
+  const { signal, ref = true } = options;
+  if (signal !== undefined && (!('aborted' in Object(signal)) || signal.aborted)) return true;
+  return typeof ref !== 'boolean' || (ms !== undefined && typeof ms !== 'number');
+}
+
+/** `fail` calls the real function. */
+function wait(guest: Guest, wanted: Wait, fail: () => unknown): unknown {
+  if (failsAtOnce(wanted)) return fail();
+  const { signal, ref = true } = wanted.options ?? {};
+  return new Promise((resolve) => {
     const fire = (): void => {
-      signal?.removeEventListener('abort', abort);
-      resolve(value);
+      listener?.[Symbol.dispose]();
+      resolve(wanted.value);
     };
-    const timer = new Timer(guest, fire, ms, false);
+    const timer =
+      'ms' in wanted
+        ? new Timeout(guest, fire, [], delayOf(wanted.ms), false)
+        : new Immediate(guest, fire, []);
     if (!ref) timer.unref();
     const abort = (): void => {
       timer.close();
-      const error = new Error('The operation was aborted', { cause: signal?.reason });
-      reject(Object.assign(error, { name: 'AbortError', code: 'ABORT_ERR' }));
+      resolve(fail());
     };
-    if (signal?.aborted) abort();
-    else signal?.addEventListener('abort', abort, { once: true });
+    const listener = signal && addAbortListener(signal, abort);
   });
 }
 
 /** The beats keep their pace while the consumer is busy. */
-async function* beats({ guest }: Call, ms: unknown, value: unknown, options?: Abortable) {
-  for (let dueMs = guest.uptimeMs() + delayOf(ms); ; dueMs += delayOf(ms))
-    yield await wait(guest, Math.max(0, dueMs - guest.uptimeMs()), value, options);
+async function* beats({ guest, real }: Call, ms: unknown, value: unknown, options?: Abortable) {
+  const fail = () => (real(ms, value, options) as AsyncGenerator).next();
+  if (failsAtOnce({ ms, options })) await fail();
+  const intervalMs = Math.trunc(delayOf(ms));
+  for (let dueMs = guest.uptimeMs() + intervalMs; ; dueMs += intervalMs) {
+    const leftMs = dueMs - guest.uptimeMs();
+    yield await wait(guest, { value, options, ...(leftMs > 0 && { ms: leftMs }) }, fail);
+  }
 }
 
-function timeout({ guest }: Call, ms: unknown): AbortSignal {
+function timeout({ guest, real }: Call, ms: unknown): unknown {
+  if (typeof ms !== 'number' || ms !== ms >>> 0) return real(ms);
   const controller = new AbortController();
   const reason = new DOMException('The operation was aborted due to timeout', 'TimeoutError');
-  guest.noteTimeout(delayOf(ms));
-  guest.after(delayOf(ms), () => controller.abort(reason));
+  const delayMs = delayOf(ms);
+  guest.noteTimeout(delayMs);
+  guest.after(delayMs, () => controller.abort(reason));
   return controller.signal;
 }

@@ -218,7 +218,7 @@ test('a real server is out of reach, and so is a real connection to it', async (
   expect([connections, bytes]).toEqual([1, 0]);
 });
 
-test('https runs as a plain stream', async () => {
+test('https needs no certificate', async () => {
   const secure: Program = () =>
     https
       .createServer(({ socket }, response) => response.end(`${'encrypted' in socket}`))

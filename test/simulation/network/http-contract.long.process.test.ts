@@ -96,6 +96,29 @@ const cases: Record<string, Case> = {
       log('client', request.reusedSocket);
     }
   },
+  async 'the names of the pools of an agent'({ listen, log }) {
+    const agent = new http.Agent({ keepAlive: true });
+    const { url, port } = await listen(http.createServer((_, response) => response.end()));
+    const request = http.get(url, { agent }).on('response', (response) => response.resume());
+    await once(request, 'close');
+    await new Promise(setImmediate);
+    log(
+      'client',
+      Object.keys(agent.freeSockets).map((name) => name.replace(`${port}`, 'PORT')),
+    );
+    agent.destroy();
+  },
+  async 'promises run between the body of a request and its end'({ listen, log }) {
+    const server = http.createServer();
+    const socket = net.connect(await listen(server));
+    socket.write('PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc');
+    const [request, response] = await once(server, 'request');
+    log('server', request.complete);
+    await once(request, 'readable');
+    await once(response.writeHead(202).end(), 'close');
+    log('server', request.complete, request.read());
+    socket.destroy();
+  },
   async 'requests wait for a free socket'({ listen, log }) {
     const agent = new http.Agent({ maxSockets: 1, keepAlive: true });
     const server = http.createServer((request, response) => response.end(request.url));
@@ -157,6 +180,28 @@ const cases: Record<string, Case> = {
     await viaFetch(context, url, { body: null });
     await viaFetch(context, url, { body: new Blob(['a', 'b']).stream(), duplex: 'half' });
     await fetch(url, new Request(url, { method: 'DELETE' }));
+  },
+  async 'fetch: requests that it rejects, or sends unchanged'(context) {
+    const server = http.createServer((request, response) => request.pipe(response));
+    const { url } = await context.listen(server);
+    const headers = { 'transfer-encoding': 'chunked', 'keep-alive': 'a', expect: '100-continue' };
+    for (const header of Object.entries(headers))
+      await viaFetch(context, url, { headers: [header] });
+    await viaFetch(context, url, { headers: { 'content-length': '9' } });
+    await viaFetch(context, url, {
+      method: 'DELETE',
+      body: new Blob(['a']).stream(),
+      duplex: 'half',
+    });
+  },
+  async 'fetch: responses that it cannot use'(context) {
+    for (const sent of [
+      'HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: a\r\n\r\n',
+      'nonsense',
+    ]) {
+      const server = net.createServer((socket) => socket.once('data', () => socket.end(sent)));
+      await viaFetch(context, (await context.listen(server)).url, { method: 'GET', body: null });
+    }
   },
   async 'fetch: a redirect and a compressed body'(context) {
     const server = http.createServer(({ url }, response) =>

@@ -99,6 +99,13 @@ const cases: Record<string, Case> = {
   'one side is destroyed': watched((client) => client.destroy()),
   'one side is destroyed with an error': watched((client) => client.destroy(new Error('own'))),
   'one side resets': watched((client) => client.resetAndDestroy()),
+  'bytes and a reset that arrive before a read': async (context) => {
+    const [client, server] = await pair(context, { pauseOnConnect: true });
+    const closed = context.watch('server', server, all);
+    client.write('last', () => client.resetAndDestroy());
+    setTimeout(() => server.resume(), 50);
+    await closed;
+  },
   'half-open': watched(
     (client, server) => {
       server.on('end', () => server.end('late'));

@@ -1,4 +1,5 @@
-// Ticks, promises and timers have the same order in the simulator as in Node.js.
+// Ticks, promises and timers have the same order in the simulator as in Node.js, and the same things keep a
+// process alive.
 
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -60,6 +61,38 @@ const scripts: Readonly<Record<string, string>> = {
       server.close();
     });
     server.listen(0, '127.0.0.1', () => net.connect(server.address().port, '127.0.0.1').end('a'));`,
+  'a socket that has unread bytes lets its process exit.cjs': `
+    const server = net.createServer((socket) => { socket.resume().end('ok'); server.close(); });
+    server.listen(0, '127.0.0.1', () => net.connect(server.address().port, '127.0.0.1').end('a'));
+    process.on('exit', () => see('exit'));`,
+  'an unreferenced socket still connects.cjs': `
+    const server = net.createServer((socket) => socket.unref()).unref();
+    server.listen(0, '127.0.0.1', () => {
+      net.connect(server.address().port, '127.0.0.1', () => see('connected')).unref();
+    });`,
+  'the fields of timers.cjs': `
+    const show = (timer) => see(timer._destroyed, timer._idleTimeout, timer._repeat, timer.hasRef());
+    const once = setTimeout(() => { show(once); setImmediate(show, once); }, 2.5);
+    const cleared = setInterval(see, 7);
+    show(cleared);
+    clearInterval(cleared);
+    show(cleared);
+    const soon = setImmediate(() => undefined);
+    show(soon);
+    process.on('exit', () => show(soon));`,
+  'an unreferenced immediate.cjs': `see('main'); setImmediate(see, 'never').unref();`,
+  'invalid arguments of timers.mjs': `
+    const { setTimeout: sleep, setInterval: every } = load('timers/promises');
+    const attempts = [
+      () => setTimeout('code'),
+      () => AbortSignal.timeout(-1),
+      () => sleep('1'),
+      () => sleep(1, null, { ref: 1 }),
+      () => every(1, null, { signal: 1 }).next(),
+      () => sleep(1e6, null, { signal: AbortSignal.timeout(1) }),
+    ];
+    for (const attempt of attempts)
+      await Promise.resolve().then(attempt).catch((error) => see(error.code, error.message));`,
   'HTTP.cjs': `
     const server = http.createServer((_, response) => { race('request'); response.end(); });
     server.listen(0, '127.0.0.1', () => {

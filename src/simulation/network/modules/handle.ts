@@ -17,6 +17,7 @@ export class Handle {
   /** Events keep the context of the program's own AsyncLocalStorage. */
   readonly #context = new AsyncResource('SimulatedHandle');
   #isActive = false;
+  #isRequesting = false;
   #hasRef = true;
   #release: (() => void) | null = null;
 
@@ -26,12 +27,16 @@ export class Handle {
 
   ref(): void {
     this.#hasRef = true;
-    this.setActive(this.#isActive);
+    this.#updateHold();
   }
 
   unref(): void {
     this.#hasRef = false;
-    this.setActive(this.#isActive);
+    this.#updateHold();
+  }
+
+  hasRef(): boolean {
+    return this.#hasRef;
   }
 
   getAsyncId(): number {
@@ -41,12 +46,26 @@ export class Handle {
   /** An active handle keeps its process alive, unless it is unreferenced. */
   setActive(isActive: boolean): void {
     this.#isActive = isActive;
-    this.#release?.();
-    this.#release = isActive && this.#hasRef ? this.sockets.guest.hold() : null;
+    this.#updateHold();
+  }
+
+  /** A request to connect or to write keeps the process alive even if the handle is unreferenced. */
+  setRequesting(isRequesting: boolean): void {
+    this.#isRequesting = isRequesting;
+    this.#updateHold();
   }
 
   /** In an event of its own. */
   later(event: () => void): void {
     this.sockets.guest.after(0, () => this.#context.runInAsyncScope(event));
+  }
+
+  #updateHold(): void {
+    if (this.#isRequesting || (this.#isActive && this.#hasRef))
+      this.#release ??= this.sockets.guest.hold();
+    else {
+      this.#release?.();
+      this.#release = null;
+    }
   }
 }

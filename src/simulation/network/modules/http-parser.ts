@@ -1,20 +1,62 @@
-// The parser of an HTTP connection is a native object that keeps itself alive, and with it its whole program.
-// Node.js frees it when the socket closes, which never happens in a process that has been killed.
+// The parsers of HTTP connections are native code, which Node.js ties to the native handle of a socket. This
+// file does for a simulated handle what they would do for a real one.
 
+import { AsyncResource } from 'node:async_hooks';
+import type { Socket } from 'node:net';
+import process from 'node:process';
 import { setImmediate } from '../../../foundation/real-time.ts';
 import { outside } from '../../runtime/guest.ts';
+import { freeUndiciParserOf } from './undici.ts';
 
-export interface ParsedSocket {
-  parser?: { remove(): void; close(): void } | null;
+interface Parser {
+  /** Its callbacks, by the numbers that its class has. */
+  [callback: number]: (this: Parser, bytes: Buffer) => void;
+  remove(): void;
+  close(): void;
 }
 
-/** Later, because the process may have been killed in a callback of this parser. */
+export interface ParsedSocket {
+  parser?: Parser | null;
+}
+
+/** Runs the ticks and promises that are pending. */
+const runTicks: () => void = Reflect.get(process, '_tickCallback');
+
+/**
+ * As `socket.push`. The parser of a server reads straight from a real handle, so ticks and promises run after
+ * each part of a body, and before the request is complete.
+ */
+export function pushBytes(socket: Socket & ParsedSocket, bytes: Buffer): boolean {
+  const { parser } = socket;
+  // Node.js removes this listener when it makes the parser read through the socket.
+  if (!parser || !socket.listeners('pause').some(({ name }) => name === 'onSocketPause'))
+    return socket.push(bytes);
+  const slot: number = Reflect.get(parser.constructor, 'kOnBody');
+  const onBody = parser[slot] as Parser[number];
+  parser[slot] = (part) => {
+    onBody.call(parser, part);
+    // The scope restores the context of the guest afterwards.
+    new AsyncResource('SimulatedParser').runInAsyncScope(() => outside(runTicks));
+  };
+  try {
+    return socket.push(bytes);
+  } finally {
+    parser[slot] = onBody;
+  }
+}
+
+/**
+ * A parser keeps itself alive, and with it its whole program. Node.js frees it when the socket closes, which
+ * never happens in a process that has been killed. It is freed later, because the process may have been
+ * killed in a callback of this parser.
+ */
 export function freeParserOf(socket: ParsedSocket): void {
   outside(() =>
     setImmediate(() => {
       socket.parser?.remove();
       socket.parser?.close();
       socket.parser = null;
+      freeUndiciParserOf(socket);
     }),
   );
 }

@@ -3,9 +3,9 @@
 
 import http, { type Agent, type IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
-import { type Guest, outside } from '../../runtime/guest.ts';
+import { currentGuest, type Guest, outside } from '../../runtime/guest.ts';
 import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
-import { type ProcessSockets, socketsOf } from '../process-sockets.ts';
+import { socketsOf } from '../process-sockets.ts';
 import { memberOf } from './internals.ts';
 import { SocketHandle } from './socket-handle.ts';
 
@@ -14,25 +14,35 @@ export function replaceHttp(): void {
   replace(http.OutgoingMessage.prototype, { _storeHeader: storeHeader });
 }
 
-const poolSuffixes = new WeakMap<ProcessSockets, string>();
-let processes = 0;
+const dividedAgents = new WeakSet<Agent>();
 
-/** An agent may be shared, as the global one is. Each process gets its own pools in it. */
-function poolName({ guest, self, real }: Call, options: unknown): string {
-  const sockets = socketsOf(guest, 'http.request');
-  const suffix = poolSuffixes.get(sockets) ?? `:process ${++processes}:`;
-  poolSuffixes.set(sockets, suffix);
-  sockets.cleanUps.set(self, () => removePools(self as Agent, suffix));
-  return `${real(options)}${suffix}`;
+/**
+ * An agent may be shared, as the global one is. Each process gets its own pools in it, which end with the
+ * process. An agent asks for the name of a pool before it uses any.
+ */
+function poolName({ guest, self, real }: Call, ...given: unknown[]): unknown {
+  const agent = self as Agent;
+  socketsOf(guest, 'http.request');
+  if (!dividedAgents.has(agent)) {
+    dividedAgents.add(agent);
+    for (const name of ['sockets', 'freeSockets', 'requests'])
+      divideMember(agent, name, () => Object.create(null));
+    divideMember(agent, 'totalSocketCount', () => 0);
+  }
+  return real(...given);
 }
 
-function removePools(agent: Agent, suffix: string): void {
-  const counted = agent as Agent & { totalSocketCount: number };
-  for (const pools of [agent.sockets, agent.freeSockets, agent.requests])
-    for (const name of Object.keys(pools).filter((each) => each.includes(suffix))) {
-      if (pools !== agent.requests) counted.totalSocketCount -= pools[name]?.length ?? 0;
-      Reflect.deleteProperty(pools, name);
-    }
+/** Gives each guest its own value of this member. All other code keeps the present one. */
+function divideMember(agent: Agent, name: string, create: () => unknown): void {
+  const values = new WeakMap<object, unknown>([[agent, Reflect.get(agent, name)]]);
+  Reflect.defineProperty(agent, name, {
+    get() {
+      const owner = currentGuest() ?? agent;
+      if (!values.has(owner)) values.set(owner, create());
+      return values.get(owner);
+    },
+    set: (value) => values.set(currentGuest() ?? agent, value),
+  });
 }
 
 /** Node.js keeps the text of the real date for a second, with a real timer. */

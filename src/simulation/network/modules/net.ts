@@ -2,13 +2,13 @@
 
 import net, { type Server, type Socket } from 'node:net';
 import type { Guest } from '../../runtime/guest.ts';
-import { type Call, replace } from '../../runtime/replacement.ts';
+import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { simulateRequestTimeouts } from './http.ts';
-import { symbolOf } from './internals.ts';
+import { memberOf } from './internals.ts';
 import { ListenerHandle } from './listener-handle.ts';
 import { SocketHandle } from './socket-handle.ts';
-import { acceptPlainStreams } from './tls.ts';
+import { simulateHandshakes } from './tls.ts';
 
 interface NodeSocket extends Socket {
   _handle: unknown;
@@ -38,7 +38,7 @@ function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]
   const socket = self as NodeSocket;
   const sockets = socketsOf(guest, 'net.connect');
   if (socket.destroyed || !(socket._handle instanceof SocketHandle)) {
-    const reinitialize = Reflect.get(socket, symbolOf(net.Socket.prototype, 'kReinitializeHandle'));
+    const reinitialize = memberOf<AnyFunction>(net.Socket.prototype, 'kReinitializeHandle');
     reinitialize.call(socket, new SocketHandle(sockets));
     socket._peername = null;
   }
@@ -68,7 +68,7 @@ function listen(
     throw guest.refuse('server.listen with a handle or a descriptor', 'listen on a port');
   const address = port === -1 ? { ip: null, port: host ?? '' } : { ip: host ?? '::', port };
   Object.assign(server, { _handle: new ListenerHandle(sockets, address) });
-  acceptPlainStreams(server);
+  simulateHandshakes(server, guest);
   simulateRequestTimeouts(server, guest);
   return real(host ?? '::', port, host === null ? 6 : type, backlog);
 }

@@ -3,11 +3,11 @@
 
 import type { Socket } from 'node:net';
 import type { Address } from '../address.ts';
-import { type ConnectionEnd, chunkBytes, type EndCode } from '../connection-end.ts';
+import { type ConnectionEnd, chunkBytes, type EndCode, type KeepAlive } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
 import { errnoOf, systemError } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';
-import { freeParserOf, type ParsedSocket } from './http-parser.ts';
+import { freeParserOf, type ParsedSocket, pushBytes } from './http-parser.ts';
 import { memberOf } from './internals.ts';
 
 interface Request {
@@ -15,7 +15,7 @@ interface Request {
 }
 
 /** The default of Linux. */
-const keepAliveMsDefault = 7_200_000;
+const keepAliveDefault: KeepAlive = { idleMs: 7_200_000, probingMs: 9 * 75_000 };
 
 export class SocketHandle extends Handle {
   /** Set by Node.js. */
@@ -29,12 +29,13 @@ export class SocketHandle extends Handle {
   #unsent: { readonly bytes: Buffer; readonly done: (error?: Error) => void } | null = null;
   #isScheduled = false;
   #hasSeenEnd = false;
+  /** libuv reports an orderly end if a reset has already arrived when it reads the last bytes. */
+  #takesResetForEnd = false;
   #isClosed = false;
 
   /** `accepted`: for a server. With `isDualStack`, IPv4 addresses appear as IPv6. */
   constructor(sockets: ProcessSockets, accepted?: ConnectionEnd, isDualStack = false) {
     super(sockets);
-    this.setActive(true);
     sockets.cleanUps.set(this, () => freeParserOf(this.#socket));
     this.#isDualStack = isDualStack;
     if (accepted !== undefined) this.#attach(accepted);
@@ -43,10 +44,12 @@ export class SocketHandle extends Handle {
   /** Without a port, `target` is the path of a Unix domain socket. */
   connect(request: Request, target: string, port?: number): number {
     const to = port === undefined ? { ip: null, port: target } : { ip: target, port };
+    this.setRequesting(true);
     this.sockets.connect(to, this, (result) => {
       if (typeof result !== 'string') this.#attach(result);
       const status = typeof result === 'string' ? errnoOf(result) : 0;
       this.later(() => request.oncomplete(status, this, request, true, true));
+      this.setRequesting(false);
     });
     return 0;
   }
@@ -55,12 +58,15 @@ export class SocketHandle extends Handle {
     return this.connect(request, ip, port);
   }
 
+  /** As in libuv, a socket that does not read lets its process exit. */
   readStart(): number {
+    this.setActive(!this.#hasSeenEnd && !this.#isClosed);
     this.#schedule();
     return 0;
   }
 
   readStop(): number {
+    this.setActive(false);
     return 0;
   }
 
@@ -96,9 +102,14 @@ export class SocketHandle extends Handle {
     return remote === undefined ? errnoOf('ENOTCONN') : this.#describe(out, remote);
   }
 
-  setKeepAlive(isEnabled: boolean, delaySeconds: number): number {
-    if (this.#end !== null)
-      this.#end.keepAliveMs = isEnabled ? delaySeconds * 1000 || keepAliveMsDefault : null;
+  /** The defaults are those of libuv. Node.js 26 lets a program choose others. */
+  setKeepAlive(isEnabled: boolean, idleSeconds: number, intervalSeconds = 1, probes = 10): number {
+    const chosen = {
+      idleMs: idleSeconds * 1000,
+      probingMs: (intervalSeconds || 1) * (probes || 10) * 1000,
+    };
+    const keepAlive = idleSeconds > 0 ? chosen : (this.#end?.keepAlive ?? keepAliveDefault);
+    if (this.#end !== null) this.#end.keepAlive = isEnabled ? keepAlive : null;
     return 0;
   }
 
@@ -145,6 +156,7 @@ export class SocketHandle extends Handle {
     const { bytes, done } = this.#unsent;
     const rest = this.#end.send(bytes);
     this.#unsent = typeof rest !== 'string' && rest.length > 0 ? { bytes: rest, done } : null;
+    this.setRequesting(this.#unsent !== null);
     if (typeof rest === 'string') {
       this.#end.link.onEndSeen(rest);
       done(systemError('write', rest === 'EOF' ? 'EPIPE' : rest));
@@ -167,13 +179,19 @@ export class SocketHandle extends Handle {
     this.beforeRead();
     socket._unrefTimer();
     if (result.length === chunkBytes || this.#end?.hasEnded) this.#schedule();
-    if (!socket.push(result)) this.reading = false;
+    const isBeforeReset = result.length < chunkBytes && this.#end?.isAtReset === true;
+    if (!pushBytes(socket, result)) {
+      this.reading = false;
+      this.readStop();
+    }
+    this.#takesResetForEnd = isBeforeReset && this.reading;
   }
 
   #onEnd(socket: Socket, code: EndCode): void {
     this.#hasSeenEnd = true;
+    this.setActive(false);
     this.#end?.link.onEndSeen(code);
-    if (code !== 'EOF') socket.destroy(systemError('read', code));
+    if (code !== 'EOF' && !this.#takesResetForEnd) socket.destroy(systemError('read', code));
     else {
       socket.push(null);
       socket.read(0);
@@ -184,6 +202,7 @@ export class SocketHandle extends Handle {
     const unsent = this.#unsent;
     this.#isClosed = true;
     this.setActive(false);
+    this.setRequesting(false);
     this.#unsent = null;
     this.sockets.dialing.delete(this);
     if (this.#end !== null) this.sockets.close(this.#end, how);

@@ -1,56 +1,120 @@
-// `node:tls` for guests, and with it `https`. Connections are plain streams, and every peer is trusted.
+// `node:tls` for guests, and with it `https`. After a handshake of one message each way (tls-handshake.ts),
+// the same socket goes on as a plain stream. Every peer is trusted.
 
 import net, { type Server, type Socket } from 'node:net';
 import tls from 'node:tls';
+import type { Guest } from '../../runtime/guest.ts';
 import { type Call, replace } from '../../runtime/replacement.ts';
+import { greetClient, greetServer, type ServerSettings } from './tls-handshake.ts';
+
+const handshakeMsDefault = 120_000;
+
+/** The methods of a TLSSocket ask OpenSSL, which has no part in a simulated connection. */
+const methods = {
+  getProtocol: () => 'TLSv1.3',
+  getCipher: () => ({
+    name: 'TLS_AES_256_GCM_SHA384',
+    standardName: 'TLS_AES_256_GCM_SHA384',
+    version: 'TLSv1.3',
+  }),
+  getCertificate: () => ({}),
+  getPeerCertificate: () => ({}),
+  getEphemeralKeyInfo: () => ({}),
+  getSharedSigalgs: () => [],
+  isSessionReused: () => false,
+  setMaxSendFragment: () => true,
+  ...Object.fromEntries(
+    [
+      ...['getX509Certificate', 'getPeerX509Certificate', 'getFinished', 'getPeerFinished'],
+      ...['getSession', 'getTLSTicket', 'setSession', 'setServername', 'setKeyCert', 'enableTrace'],
+    ].map((name) => [name, () => undefined]),
+  ),
+};
+
+const securePrototype = Object.assign(Object.create(tls.TLSSocket.prototype), methods);
 
 export function replaceTls(): void {
-  replace(tls, {
-    connect,
-    TLSSocket({ guest }) {
-      throw guest.refuse('new tls.TLSSocket', 'use tls.connect or tls.createServer');
-    },
+  replace(tls, { connect, TLSSocket: construct });
+  replace(securePrototype, {
+    renegotiate: refusal('socket.renegotiate', 'open a new connection'),
+    exportKeyingMaterial: refusal('socket.exportKeyingMaterial', 'use a fixed key in the test'),
   });
 }
 
-/** Skips the handshake of a TLS server. */
-export function acceptPlainStreams(server: Server): void {
+function refusal(what: string, hint: string) {
+  return ({ guest }: Pick<Call, 'guest'>): never => {
+    throw guest.refuse(what, hint);
+  };
+}
+
+/** Gives a TLS server the simulated handshake. */
+export function simulateHandshakes(server: Server, guest: Guest): void {
   if (!(server instanceof tls.Server)) return;
   const handshake = server
     .listeners('connection')
     .find(({ name }) => name === 'tlsConnectionListener');
   if (handshake === undefined) return;
   server.off('connection', handshake as () => void);
-  server.on('connection', (socket) => server.emit('secureConnection', asSecure(socket)));
+  server.on('connection', (socket: Socket) => accept(server, socket, guest));
+}
+
+function accept(server: tls.Server, socket: Socket, guest: Guest): void {
+  const onError = (error: Error): void => {
+    socket.on('error', () => undefined);
+    server.emit('tlsClientError', error, socket);
+  };
+  const timeout = Object.getOwnPropertySymbols(server).find(
+    ({ description }) => description === 'handshake-timeout',
+  );
+  const cancel = guest.after((timeout && Reflect.get(server, timeout)) || handshakeMsDefault, () =>
+    socket.destroy(
+      Object.assign(new Error('TLS handshake timeout'), { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' }),
+    ),
+  );
+  socket.once('error', onError).once('close', cancel);
+  greetClient(asSecure(socket), server as ServerSettings, () => {
+    cancel();
+    server.emit('secureConnection', socket.off('error', onError));
+  });
 }
 
 /** Takes `(options)`, `(port, host, options)` or `(path, options)`, each with an optional callback. */
 function connect(_: Call, ...given: unknown[]): Socket {
   const [first, second] = given;
   const isPath = typeof first === 'string' && Number.isNaN(Number(first));
-  const options: net.TcpNetConnectOpts & { readonly socket?: Socket } = Object.assign(
+  const options: net.TcpNetConnectOpts & tls.ConnectionOptions = Object.assign(
     typeof first === 'object' ? {} : isPath ? { path: first } : { port: first },
     typeof second === 'string' ? { host: second } : {},
     ...given.filter((each) => typeof each === 'object'),
   );
-  const socket = asSecure(options.socket ?? net.connect(options));
+  const socket = asSecure((options.socket as Socket | undefined) ?? net.connect(options));
   const onSecure = given.find((each) => typeof each === 'function');
   if (onSecure !== undefined) socket.once('secureConnect', onSecure as () => void);
-  const secure = (): void =>
-    void setImmediate(() => socket.destroyed || socket.emit('secureConnect'));
-  if (socket.connecting) socket.once('connect', secure);
-  else secure();
+  greetServer(socket, options, () => socket.emit('secureConnect'));
   return socket;
 }
 
+function construct(call: Call, stream?: Socket, options?: tls.TLSSocketOptions): unknown {
+  if (stream && options?.isServer) {
+    greetClient(asSecure(stream), options, () => undefined);
+    return stream;
+  }
+  const refuse = () => refusal('new tls.TLSSocket for a client', 'use tls.connect')(call);
+  if (!stream || stream instanceof net.Socket) return refuse();
+  // Packages make one around a plain stream only to reach a class of Node.js, and never use it.
+  const unused = { _start: refuse, _write: refuse, _writev: refuse, connect: refuse };
+  return Object.assign(call.real(stream, options) as object, unused);
+}
+
 function asSecure(socket: Socket): Socket {
+  if (socket instanceof net.Socket) Object.setPrototypeOf(socket, securePrototype);
+  else Object.assign(socket, methods);
   return Object.assign(socket, {
     encrypted: true,
-    authorized: true,
-    alpnProtocol: false,
-    getProtocol: () => 'TLSv1.3',
-    getPeerCertificate: () => ({}),
-    getSession: () => undefined,
-    isSessionReused: () => false,
+    secureConnecting: true,
+    authorized: false,
+    authorizationError: null,
+    alpnProtocol: null,
+    servername: null,
   });
 }

@@ -6,6 +6,7 @@ import { RequestReader, replyOf } from '../../../database/redis/resp.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
+import { beginsHello } from './tls.ts';
 import { webSocketFrameIn } from './websocket.ts';
 
 interface Write {
@@ -28,9 +29,10 @@ export class Conversation {
     this.receivers = receivers;
   }
 
-  /** Empty if the write only continues a message. */
+  /** Empty if the write only continues a message, or is a part of the TLS handshake. */
   messagesIn(write: Write): readonly Message[] {
     const { direction, bytes, atMs } = write;
+    if (beginsHello(bytes)) return [];
     const continues = this.#lastWriteMs[direction] === atMs;
     this.#lastWriteMs[direction] = atMs;
     this.#protocol ??= protocolOf(bytes);

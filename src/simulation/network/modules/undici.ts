@@ -1,0 +1,84 @@
+// The dispatcher behind `fetch` is undici's Agent, which Node.js contains but does not export. Node's own
+// copy cannot serve guests, because all its timeouts share one real timer. So its source is evaluated once
+// more, and that copy gets the timers of the guest that calls it. All other state is in the agents.
+
+import process from 'node:process';
+import { compileFunction } from 'node:vm';
+import { assert } from '../../../core/model/assert.ts';
+
+const sourceId = 'internal/deps/undici/undici';
+
+/** The parts of the bundle that dsys uses. The contract tests show when one of these names changes. */
+interface Undici {
+  readonly Agent: new () => object;
+  readonly setGlobalDispatcher: (dispatcher: object) => void;
+  readonly timers: object;
+  readonly connect: (client: object) => unknown;
+  /** The member of a socket that holds its parser. */
+  readonly parserKey: symbol;
+}
+
+const partsSource = `return {
+  Agent: require_agent(),
+  setGlobalDispatcher,
+  timers: require_timers(),
+  connect: require_client_h1(),
+  parserKey: require_symbols().kParser,
+};`;
+
+let loaded: Undici | null = null;
+
+/** Call it outside of guests, before any of them runs. */
+export function loadUndici(): void {
+  if (loaded !== null) return;
+  // Node's own copy starts real work when it is first used, and makes the dispatcher of the host.
+  void globalThis.Response;
+  const source: unknown = Reflect.get(process, 'binding')('natives')[sourceId];
+  assert(typeof source === 'string', 'this version of Node.js has no undici');
+  const variables = {
+    require: process.getBuiltinModule,
+    module: { exports: {} },
+    WebAssembly: synchronousWebAssembly(),
+  };
+  const evaluate = compileFunction(`${source}\n${partsSource}`, Object.keys(variables), {
+    filename: `node:${sourceId}`,
+  });
+  loaded = evaluate(...Object.values(variables)) as Undici;
+  Object.assign(loaded.timers, exactTimers);
+  void warmUp(loaded);
+}
+
+/** Gives the running process a global dispatcher of its own. */
+export function installDispatcher(): void {
+  loaded?.setGlobalDispatcher(new loaded.Agent());
+}
+
+/** The memory of a parser is in WebAssembly, where no garbage collector frees it. */
+export function freeUndiciParserOf(socket: object): void {
+  const parser = loaded && Reflect.get(socket, loaded.parserKey);
+  if (parser?.ptr) parser.destroy();
+}
+
+/**
+ * The first connection waits for the parser, which would give the first run another order of promises. This
+ * attempt gets the parser ready, and then fails because it has no socket.
+ */
+async function warmUp({ connect }: Undici): Promise<void> {
+  await Promise.allSettled([(async () => connect({}))()]);
+}
+
+/** Compiles on this thread, so that the parser is ready before the next event. */
+function synchronousWebAssembly(): object {
+  const real = Reflect.get(globalThis, 'WebAssembly');
+  return Object.assign(Object.create(real ?? null), {
+    compile: (bytes: unknown) => new real.Module(bytes),
+    instantiate: (module: unknown, imports: unknown) => new real.Instance(module, imports),
+  });
+}
+
+/** undici looks at its timeouts twice a second. For a guest, that would be 600 events in one long wait. */
+const exactTimers = {
+  setFastTimeout: (callback: (given: unknown) => void, ms: number, given: unknown) =>
+    setTimeout(callback, Math.min(ms, 2 ** 31 - 1), given).unref(),
+  clearFastTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
+};

@@ -1,0 +1,33 @@
+// The two messages of the simulated TLS handshake. They travel in the stream, so they pass through proxies,
+// and a side that does not speak TLS gets bytes that it cannot read. Each is JSON in a record of TLS.
+
+/** A handshake record begins with these bytes. Two more give its length. */
+const recordStart = Buffer.from([0x16, 0x03, 0x01]);
+const headerBytes = recordStart.length + 2;
+
+export interface Hello {
+  readonly servername?: string | undefined;
+  /** Of ALPN: those that the client offers, or the one that the server has chosen. */
+  readonly protocols: readonly string[];
+  /** The server has none of the protocols. */
+  readonly isRejected?: boolean;
+}
+
+export function encodeHello(hello: Hello): Buffer {
+  const body = Buffer.from(JSON.stringify(hello));
+  return Buffer.concat([recordStart, Buffer.from([body.length >> 8, body.length & 255]), body]);
+}
+
+export function beginsHello(bytes: Buffer): boolean {
+  return bytes[headerBytes] === '{'.charCodeAt(0) && recordStart.equals(bytes.subarray(0, 3));
+}
+
+/** `rest`: the bytes after it. */
+export function decodeHello(bytes: Buffer): { hello: Hello; rest: Buffer } | 'partial' | 'invalid' {
+  if (bytes.length <= headerBytes && (bytes[0] ?? recordStart[0]) === recordStart[0])
+    return 'partial';
+  if (!beginsHello(bytes)) return 'invalid';
+  const end = headerBytes + bytes.readUInt16BE(recordStart.length);
+  if (bytes.length < end) return 'partial';
+  return { hello: JSON.parse(bytes.toString('utf8', headerBytes, end)), rest: bytes.subarray(end) };
+}

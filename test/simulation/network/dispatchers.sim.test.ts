@@ -1,0 +1,46 @@
+// Each simulated process has its own global dispatcher, and the host keeps its own.
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { simulate } from '../../../src/simulation/api/simulate.ts';
+
+const name = Symbol.for('undici.globalDispatcher.1');
+const dispatcher = (): unknown => Reflect.get(globalThis, name);
+const web = () => http.createServer((_, response) => response.end('ok')).listen(80);
+const get = async (url: string) => (await fetch(url)).text();
+
+test('no dispatcher outlives its run', async () => {
+  await get('data:,');
+  const [ofHost, seen] = [dispatcher(), [] as unknown[]];
+  await simulate({ seeds: 2, faults: [], out: tmpdir(), programs: { web } }, async () => {
+    await get('http://web');
+    seen.push(dispatcher());
+  });
+  expect(new Set([ofHost, ...seen]).size).toBe(seen.length + 1);
+  expect(dispatcher()).toBe(ofHost);
+});
+
+test('a program can set a global dispatcher, which only its own fetch uses', async () => {
+  const out = mkdtempSync(join(tmpdir(), 'dsys-dispatchers-'));
+  onTestFinished(() => rmSync(out, { recursive: true }));
+  const file = join(out, 'app.cjs');
+  writeFileSync(
+    file,
+    `const names = [1, 2].map((version) => Symbol.for('undici.globalDispatcher.' + version));
+    const atStart = names.map((name) => typeof globalThis[name]);
+    const value = { dispatch() { throw new Error('mine'); } };
+    for (const name of names)
+      Object.defineProperty(globalThis, name, { value, writable: true, configurable: false });
+    require('node:http').createServer(async (_, response) => {
+      response.end(atStart + ',' + (await fetch('http://web').catch(({ cause }) => cause.message)));
+    }).listen(80);`,
+  );
+  const answers = new Set<string>();
+  await simulate({ seeds: 2, faults: [], out, programs: { web, app: { file } } }, async () => {
+    answers.add(await get('http://app')).add(await get('http://web'));
+  });
+  expect([...answers]).toEqual(['undefined,undefined,mine', 'ok']);
+});
