@@ -14,6 +14,7 @@ export interface LaunchOptions extends GuestOptions {
   readonly onLoaded: () => void;
   /** The process of a file has ended by itself. */
   readonly onExit: (code: number) => void;
+  readonly onExitCode: () => void;
 }
 
 /** The program begins in a later event. By then, the guest must have its world. */

@@ -6,12 +6,18 @@ import { GatewayFaults } from '../../database/redis/faults.ts';
 import { loadInterpreter } from '../../database/redis/lua/machine.ts';
 import { RedisServer } from '../../database/redis/server.ts';
 import { Gateway } from '../../database/redis/session.ts';
+import type { Message } from '../network/protocols/message.ts';
 import { outside } from '../runtime/guest.ts';
 import type { Program } from './types.ts';
 
 export const redisHost = 'redis';
 const port = 6379;
 export const redisUrl = `redis://${redisHost}:${port}`;
+
+/** The two replies with which the gateway passes on a failure of its cluster. */
+export function isClusterFailure({ result = '' }: Message): boolean {
+  return /^(CLUSTERDOWN|UNKNOWN) /.test(result);
+}
 
 export const redisGateway: Program = async ({ connect }) => {
   outside(loadInterpreter);

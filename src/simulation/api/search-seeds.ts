@@ -3,30 +3,34 @@
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { outside } from '../runtime/guest.ts';
 import { withOrigins } from '../runtime/origins.ts';
-import { type SearchResult, search } from '../search/search.ts';
+import { baselineSeed, type SearchResult, search } from '../search/search.ts';
 import type { Step } from '../trace/steps.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
+import { ExcuseCounts } from './outcome.ts';
 import type { Settings } from './settings.ts';
 import { type ProgramRunResult, play } from './simulation-run.ts';
 import type { SimulateResult } from './types.ts';
 import { loopIn } from './watchdog.ts';
 
 export type Finding = SearchResult<ProgramPlan, ProgramRunResult> &
-  Pick<SimulateResult, 'sometimes'>;
+  Pick<SimulateResult, 'sometimes'> & { readonly excuses: ExcuseCounts };
 
 const progressMs = 5000;
 const progressSteps = 1000;
 
+export function baselinePlan({ redis }: Settings): ProgramPlan {
+  return { seed: baselineSeed, faults: [], withoutCluster: !redis };
+}
+
 export async function searchSeeds(settings: Settings): Promise<Finding> {
   const reached = new Map<string, number>();
+  const excuses = new ExcuseCounts();
   const found = await search<ProgramPlan, ProgramRunResult>(
     {
       concurrency: 1,
       generate: (seed, baseline) =>
-        baseline === null
-          ? { seed, faults: [], withoutCluster: !settings.redis }
-          : { ...baseline.plan, seed, baseline },
+        baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
       run: (plan, isCompared) =>
         play(plan, settings, { isCompared, onStep: progressOf(plan.seed) }),
       suspects: (one, other) => one.uses.suspects(other.uses),
@@ -34,15 +38,20 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
       variants: ({ plan }, { points }) => simplerPlans(plan, points),
     },
     settings.seeds,
-    ({ situations }) => {
-      for (const [label, isReached] of Object.entries(situations))
-        reached.set(label, (reached.get(label) ?? 0) + Number(isReached));
+    (run) => {
+      excuses.add(run.excuses);
+      // A run that has ended before its assertions has not tested the situation.
+      for (const [label, isReached] of Object.entries(run.situations))
+        reached.set(
+          label,
+          (reached.get(label) ?? 0) + Number(isReached && run.verdict !== 'unknown'),
+        );
     },
   );
   const sometimes = Object.fromEntries(reached);
-  if (found.run.verdict === 'valid') return { ...found, sometimes };
+  if (found.run.verdict === 'valid') return { ...found, sometimes, excuses };
   const { story } = await withOrigins(() => play(found.plan, settings, { detail: 'explained' }));
-  return { ...found, run: { ...found.run, story }, sometimes };
+  return { ...found, run: { ...found.run, story }, sometimes, excuses };
 }
 
 /** A run that takes long says what it is doing. */

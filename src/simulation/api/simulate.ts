@@ -28,7 +28,8 @@ import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay
 import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
-import { type Finding, searchSeeds } from './search-seeds.ts';
+import { formatPass } from './outcome.ts';
+import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
 import { type ProgramRunResult, play } from './simulation-run.ts';
 import { noteCall, replayRequest } from './test-runner.ts';
@@ -108,7 +109,10 @@ async function search(
     }
     expectEvidence(evidence, seeds);
     if (seeds > 1) expectSituations(found);
-    return { seeds, undecided, traceHash, evidence, sometimes: found.sometimes };
+    const { excusedCrashes, mostCommonCause } = found.excuses;
+    const result = { seeds, undecided, excusedCrashes, mostCommonCause, traceHash, evidence };
+    if (mostCommonCause !== null) process.stderr.write(`${formatPass(result)}\n`);
+    return { ...result, sometimes: found.sometimes };
   } catch (error) {
     if (directory === null || !(error instanceof DsysError)) throw error;
     const configuration = Object.values(settings.programs).map((program) =>
@@ -137,6 +141,16 @@ function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult
   return inRuntime(() => withOrigins(() => play(plan, settings, { detail: 'recorded' })));
 }
 
+const skipped: SimulateResult = {
+  seeds: 0,
+  undecided: 0,
+  excusedCrashes: 0,
+  mostCommonCause: null,
+  traceHash: '',
+  evidence: noEvidence,
+  sometimes: {},
+};
+
 /** null: no replay is wanted. If it is that of another call, this one is skipped. */
 async function replay(
   { test, call }: Omit<TestCall, 'args'>,
@@ -144,14 +158,18 @@ async function replay(
 ): Promise<SimulateResult | null> {
   const request = replayRequest();
   if (request === null) return null;
-  if (request.caller.test !== test || request.caller.call !== call)
-    return { seeds: 0, undecided: 0, traceHash: '', evidence: noEvidence, sometimes: {} };
-  if (request.port !== null) awaitDebugger(request.port);
+  if (request.caller.test !== test || request.caller.call !== call) return skipped;
   try {
-    const { cause, uses, ...run } = await record(decodePlan(request.plan), settings);
-    request.respond({ run });
+    const plan = decodePlan(request.plan);
+    // A search begins with the run without faults too, in which packages fill their caches and pools.
+    await inRuntime(() => play(baselinePlan(settings), settings));
+    if (request.port !== null) awaitDebugger(request.port);
+    const { cause, uses, excuses, ...run } = await record(plan, settings);
+    request.respond({
+      run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
+    });
     const undecided = Number(run.verdict === 'unknown');
-    return { seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence, sometimes: {} };
+    return { ...skipped, seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
   } catch (error) {
     if (error instanceof DsysError)
       request.respond({ error: { ...error, message: error.message } });
@@ -181,18 +199,21 @@ function expectEvidence(evidence: Evidence, seeds: number): void {
     );
 }
 
-function expectSituations({ seeds, evidence, sometimes }: Finding): void {
+function expectSituations({ seeds, undecided, evidence, sometimes }: Finding): void {
   const unreached = Object.keys(sometimes).filter((label) => sometimes[label] === 0);
   if (unreached.length === 0) return;
+  const uncounted = undecided > 0 ? ` (${undecided} undecided runs do not count)` : '';
+  const labels = unreached.map((label) => `"${label}"`).join(', ');
   throw new DsysError({
     code: 'not-as-expected',
-    message: `none of ${seeds} seeds has reached: ${unreached.map((label) => `"${label}"`).join(', ')}`,
+    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
     hint: 'run more seeds, allow more faults, or change the test so that this can happen',
     details: { seeds, verdict: 'unknown', evidence, unreached },
   });
 }
 
 function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: string): DsysError {
+  const { note = '' } = run;
   const { verdict, why, story, cause } = run;
   const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
   const opening =
@@ -201,7 +222,7 @@ function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: s
       : `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
   return new DsysError({
     code: 'not-as-expected',
-    message: [opening, ...story].join('\n'),
+    message: [opening, ...story, ...(note === '' ? [] : [note])].join('\n'),
     hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
     // Not enumerable, or test runners would print the trace twice.
     details: Object.defineProperties(details, {

@@ -15,9 +15,13 @@ import type { UseLog } from '../runtime/leftover-state.ts';
 import { originHere, trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
+import { type Decision, Excuses } from './causes/excuses.ts';
+import type { FaultHistory } from './causes/fault-history.ts';
+import { LoggedBugs } from './causes/logged-bugs.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import { redisGateway, redisUrl } from './redis-gateway.ts';
+import type { Servers } from './servers.ts';
 import type { FileProgram, Settings } from './settings.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { ClientSite, retiredClient } from './sites/client-site.ts';
@@ -28,11 +32,13 @@ import type { FaultName, Program, World } from './types.ts';
 import { setWorld } from './world.ts';
 
 /** What the programs of a run share. */
-export interface RunContext extends Pick<SiteContext, 'onFault' | 'onOperation' | 'noteDuration'> {
+export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDuration'> {
   readonly seed: string;
   readonly settings: Settings;
   readonly scheduler: Scheduler;
   readonly network: Network;
+  readonly history: FaultHistory;
+  readonly servers: Servers;
   readonly aheadMs: number;
   /** True if its steps need their lines in the source. */
   readonly isExplained: boolean;
@@ -46,16 +52,27 @@ export interface RunContext extends Pick<SiteContext, 'onFault' | 'onOperation' 
   /** Counts a visit, and returns the faults that it triggers. */
   reach(point: InjectionPoint): readonly CallFault[];
   sometimes(label: string, isReached: boolean): void;
-  onError(program: SimulatedProgram, error: unknown): void;
-  /** A file, which has run since `startMs`, has ended with a code other than 0. */
-  onBadExit(program: SimulatedProgram, code: number, startMs: number): void;
+  onFault(kind: FaultName, program: string, durationMs: number, delayMs?: number): void;
+  /** The process has been stopped. It is for the run to fail, or to restart it. */
+  onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void;
+  /** A bug that has not ended the process. */
+  onBug(program: SimulatedProgram, error: Error): void;
+  programNamed(name: string): SimulatedProgram | undefined;
   onRefusal(error: DsysError): void;
   crash(target: string): Promise<void>;
-  heal(): Promise<void>;
+  heal(caller: SimulatedProgram): Promise<void>;
   finished(names: readonly string[], caller: SimulatedProgram): Promise<void>;
 }
 
+/** An error that nothing has caught, or an exit with a code other than 0. */
+export interface ProcessEnd extends Decision {
+  /** null: it is an error. */
+  readonly exitCode: number | null;
+  readonly startMs: number;
+}
+
 interface Process {
+  readonly startMs: number;
   readonly guest: Guest;
   readonly site: SiteContext;
   readonly sockets: ProcessSockets;
@@ -89,6 +106,7 @@ export class SimulatedProgram {
     this.#program = program;
     this.#context = context;
     this.#host = context.network.addHost(name);
+    context.servers.add(this.#host);
     this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
     this.returned = new Promise((resolve) => {
       this.#onReturn = resolve;
@@ -99,48 +117,48 @@ export class SimulatedProgram {
     return (this.#process?.clients?.openCalls.length ?? 0) > 0;
   }
 
-  /** True if it has started again, and does not yet listen as it did before. */
-  get isRecovering(): boolean {
-    return this.#host.hasListened && this.#process?.hasListened === false;
+  /** The fault because of which it has stopped listening, to exit when its requests have ended. */
+  get shutdownFault(): FaultName | null {
+    return this.#process?.site.excuses.shutdown?.fault ?? null;
   }
 
   start(): void {
     const context = this.#context;
-    const startMs = context.scheduler.nowMs;
     this.#starts += 1;
     if (this.#starts > 1) this.#record({ kind: 'restart' });
-    const guest = launch(this.#program, {
+    const excuses = new Excuses({
+      program: this.name,
       scheduler: context.scheduler,
-      random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
-      env: {
-        DSYS_DIR: this.#disk.directory,
-        ...(context.settings.redis && { REDIS_URL: redisUrl }),
-      },
-      ...(context.uses &&
-        typeof this.#program === 'function' &&
-        !this.#isGateway && { uses: context.uses }),
-      wallMs: () => context.wallMs() + this.#clockOffMs,
-      log: (line) => this.#record({ kind: 'log', line }, originHere()),
-      onError: (error) => context.onError(this, error),
-      onRefusal: (error) => context.onRefusal(error),
-      onTimerSet: (ms) => site.noteDuration(ms),
-      onTimer: (ms) => this.#onTimer(ms, site),
-      onLoaded: () => this.#onProgress(process, 'isLoaded'),
-      onExit: (code) => this.#onExit(code, startMs),
+      history: context.history,
+      canExit: typeof this.#program !== 'function',
+      isListening: () => this.#host.boundAddresses.length > 0,
     });
-    const site = this.#siteOf(guest);
-    const onListen = (): void => this.#onProgress(process, 'hasListened');
-    const observer = new NetworkSite(site, context.network, this.name, onListen);
-    const sockets = new ProcessSockets(guest, context.network, this.#host, observer);
+    const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
+    const guest = this.#launch(excuses, loggedBugs);
+    const site = this.#siteOf(guest, excuses);
+    const observer = new NetworkSite(site, {
+      network: context.network,
+      host: this.name,
+      servers: context.servers,
+      onListen: () => {
+        context.servers.onListen(this.name);
+        this.#onProgress('hasListened');
+      },
+      onServerError: () => loggedBugs.onServerError(),
+      shutdownOf: (name) =>
+        context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),
+    });
     const process: Process = {
+      startMs: context.scheduler.nowMs,
       guest,
       site,
-      sockets,
+      sockets: new ProcessSockets(guest, context.network, this.#host, observer),
       clients: null,
       isLoaded: false,
       hasListened: false,
     };
     this.#process = process;
+    excuses.errors.attach(guest);
     this.#disk.mount(
       guest,
       new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
@@ -149,10 +167,13 @@ export class SimulatedProgram {
     if (context.isExplained && !this.#isGateway) trackOrigins(guest);
   }
 
-  /** `event`: why. */
-  crash(forMs: number, event: ProgramEvent, location: Location = null): void {
+  /** `event` tells the user why. `fault` explains the errors that other programs get from the crash. */
+  crash(forMs: number, fault: FaultName, event: ProgramEvent, location: Location = null): void {
+    const { history, network, servers } = this.#context;
     if (this.#process === null) return;
     this.#record(event, location);
+    history.markBroken(network.connectionsOf(this.name), fault);
+    servers.onCrash(this.name, fault);
     this.stop();
     this.#recoverAfter(forMs, () => this.start());
   }
@@ -161,6 +182,7 @@ export class SimulatedProgram {
     const process = this.#process;
     this.#process = null;
     process?.guest.kill();
+    process?.site.excuses.errors.ignorePromises();
     process?.clients?.close();
     process?.sockets.closeAll();
   }
@@ -192,19 +214,60 @@ export class SimulatedProgram {
     return this.#program === redisGateway;
   }
 
-  #onProgress(process: Process, what: 'isLoaded' | 'hasListened'): void {
+  /** None of the callbacks is called before the first event of the process. */
+  #launch(excuses: Excuses, loggedBugs: LoggedBugs): Guest {
+    const context = this.#context;
+    const usesHostModules = typeof this.#program === 'function' && !this.#isGateway;
+    return launch(this.#program, {
+      scheduler: context.scheduler,
+      random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
+      env: {
+        DSYS_DIR: this.#disk.directory,
+        ...(context.settings.redis && { REDIS_URL: redisUrl }),
+      },
+      ...(context.uses && usesHostModules && { uses: context.uses }),
+      wallMs: () => context.wallMs() + this.#clockOffMs,
+      log: (line) => {
+        this.#record({ kind: 'log', line }, originHere());
+        loggedBugs.onLog(line, excuses.events.current !== null);
+      },
+      onSchedule: (ms) => excuses.events.watch(ms),
+      onUncaught: (error) => excuses.errors.add(error, true),
+      onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
+      onRefusal: (error) => context.onRefusal(error),
+      onTimerSet: (ms) => this.#isGateway || context.noteDuration(ms),
+      onTimer: (ms) => this.#onTimer(ms),
+      onLoaded: () => this.#onProgress('isLoaded'),
+      onExitCode: () => excuses.onExitCode(),
+      onExit: (code) =>
+        code === 0 ? this.#onFinish() : this.#onEnd(code, () => excuses.decideExit()),
+    });
+  }
+
+  #onProgress(what: 'isLoaded' | 'hasListened'): void {
+    const process = this.#process;
+    if (process === null) return;
     process[what] = true;
     if (process.isLoaded && (process.hasListened || typeof this.#program === 'function'))
       this.#onReturn();
   }
 
-  #onExit(code: number, startMs: number): void {
-    if (code !== 0) this.#context.onBadExit(this, code, startMs);
-    else {
-      this.#record({ kind: 'exit', code });
-      this.stop();
-      this.#onReturn();
-    }
+  #onFinish(): void {
+    this.#record({ kind: 'exit', code: 0 });
+    this.stop();
+    this.#onReturn();
+  }
+
+  /** The decision takes a few promises, so it is known before the next event. */
+  #onEnd(exitCode: number | null, decide: () => Promise<Decision>): void {
+    const process = this.#process;
+    if (process === null) return;
+    const decided = decide();
+    process.guest.kill();
+    void decided.then((decision) => {
+      if (this.#process === process)
+        this.#context.onProcessEnd(this, { ...decision, exitCode, startMs: process.startMs });
+    });
   }
 
   #recoverAfter(ms: number, work: () => void): void {
@@ -217,15 +280,17 @@ export class SimulatedProgram {
     this.#context.scheduler.after(ms, recover);
   }
 
-  #siteOf(guest: Guest): SiteContext {
+  #siteOf(guest: Guest, excuses: Excuses): SiteContext {
     const context = this.#context;
     return {
       guest,
+      history: context.history,
+      excuses,
       reach: (point) => this.#reach(point),
       hitProcess: (fault, site, location) => {
         if (guest.isAlive && !context.isHealed) outside(() => this.#hit(fault, site, location));
       },
-      onFault: (kind, durationMs) => context.onFault(kind, durationMs),
+      onFault: (kind, durationMs, delayMs) => context.onFault(kind, this.name, durationMs, delayMs),
       onOperation: (error) => this.#isGateway || context.onOperation(error),
       noteDuration: (ms) => this.#isGateway || context.noteDuration(ms),
       record: (event, location = null, who = this.name) => {
@@ -254,7 +319,7 @@ export class SimulatedProgram {
       crash: (target = this.name === 'test' ? 'leader' : this.name) =>
         ask(() => context.crash(target)),
       advance: (time) => ask(() => context.advance(time)),
-      heal: () => ask(() => context.heal()),
+      heal: () => ask(() => context.heal(this)),
       finished: (...names) => ask(() => context.finished(names, this)),
       sometimes(label, condition) {
         if (typeof label !== 'string') throw wrongArgument('the label', 'a string', label);
@@ -297,8 +362,9 @@ export class SimulatedProgram {
     return ['pause', 'skew', 'crash', ...(this.#hasChangedDisk ? (['power-cut'] as const) : [])];
   }
 
-  #onTimer(timerMs: number, site: SiteContext): void {
-    if (this.#isGateway) return;
+  #onTimer(timerMs: number): void {
+    const site = this.#process?.site;
+    if (this.#isGateway || site === undefined) return;
     site.onOperation(null);
     const point = { name: 'timer', group: `timer ${classOf(timerMs)}`, kinds: [] };
     for (const fault of site.reach({ ...point, site: { kind: 'timer' } }))
@@ -311,9 +377,9 @@ export class SimulatedProgram {
     const event = { kind: 'program-fault', fault, site } as const;
     const kind = processFaultNames[effect.kind];
     if (kind === undefined) return;
-    this.#context.onFault(kind, durationMs);
+    this.#context.onFault(kind, this.name, durationMs);
     if (kind === 'power-cut') sockets.cutPower(durationMs);
-    if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, event, location);
+    if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, kind, event, location);
     else this.#record(event, location);
     if (effect.kind === 'crash-host') this.#loseUnsyncedData(effect.seed);
     if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;

@@ -1,7 +1,6 @@
 // One run of `simulate`: the test and its programs run on a simulated network, with a simulated cluster if
 // they use one, until the test returns or something fails.
 
-import { inspect, stripVTControlCharacters } from 'node:util';
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { seededRandom } from '../../core/model/random.ts';
@@ -9,8 +8,9 @@ import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { withVerdict } from '../../database/timeline/verdict.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { type Evidence, evidenceLines } from '../../verification/checkers/evidence.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { type Evidence, evidenceLines, faultName } from '../../verification/checkers/evidence.ts';
+import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../verification/faults/planned-fault.ts';
 import { jumpOf } from '../../verification/time-jump.ts';
 import { memberNames } from '../cluster/machines/initial-cluster.ts';
@@ -18,20 +18,22 @@ import { globalTimeMs } from '../cluster/machines/machine.ts';
 import { Network } from '../network/network.ts';
 import { UseLog } from '../runtime/leftover-state.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
-import { locationIn } from '../runtime/source-locations.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
-import { baselineSeed, type RunResult, withoutNumbers } from '../search/search.ts';
+import { baselineSeed } from '../search/search.ts';
 import type { FaultPlan } from '../search/stored-plan.ts';
 import { counterexampleOf, traceOf } from '../trace/counterexample.ts';
 import { eventsOfSteps } from '../trace/step-events.ts';
-import { roleOf, type Step } from '../trace/steps.ts';
-import { comesFromFaults } from './faults/fault-errors.ts';
+import type { Step } from '../trace/steps.ts';
+import { withErrorLogs } from './causes/error-log.ts';
+import { type Delay, FaultHistory } from './causes/fault-history.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
+import { describeEnd, type Excuse } from './outcome.ts';
 import { redisGateway, redisHost } from './redis-gateway.ts';
+import { Servers } from './servers.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
-import { type RunContext, SimulatedProgram } from './simulated-program.ts';
+import { type ProcessEnd, type RunContext, SimulatedProgram } from './simulated-program.ts';
 import { Tally } from './tally.ts';
 import type { FaultName } from './types.ts';
 import { Watchdog } from './watchdog.ts';
@@ -43,6 +45,10 @@ export interface ProgramRunResult extends RecordedResult, Observations {
   readonly situations: Readonly<Record<string, boolean>>;
   /** Empty unless the run is compared with another. */
   readonly uses: UseLog;
+  /** The crashes of programs that faults have excused, and the end of the test if the run is undecided. */
+  readonly excuses: readonly Excuse[];
+  /** What the user may have to know about the failure. */
+  readonly note?: string;
   /** What the program has thrown. */
   readonly cause?: unknown;
 }
@@ -54,15 +60,21 @@ export interface RunOptions {
   readonly onStep?: (steps: readonly Step[]) => void;
 }
 
-type Ending = Pick<RunResult, 'verdict' | 'why' | 'symptom'> & { readonly cause?: unknown };
+type Ending = Pick<ProgramRunResult, 'verdict' | 'why' | 'symptom' | 'note' | 'cause'>;
 
 const hang = 'never ends';
 const restartMs = 300;
 /** After the faults have ended, programs get this time to learn of broken connections. */
 const settleMs = 20;
-/** One program that exits can make the next one exit. */
-const restartsMs = 5000;
-const recoveryMsMax = 30_000;
+/**
+ * One program that exits can make the next one exit. But programs that still do that to each other after this
+ * time will never recover.
+ */
+const restartsMs = 30_000;
+/** For ports that a restarted server does not have to open again. */
+const optionalPortsMs = 30_000;
+/** After a fault of the cluster, it may have to elect a leader, and clients have to find that one. */
+const electionMs = 1000;
 
 /** A run begins without a cluster, because starting one takes longer than many whole runs. */
 export async function play(
@@ -70,8 +82,14 @@ export async function play(
   settings: Settings,
   options: RunOptions = {},
 ): Promise<ProgramRunResult> {
-  const result = await new SimulationRun(plan, settings, options).play();
+  const result = await withErrorLogs(() => new SimulationRun(plan, settings, options).play());
   return result ?? play({ ...plan, withoutCluster: false }, settings, options);
+}
+
+function crashEventOf(exitCode: number | null): Step['event'] {
+  return exitCode === null
+    ? { kind: 'crash', isUnhandledError: true }
+    : { kind: 'exit', code: exitCode };
 }
 
 /** Of a run without a cluster. */
@@ -85,6 +103,8 @@ class SimulationRun implements RunContext {
   readonly settings: Settings;
   readonly scheduler = new Scheduler();
   readonly network: Network;
+  readonly history = new FaultHistory(this.scheduler);
+  readonly servers: Servers;
   readonly isExplained: boolean;
   readonly uses: UseLog | null;
   aheadMs = 0;
@@ -103,7 +123,10 @@ class SimulationRun implements RunContext {
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
   #isSetUp = false;
-  #hasFaults = false;
+  readonly #clusterFaults = new Map<object, Delay | undefined>();
+  readonly #excuses: Excuse[] = [];
+  /** The programs that wait for servers to listen again. The run itself has an empty name. */
+  readonly #healers = new Set<string>();
   /** null: the run is over. An ending of null asks for a cluster. */
   #resolve: ((ending: Ending | null | Promise<never>) => void) | null = null;
 
@@ -114,6 +137,7 @@ class SimulationRun implements RunContext {
     this.isExplained = options.detail !== undefined;
     this.uses = options.isCompared ? new UseLog() : null;
     this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
+    this.servers = new Servers(this.history, plan.temporaryServers ?? []);
     this.#options = options;
     this.#faults = new FaultSource(plan, settings);
     this.#cluster = plan.withoutCluster ? null : this.#createCluster();
@@ -148,7 +172,8 @@ class SimulationRun implements RunContext {
       ...this.#faults.observations,
       elapsedMs: this.scheduler.nowMs - this.#startMs,
       isEndless: ending.symptom === hang,
-      plan: this.#faults.plan,
+      plan: { ...this.#faults.plan, ...this.#temporaryServers },
+      excuses: this.#excuses,
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
       story: this.isExplained ? counterexampleOf(steps) : [],
@@ -176,14 +201,14 @@ class SimulationRun implements RunContext {
 
   record(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
-    this.#hasFaults ||= roleOf(step.event) === 'fault';
     this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
     this.#watchdog.onStep(this.#steps);
     this.#options.onStep?.(this.#steps);
   }
 
-  onFault(kind: FaultName, durationMs: number): void {
+  onFault(kind: FaultName, program: string, durationMs: number, delayMs = durationMs): void {
     if (this.#resolve === null) return;
+    this.history.addFault(kind, program, delayMs);
     this.#tally.addFault(kind);
     this.#watchdog.onFault(durationMs);
   }
@@ -207,32 +232,42 @@ class SimulationRun implements RunContext {
     return faults;
   }
 
-  onError(program: SimulatedProgram, cause: unknown): void {
-    const { message = inspect(cause), stack = '' } = Object(cause) as Partial<Error>;
-    const why = stripVTControlCharacters(String(message));
-    const isExcused =
-      this.#hasFaults && !this.settings.strict && comesFromFaults(cause, this.network.isUsed);
-    if (isExcused && this.#programs.has(program.name)) {
-      program.crash(restartMs, { kind: 'crash', isUnhandledError: true });
-      return;
-    }
-    const location = locationIn(String(stack));
-    // Without its cause, `fetch failed` says nothing.
-    const reason: unknown = Object(Object(cause).cause).message;
-    const told = typeof reason === 'string' && reason !== why ? `${why}: ${reason}` : why;
-    this.record({ who: program.name, event: { kind: 'failure', message: told }, location });
-    const symptom = cause instanceof DsysError ? cause.code : (location ?? withoutNumbers(why));
-    this.#end({ verdict: isExcused ? 'unknown' : 'invalid', why, symptom, cause });
+  programNamed(name: string): SimulatedProgram | undefined {
+    return this.#programs.get(name);
   }
 
-  /**
-   * Many programs exit when they lose a connection, and leave the rest to their supervisor. That does not
-   * explain a process that has started well after the faults.
-   */
-  onBadExit(program: SimulatedProgram, code: number, startMs: number): void {
-    const isExcused = this.#hasFaults && startMs < this.#watchdog.faultsUntilMs + restartsMs;
-    if (isExcused && !this.settings.strict) program.crash(restartMs, { kind: 'exit', code });
-    else this.#fail(program.name, `${program.name} has exited with code ${code}`, 'exits');
+  onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void {
+    const { cause, exitCode, startMs } = end;
+    const { name } = program;
+    const { ending, step } = describeEnd(name, end);
+    // Once the test has ended, the run goes on only to see whether servers recover.
+    const isOver = this.#healers.has('') && !this.servers.isMissing(name);
+    if (isOver) {
+      if (this.#programs.has(name)) program.crash(restartMs, 'crash', crashEventOf(exitCode));
+      return;
+    }
+    const isLate = startMs > this.#watchdog.faultsUntilMs + restartsMs && !cause?.closedPort;
+    if (cause === null || isLate || this.settings.strict) {
+      this.record(step);
+      this.#end({ ...ending, verdict: 'invalid' });
+      return;
+    }
+    this.#excuses.push({ program: name, message: step.event.message, fault: cause.fault });
+    this.servers.onExcused(cause);
+    if (this.#programs.has(name)) {
+      this.history.addDelay(cause.fault, name, restartMs);
+      program.crash(restartMs, cause.fault, crashEventOf(exitCode));
+    } else {
+      // Its sockets stay open, so that the other programs need not deal with its end.
+      this.record(step);
+      void this.#finish({ ...ending, verdict: 'unknown' });
+    }
+  }
+
+  onBug(program: SimulatedProgram, error: Error): void {
+    const { ending, step } = describeEnd(program.name, { error, exitCode: null });
+    this.record(step);
+    this.#end({ ...ending, verdict: 'invalid' });
   }
 
   onRefusal(error: DsysError): void {
@@ -245,21 +280,26 @@ class SimulationRun implements RunContext {
     expectAmong('program or node', target, [...programs.map(({ name }) => name), ...nodes]);
     const program = programs.find(({ name }) => name === target);
     if (program !== undefined) {
-      this.onFault('crash', restartMs);
-      return program.crash(restartMs, { kind: 'crash', isUnhandledError: false });
+      this.onFault('crash', target, restartMs);
+      return program.crash(restartMs, 'crash', { kind: 'crash', isUnhandledError: false });
     }
     const cluster = this.needCluster();
     const node = target === 'leader' ? await cluster?.leader() : target;
     if (node) cluster?.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
-  async heal(): Promise<void> {
+  async heal({ name }: SimulatedProgram): Promise<void> {
     await this.#endFaults();
     await this.#cluster?.untilReady();
-    if (!this.network.isUsed) return;
-    const untilMs = this.scheduler.nowMs + recoveryMsMax;
-    do await this.scheduler.sleep(settleMs);
-    while (this.scheduler.nowMs < untilMs && this.#all.some(({ isRecovering }) => isRecovering));
+    if (this.network.isUsed) {
+      const untilMs = this.scheduler.nowMs + optionalPortsMs;
+      do {
+        await this.scheduler.sleep(settleMs);
+        await this.#untilServersListen(name);
+      } while (this.scheduler.nowMs < untilMs && this.servers.hasLostPorts(name));
+    }
+    this.servers.onHealed();
+    this.history.onHealed();
   }
 
   async finished(names: readonly string[], caller: SimulatedProgram): Promise<void> {
@@ -279,6 +319,12 @@ class SimulationRun implements RunContext {
     return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
   }
 
+  /** The other runs take this from the one without faults. */
+  get #temporaryServers(): Pick<FaultPlan, 'temporaryServers'> {
+    const names = this.seed === baselineSeed ? [...this.servers.temporary] : [];
+    return names.length > 0 ? { temporaryServers: names } : {};
+  }
+
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
     const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
     const [opening = openingOf(this.seed), ...ofCluster] = this.#cluster?.timeline?.events ?? [];
@@ -294,8 +340,17 @@ class SimulationRun implements RunContext {
       nodes: this.settings.nodes,
       isRecorded: this.#options.detail === 'recorded',
       isAwaited: () => this.#all.some(({ waitsForCluster }) => waitsForCluster),
-      onFault: (event) => this.record({ who: '', event }),
+      onFault: (event) => this.#onClusterFault(event),
     });
+  }
+
+  #onClusterFault(event: NemesisEvent): void {
+    const { kind, effect } = event;
+    const name = faultName(effect.kind) as FaultName;
+    if (kind === 'fault-start')
+      this.#clusterFaults.set(effect, this.history.addFault(name, '', Infinity));
+    else this.history.endDelay(this.#clusterFaults.get(effect), electionMs);
+    this.record({ who: '', event });
   }
 
   async #runPrograms(): Promise<void> {
@@ -313,12 +368,31 @@ class SimulationRun implements RunContext {
     // A rejection that the test has left unhandled is reported first.
     await this.scheduler.sleep(0);
     this.record({ who: 'test', event: { kind: 'return' } });
-    this.#end({ verdict: 'valid', why: '', symptom: '' });
+    await this.#finish({ verdict: 'valid', why: '', symptom: '' });
+  }
+
+  /** The test may have ended while a server was down. That server must still prove that it can recover. */
+  async #finish(ending: Ending): Promise<void> {
+    if (this.seed === baselineSeed)
+      for (const name of this.servers.closed) this.servers.temporary.add(name);
+    if (this.servers.describeMissing() !== null) {
+      await this.#endFaults();
+      await this.#untilServersListen('');
+    }
+    this.#end(ending);
+  }
+
+  /** The watchdog fails the run if this takes too long. */
+  async #untilServersListen(healer: string): Promise<void> {
+    this.#healers.add(healer);
+    while (this.servers.describeMissing(healer) !== null) await this.servers.nextListen();
+    this.#healers.delete(healer);
   }
 
   async #endFaults(): Promise<void> {
     this.isHealed = true;
     this.#watchdog.onHeal();
+    this.history.onFaultsEnded();
     this.#cluster?.nemesis.disarm();
     this.record({ who: '', event: { kind: 'heal' } });
     this.network.heal();
@@ -329,7 +403,10 @@ class SimulationRun implements RunContext {
   #onHang(what: string): void {
     for (const program of this.#all) program.recordWhatItAwaits();
     for (const step of this.#awaitedPrograms) this.record(step);
-    this.#fail('', `the test ${what}`, hang);
+    const [healer] = this.#healers;
+    const missing = healer === undefined ? null : this.servers.describeMissing(healer);
+    if (missing === null) this.#fail('', `the test ${what}`, hang);
+    else this.#fail(missing.program, `${missing.program} ${missing.what}`, 'does not recover');
   }
 
   #fail(who: string, why: string, symptom: string): void {

@@ -88,7 +88,9 @@ export interface SimulateOptions {
   readonly faults?: readonly FaultName[];
   /** True: an error that a fault has caused and that nothing catches is a failure, too. */
   readonly strict?: boolean;
-  /** A run fails if it takes more simulated time, besides faults and long sleeps. Default 300,000. */
+  /**
+   * A run fails if it takes more simulated time after its last fault, besides long sleeps. Default 300,000.
+   */
   readonly timeMs?: number;
   /** Directory for the file that repeats a failure. Default: `test.replays` in DSYS_HOME. */
   readonly out?: string;
@@ -100,10 +102,14 @@ export interface SimulateResult {
   readonly seeds: number;
   /** Runs that prove nothing, because the test has ended with an error that a fault has caused. */
   readonly undecided: number;
+  /** How often a program has crashed with an error, or has exited, because of a fault. */
+  readonly excusedCrashes: number;
+  /** Of the undecided runs and the excused crashes; null if there are none. */
+  readonly mostCommonCause: string | null;
   /** The same whenever the programs have done the same. */
   readonly traceHash: string;
   /** Of all runs together. Operations are calls of clients, requests, accesses to files, and timers. */
   readonly evidence: Evidence;
-  /** For each label of `sometimes`, the number of seeds in which its condition was true. */
+  /** For each label of `sometimes`, the number of decided runs in which its condition was true. */
   readonly sometimes: Readonly<Record<string, number>>;
 }

@@ -1,5 +1,5 @@
-// Decides when a run has taken too long. Time in which faults are active does not count against the test,
-// and time that is skipped does not count at all.
+// Decides when a run has taken too long. The time counts from the end of the last fault, and time that is
+// skipped does not count at all.
 
 import { timeOf } from '../../database/faults/description.ts';
 import { shortened } from '../../database/timeline/program-events.ts';
@@ -43,6 +43,7 @@ export class Watchdog {
   onFault(durationMs: number): void {
     const { nowMs } = this.#options.scheduler;
     this.#faultsUntilMs = Math.max(this.#faultsUntilMs, nowMs + durationMs);
+    this.#healthyMs = 0;
   }
 
   onHeal(): void {

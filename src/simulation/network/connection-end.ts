@@ -85,6 +85,10 @@ export class ConnectionEnd implements Endpoint {
     return this.#hasEof || this.#error !== null;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   /** True if nothing more can pass through it. */
   get isOver(): boolean {
     return this.#isClosed || this.#error !== null;

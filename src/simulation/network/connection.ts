@@ -148,7 +148,10 @@ export class Connection {
       local: self.address,
       remote: other.address,
       beforeWrite: (bytes) => this.#beforeWrite(direction, bytes, self.observer),
-      send: (piece) => this.#send(direction, piece),
+      send: (piece) => {
+        if (typeof piece === 'string') self.observer.onClose(this);
+        this.#send(direction, piece);
+      },
       sendLater: (piece) => void scheduler.after(0, () => this.#streams.push(direction, piece)),
       onRead: (totalBytes) => this.#onRead(opposite[direction], totalBytes, self.observer),
       onEndSeen: (code) => this.#onEndSeen(direction, code, self.observer),
@@ -167,6 +170,7 @@ export class Connection {
     const [first, ...rest] = messages;
     if (first === undefined || this.ends[direction].isOver) return;
     observer.beforeSend({
+      connection: this,
       hosts: this.hosts,
       direction,
       messages: [first, ...rest],
@@ -187,9 +191,10 @@ export class Connection {
 
   #onRead(direction: Direction, totalBytes: number, reader: NetworkObserver): void {
     const inFlight = this.#inFlight[direction];
+    const sender = this.hosts[direction === 'requests' ? 0 : 1];
     const unreadAt = inFlight.findIndex(({ untilByte }) => untilByte > totalBytes);
     for (const { message, sentMs } of inFlight.splice(0, unreadAt < 0 ? inFlight.length : unreadAt))
-      reader.onReceive(message, this.#options.scheduler.nowMs - sentMs);
+      reader.onReceive(message, this.#options.scheduler.nowMs - sentMs, sender);
     this.#streams.onDrain(direction);
   }
 
@@ -197,6 +202,7 @@ export class Connection {
   #onEndSeen(direction: Direction, code: EndCode, observer: NetworkObserver): void {
     const request = direction === 'requests' ? (this.#awaited[0] ?? null) : null;
     const peer = this.#conversation.receivers[direction];
+    observer.onEnd(this, direction, code);
     if (code !== 'EOF' || request !== null)
       observer.onFailure({ during: 'connection', peer, code }, request);
   }

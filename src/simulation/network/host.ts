@@ -13,7 +13,7 @@ export interface Listener {
 }
 
 /** The range of Linux. */
-const ephemeralPorts = { first: 32_768, count: 28_232 };
+export const ephemeralPorts = { first: 32_768, count: 28_232 };
 
 export class Host {
   readonly name: string;

@@ -30,7 +30,8 @@ export interface Dial {
   readonly to: Address;
   /** False once the caller has given up. */
   readonly isWanted: () => boolean;
-  readonly onResult: (result: ConnectionEnd | SystemErrorCode) => void;
+  /** `isInjected`: a fault between the two hosts has made it fail. */
+  readonly onResult: (result: ConnectionEnd | SystemErrorCode, isInjected: boolean) => void;
 }
 
 /** Linux sends a SYN again after these times, and then gives up. */
@@ -104,16 +105,18 @@ export class Network {
     const faults = this.#faultsBetween([dial.caller.name, dial.callee.name]);
     const rules = faults.map(({ rule }) => rule);
     const timeoutMs = synTimeoutsMs[attempt];
-    if (timeoutMs === undefined) dial.onResult('ETIMEDOUT');
-    else if (rules.some(({ isCut }) => isCut) || !dial.callee.hasPower)
+    if (timeoutMs === undefined) dial.onResult('ETIMEDOUT', true);
+    else if (rules.some(({ isCut }) => isCut) || !dial.callee.hasPower) {
+      dial.observer.onConnectDelayed(timeoutMs);
       this.#scheduler.after(timeoutMs, () => this.#sendSyn(dial, attempt + 1));
-    else {
+    } else {
       const isRefused = rules.some(({ isBroken }) => isBroken);
       for (const fault of faults)
         if (fault.rule.isBroken && ++fault.refusals === refusalsMax) this.#faults.delete(fault);
       const delayMs = rules.reduce((sum, rule) => sum + 2 * (rule.delayMs ?? 0), handshakeMs);
       this.#scheduler.after(delayMs, () => {
-        if (dial.isWanted()) dial.onResult(isRefused ? 'ECONNREFUSED' : this.#establish(dial));
+        if (dial.isWanted())
+          dial.onResult(isRefused ? 'ECONNREFUSED' : this.#establish(dial), isRefused);
       });
     }
   }

@@ -41,6 +41,11 @@ export class ProcessSockets {
     attached.set(guest, this);
   }
 
+  /** The program has called `connect`. */
+  onOpen(): void {
+    this.#observer.onOpen();
+  }
+
   /** `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. */
   connect(
     to: Address,
@@ -50,8 +55,14 @@ export class ProcessSockets {
     const [host, observer] = [this.host, this.#observer];
     const callee = this.network.hostAt(to, host);
     const peer = to.ip === null ? String(to.port) : `${callee?.name ?? to.ip}:${to.port}`;
-    const finish = (result: ConnectionEnd | SystemErrorCode): void => {
+    const finish = (result: ConnectionEnd | SystemErrorCode, isInjected = false): void => {
+      const failure = isInjected ? 'injected' : 'failed';
       this.dialing.delete(attempt);
+      observer.afterConnect(
+        callee?.name ?? '',
+        to.port,
+        typeof result === 'string' ? failure : 'connected',
+      );
       if (typeof result !== 'string') this.#ends.add(result);
       else
         observer.onFailure({ during: 'connect', peer, code: result, ...whyNot(callee, to) }, null);

@@ -15,6 +15,12 @@ export type ErrorEvent = 'uncaughtException' | 'unhandledRejection';
 
 type ErrorTest = (error: unknown) => boolean;
 
+/** Is told what becomes of one event that a guest has scheduled. */
+export interface EventWatcher {
+  onStart(): void;
+  onCancel?(): void;
+}
+
 export interface GuestOptions {
   readonly scheduler: Scheduler;
   readonly random: Random;
@@ -32,6 +38,10 @@ export interface GuestOptions {
   readonly uses?: UseLog;
   /** Before each of its events. */
   readonly onTurn?: () => void;
+  /** Whenever one of its events is scheduled. */
+  readonly onSchedule?: (ms: number) => EventWatcher;
+  /** Before `onError`, and before a process can handle the error itself. */
+  readonly onUncaught?: (error: unknown) => void;
   /** When the program sets a timer. */
   readonly onTimerSet?: (ms: number) => void;
   /** Before a timer of the program fires. It may pause or kill the guest. */
@@ -129,10 +139,12 @@ export class Guest {
   after(ms: number, callback: () => void): () => void {
     let isCanceled = false;
     const release = ms === 0 ? this.hold() : undefined;
+    const watcher = this.#options.onSchedule?.(ms);
     const turn = (): void => {
       if (this.#held !== null) this.#held.push({ turn, isTimer: ms > 0 });
       else if (!isCanceled) {
         release?.();
+        watcher?.onStart();
         this.#turn(callback);
       }
     };
@@ -140,6 +152,7 @@ export class Guest {
     return () => {
       isCanceled = true;
       release?.();
+      watcher?.onCancel?.();
       cancel();
     };
   }
@@ -195,6 +208,7 @@ export class Guest {
   fail(error: unknown, event: ErrorEvent = 'uncaughtException'): void {
     if (!this.#isAlive) return;
     outside(() => {
+      this.#options.onUncaught?.(error);
       const declined = this.#declined.find(({ hasCaused }) => hasCaused(error));
       if (declined === undefined) this.#options.onError(error, event);
       else this.#options.onRefusal(declined.refusal);

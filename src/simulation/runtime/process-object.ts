@@ -22,6 +22,7 @@ export interface ProcessParts {
   /** Ends the process at once. */
   readonly end: (code: number) => void;
   readonly signal: (name: NodeJS.Signals) => void;
+  readonly onExitCode: () => void;
 }
 
 class Process extends EventEmitter {}
@@ -56,7 +57,7 @@ export function createProcess(parts: ProcessParts): NodeJS.Process {
     _exiting: false,
     _rawDebug: (...given: unknown[]) => void stderr.write(`${format(...given)}\n`),
   });
-  defineExitCode(process);
+  defineExitCode(process, parts.onExitCode);
   return process.on('warning', (warning) => {
     if (warning instanceof Error) stderr.write(formatWarning(warning, pid));
   });
@@ -131,12 +132,13 @@ function captureFunctions(process: NodeJS.Process): object {
   };
 }
 
-function defineExitCode(process: NodeJS.Process): void {
+function defineExitCode(process: NodeJS.Process, onSet: () => void): void {
   let exitCode: number | undefined;
   const set = (given: unknown): void => {
     const isNumeric = typeof given === 'string' && given !== '' && !Number.isNaN(Number(given));
     const code = isNumeric ? Number(given) : given;
     exitCode = code === undefined || code === null ? undefined : integerOf('code', code);
+    onSet();
   };
   Object.defineProperty(process, 'exitCode', { get: () => exitCode, set, enumerable: true });
 }

@@ -1,6 +1,11 @@
 // The random numbers of guests, which all follow from the seed.
+//
+// A package that the test has imported may fill a pool of random bytes in one run, and use it in many. So
+// each function, and each number of bytes, has a stream of its own, and such a call changes no other
+// numbers.
 
 import crypto from 'node:crypto';
+import type { Random } from '../../core/model/random.ts';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
@@ -9,7 +14,7 @@ const poolBytesMin = 256;
 
 export function replaceRandomness(): void {
   const randomBytes = withCallback((call, size: number) => fill(call, Buffer.alloc(size)));
-  replace(Math, { random: ({ guest }) => fraction(guest) });
+  replace(Math, { random: ({ guest }) => fraction(guest, guest.random) });
   replace(crypto.webcrypto, { getRandomValues: fill, randomUUID });
   replace(crypto, {
     randomUUID,
@@ -24,9 +29,17 @@ export function replaceRandomness(): void {
   });
 }
 
+const streams = new WeakMap<Guest, Map<string, Random>>();
+
+function streamOf(guest: Guest, name: string): Random {
+  const known = streams.get(guest) ?? new Map<string, Random>();
+  const stream = known.get(name) ?? guest.random.stream(name);
+  streams.set(guest, known.set(name, stream));
+  return stream;
+}
+
 /** With 53 bits, because programs make ids of it. */
-function fraction(guest: Guest): number {
-  const { random } = guest;
+function fraction(guest: Guest, random: Random): number {
   guest.noteUse('randomness');
   return (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
 }
@@ -43,12 +56,14 @@ function fill<Target extends ArrayBufferView | ArrayBuffer>(
   const all = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
   const bytes = all.subarray(offset * width, (offset + size) * width);
   guest.noteUse(bytes.length >= poolBytesMin ? 'pool' : 'randomness');
-  for (let at = 0; at < bytes.length; at++) bytes[at] = guest.random.below(256);
+  const random = streamOf(guest, `${bytes.length} bytes`);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = random.below(256);
   return target;
 }
 
 /** Version 4 (RFC 9562). */
-function randomUUID({ guest: { random } }: Call): string {
+function randomUUID({ guest }: Call): string {
+  const random = streamOf(guest, 'UUIDs');
   const digits = (count: number): string =>
     Array.from({ length: count }, () => random.below(16).toString(16)).join('');
   const variant = random.between(8, 11).toString(16);
@@ -65,7 +80,7 @@ function randomInt({ guest, real }: Call, first: number, second?: number): numbe
   const [min, max] = second === undefined ? [0, first] : [first, second];
   // Throws if the range is invalid.
   real(min, max);
-  return min + Math.floor(fraction(guest) * (max - min));
+  return min + Math.floor(fraction(guest, streamOf(guest, 'integers')) * (max - min));
 }
 
 /** If the last argument is a function, it gets the result later. */

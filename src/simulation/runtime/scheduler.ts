@@ -16,9 +16,15 @@ export class Scheduler {
   readonly #heap: ScheduledEvent[] = [];
   #made = 0;
   #nowMs = 0;
+  #eventNumber = -1;
 
   get nowMs(): number {
     return this.#nowMs;
+  }
+
+  /** Identifies the event that is in progress, with the promises that it has settled. */
+  get eventNumber(): number {
+    return this.#eventNumber;
   }
 
   /** The time until the next event. */
@@ -65,8 +71,9 @@ export class Scheduler {
     const next = setImmediate(step);
     try {
       this.#dropCanceled();
-      const { atMs, event } = this.#pop();
+      const { atMs, number, event } = this.#pop();
       this.#nowMs = atMs;
+      this.#eventNumber = number;
       const busy = event?.();
       if (!(busy instanceof Promise)) return;
       clearImmediate(next);

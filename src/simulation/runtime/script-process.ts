@@ -35,6 +35,8 @@ export interface ScriptOptions
   readonly onStderr: (text: string) => void;
   /** The main module has been evaluated, including its top-level await. */
   readonly onLoaded?: () => void;
+  /** It calls `process.exit` with a code, or sets `process.exitCode`. */
+  readonly onExitCode?: () => void;
   /** It has ended by itself, and not by `guest.kill()`. */
   readonly onExit: (code: number) => void;
   /** Gets an error for which the script has no handler. Default: it prints the error and exits with 1. */
@@ -122,6 +124,7 @@ export class ScriptProcess {
       getBuiltinModule: (name) => this.#modules.builtin(name),
       exit: () => this.#exit(undefined),
       end: (code) => this.#end(code),
+      onExitCode: () => this.#options.onExitCode?.(),
       signal: (name) => this.signal(name),
     });
   }

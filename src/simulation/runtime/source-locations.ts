@@ -8,6 +8,10 @@ import { packageRoot } from '../../foundation/package.ts';
 const ownFolders = ['src', 'dist'].map((folder) => join(packageRoot(), folder, sep));
 const framesMax = 40;
 
+export function isOwnFile(path: string): boolean {
+  return ownFolders.some((folder) => path.startsWith(folder));
+}
+
 /** V8 formats its stack when that is first read. */
 export function traceHere(): Error {
   const { stackTraceLimit } = Error;
@@ -64,7 +68,30 @@ export function packageIn(stack: string): string | null {
 function placesIn(stack: string): readonly string[] {
   return [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
     .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
-    .filter((place) => !ownFolders.some((folder) => place.startsWith(folder)));
+    .filter((place) => !isOwnFile(place));
+}
+
+export interface Frame {
+  /** `runtime`: Node.js or dsys. */
+  readonly owner: 'user' | 'package' | 'runtime';
+  readonly package: string | null;
+  readonly path: string;
+  readonly line: number;
+  readonly column: number;
+}
+
+/** The calls that were in progress, the innermost first. Functions that only awaited them are left out. */
+export function framesIn(stack: string): readonly Frame[] {
+  const [frames = ''] = stack.split(/^ +at (?:async |_?Scheduler\.)/m);
+  const places = frames.matchAll(/^ +at (?:.*? \()?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm);
+  return [...places].map(([, file = '', line, column]) => {
+    const path = file.startsWith('file:') ? fileURLToPath(file) : file;
+    const name = /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? null;
+    const isRuntime = isOwnFile(path) || path.startsWith('node:');
+    const owner = isRuntime ? 'runtime' : name === null ? 'user' : 'package';
+    const place = { path, line: Number(line), column: Number(column) };
+    return { owner, package: isRuntime ? null : name, ...place };
+  });
 }
 
 /** The frames of dsys and of Node.js say nothing about the program. */

@@ -113,7 +113,7 @@ function compileFile(path: string, saved: string): Source | DecoratedSource {
   const namespaces = [...declared].map(([, name = '']) => name);
   let text = saved;
   try {
-    text = (isTyped ? withoutTypes(saved, path) : saved).replace(/^#!/, '//');
+    text = javaScriptOf(saved, path);
     const commonJs = isModule ? null : commonJsFunction(text, path, extension === '.cjs');
     if (commonJs !== null) return { format: 'commonjs', run: commonJs, namespaces };
     return { ...esSource(text, path, isTyped && !isModule), namespaces };
@@ -186,6 +186,10 @@ function outcomeOf<Given extends string[], Result>(
       throw error;
     };
   }
+}
+
+export function javaScriptOf(source: string, path: string): string {
+  return (isTypeScript(path) ? withoutTypes(source, path) : source).replace(/^#!/, '//');
 }
 
 function isTypeScript(path: string): boolean {

@@ -11,6 +11,7 @@ import { refuseStrayInJson } from '../../foundation/input/text-file.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
 import { parseScenario, type Scenario } from '../../verification/scenarios/scenario.ts';
 import { type PlanFile, parsePlanFile } from '../cluster/plans/plan-file.ts';
+import { type CodeFingerprint, fingerprintLoadedCode, hashSteps } from './fingerprints.ts';
 import { type Attempt, hashOf, type RunResult } from './search.ts';
 import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
 
@@ -27,6 +28,10 @@ export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'stor
   readonly caller: TestCall | null;
   readonly traceHash: string;
   readonly plan: FaultPlan;
+  /** A hash of each step. Older files have none. */
+  readonly steps?: string;
+  /** Absent in older files, and for `dsys test`, whose nodes share nothing with other runs. */
+  readonly code?: readonly CodeFingerprint[] | undefined;
 }
 
 export interface ScenarioReplay {
@@ -47,6 +52,8 @@ export interface TestCall {
 /** A run with its events for the page. */
 export interface RecordedResult extends RunResult {
   readonly events: readonly TimelineEvent[];
+  /** For `simulate`: the faults of the plan whose injection points the run has not reached. */
+  readonly unreachedFaults?: number;
 }
 
 type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> & {
@@ -93,6 +100,8 @@ export function formatProgramReplay(
     caller,
     traceHash: hashOf(run),
     plan: encodePlan(plan),
+    steps: hashSteps(run.trace),
+    code: caller === null ? undefined : fingerprintLoadedCode(),
   };
   const stored: StoredProgramReplay = { schema: 1, why, symptom, story, ...facts };
   return formatCheckedFile(stored);

@@ -16,12 +16,15 @@ export interface FaultPlan {
   readonly faults: readonly PlannedFault[];
   /** For `simulate`: its programs have not used the cluster, so none is started. */
   readonly withoutCluster?: boolean;
+  /** For `simulate`: the programs that stop listening by themselves in the run without faults. */
+  readonly temporaryServers?: readonly string[];
 }
 
 export interface StoredPlan {
   readonly seed: string;
   readonly trial?: unknown;
   readonly withoutCluster?: boolean;
+  readonly temporaryServers?: readonly string[];
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
 }
 
@@ -47,11 +50,13 @@ interface StoredClusterFault {
   readonly effect: NodeEffect | null;
 }
 
-export function encodePlan({ seed, test, faults, withoutCluster }: FaultPlan): StoredPlan {
+export function encodePlan(plan: FaultPlan): StoredPlan {
+  const { seed, test, faults, withoutCluster, temporaryServers } = plan;
   return {
     seed,
     ...(test !== undefined && { trial: test }),
     ...(withoutCluster && { withoutCluster }),
+    ...(temporaryServers && { temporaryServers }),
     faults: faults.map(encodeFault),
   };
 }

@@ -14,6 +14,7 @@ import { currentGuest, outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
 import type { Call, Location } from '../../trace/steps.ts';
+import { causeOfCallError } from '../causes/excuses.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { GuestLink } from './guest-link.ts';
 import type { SiteContext } from './site.ts';
@@ -103,14 +104,21 @@ export class ClientSite {
     const unsent = ofLink.slice(0, 1);
     if (faults.length > 0) await injectAt('before');
     const release = guest.hold();
+    const { history, excuses } = context;
+    const isLate = history.isHealed;
     this.#open.add(call);
+    excuses.events.onCommunication();
     try {
       const result = await execute(() => inject(unsent.splice(0)));
       context.record({ kind: 'call', call: call(), result: resultOf(result) }, location);
       context.onOperation(null);
+      excuses.events.onResponse('cluster');
       return result;
     } catch (error) {
       context.onOperation(error);
+      // The callback of a transaction can throw any error, which keeps the cause that it has.
+      if (error instanceof DsysError)
+        excuses.events.onFailure(causeOfCallError(error, history, isLate));
       const code = error instanceof DsysError ? error.code : null;
       context.record({ kind: 'call', call: call(), result: { kind: 'error', code } }, location);
       throw error;

@@ -18,6 +18,8 @@ export class FileSite implements FileObserver {
   readonly #directory: string;
   readonly #onChange: () => void;
   readonly #faults = new WeakMap<FileOperation, readonly CallFault[]>();
+  /** The process has recovered from a fault when the same kind of call succeeds. */
+  #failedMethod = '';
 
   constructor(context: SiteContext, directory: string, onChange: () => void) {
     this.#context = context;
@@ -43,7 +45,8 @@ export class FileSite implements FileObserver {
   }
 
   after(operation: FileOperation, errorCode: string | null): void {
-    if (operation.method === 'close') return;
+    const { method } = operation;
+    if (method === 'close') return;
     const context = this.#context;
     const faults = this.#faults.get(operation) ?? [];
     const site = { operation, directory: this.#directory };
@@ -52,9 +55,14 @@ export class FileSite implements FileObserver {
       ({ effect }) => effect.kind === 'file-error' && effect.code === errorCode,
     );
     context.onOperation(null);
+    if (errorCode === null && method === this.#failedMethod)
+      context.excuses.events.onRecovery('disk');
+    if (fault !== undefined) this.#failedMethod = method;
     if (fault === undefined) context.record({ kind: 'file', ...site, errorCode }, originHere());
     else {
-      context.onFault(kindOf[errorCode as InjectedErrorCode], 0);
+      const kind = kindOf[errorCode as InjectedErrorCode];
+      context.onFault(kind, 0);
+      context.excuses.events.onFailure({ fault: kind, resource: 'disk', isOwnRequest: true });
       context.record({ kind: 'program-fault', fault, site }, originHere());
     }
     for (const each of faults)

@@ -2,13 +2,23 @@
 // connections.
 
 import { assertNever } from '../../../core/model/assert.ts';
+import type { Direction } from '../../../database/faults/streams/connection.ts';
 import type { StreamRule } from '../../../database/faults/streams/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../verification/faults/planned-fault.ts';
+
 import type { Network } from '../../network/network.ts';
-import type { NetworkFailure, NetworkObserver, Send } from '../../network/observer.ts';
+import type {
+  ConnectResult,
+  NetworkFailure,
+  NetworkObserver,
+  ObservedConnection,
+  Send,
+} from '../../network/observer.ts';
 import { handshake, type Message } from '../../network/protocols/message.ts';
 import { outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
+import { isClusterFailure, redisHost } from '../redis-gateway.ts';
+import type { Servers } from '../servers.ts';
 import type { FaultName } from '../types.ts';
 import type { SiteContext } from './site.ts';
 
@@ -17,17 +27,36 @@ const messageKinds: readonly FaultName[] = ['lose', 'delay', 'reset', 'half-open
 /** More than the latency of the network. */
 const transitMs = 10;
 
+const breakingKinds: readonly FaultName[] = ['lose', 'reset', 'half-open'];
+
+interface NetworkSiteOptions {
+  readonly network: Network;
+  readonly host: string;
+  readonly servers: Servers;
+  readonly onListen: () => void;
+  /** It responds to an HTTP request with a status from 500 on. */
+  readonly onServerError: () => void;
+  /** Why another program has stopped listening, if it has done so because of a fault. */
+  readonly shutdownOf: (program: string) => FaultName | null;
+}
+
 export class NetworkSite implements NetworkObserver {
   readonly onListen: () => void;
   readonly #context: SiteContext;
+  readonly #options: NetworkSiteOptions;
   readonly #network: Network;
   readonly #host: string;
 
-  constructor(context: SiteContext, network: Network, host: string, onListen: () => void) {
-    this.onListen = onListen;
+  constructor(context: SiteContext, options: NetworkSiteOptions) {
+    this.onListen = options.onListen;
     this.#context = context;
-    this.#network = network;
-    this.#host = host;
+    this.#options = options;
+    this.#network = options.network;
+    this.#host = options.host;
+  }
+
+  onOpen(): void {
+    this.#context.excuses.onOpenConnection();
   }
 
   beforeConnect(peer: string, callee: string): void {
@@ -43,9 +72,44 @@ export class NetworkSite implements NetworkObserver {
       else {
         context.onFault(effect.how, durationMs);
         context.record({ kind: 'program-fault', fault, site: { peer } }, originHere());
-        this.#network.inject([this.#host, callee], ruleOf(effect), durationMs);
+        this.#hitLink([this.#host, callee], effect, durationMs);
       }
     }
+  }
+
+  onConnectDelayed(ms: number): void {
+    const { history } = this.#context;
+    history.addDelay(history.latestFault ?? 'split', this.#host, ms);
+  }
+
+  afterConnect(callee: string, port: number | string, result: ConnectResult): void {
+    const { history, excuses } = this.#context;
+    const { servers, shutdownOf } = this.#options;
+    if (result === 'connected') {
+      excuses.onConnected(callee);
+      return;
+    }
+    const fault = result === 'injected' ? history.latestFault : shutdownOf(callee);
+    const mayBeDown = callee !== this.#host && typeof port === 'number';
+    const closed = mayBeDown ? servers.explainRefusal(callee, port) : null;
+    excuses.onConnectionFailure(fault ? { fault, resource: callee, isOwnRequest: true } : closed);
+  }
+
+  /** If a fault has made this process close the connection, then it is the cause at the other end too. */
+  onClose(connection: ObservedConnection): void {
+    const { history, excuses } = this.#context;
+    const cause = excuses.events.current ?? excuses.shutdown;
+    if (cause !== null) history.markBroken([connection], cause.fault);
+  }
+
+  onEnd(connection: ObservedConnection, direction: Direction, code: string): void {
+    const { history, excuses } = this.#context;
+    // Keep-alive gives up only if the network is cut.
+    const fault =
+      history.faultThatBroke(connection) ?? (code === 'ETIMEDOUT' ? history.latestFault : null);
+    const isOwnRequest = direction === 'requests';
+    const resource = connection.hosts[isOwnRequest ? 1 : 0];
+    excuses.onConnectionFailure(fault && { fault, resource, isOwnRequest });
   }
 
   beforeSend(send: Send): void {
@@ -53,6 +117,8 @@ export class NetworkSite implements NetworkObserver {
     const { hosts, messages, bytes } = send;
     const [message] = messages;
     context.guest.noteUse('call');
+    context.excuses.events.onRecovery(hosts[send.direction === 'requests' ? 1 : 0]);
+    if (message.role === 'response' && isServerError(message)) this.#options.onServerError();
     for (const { ttlMs = 0 } of messages) context.noteDuration(ttlMs);
     // Nothing gets lost within one host.
     const isLocal = hosts[0] === hosts[1];
@@ -79,7 +145,12 @@ export class NetworkSite implements NetworkObserver {
       }
   }
 
-  onReceive(message: Message, afterMs: number): void {
+  onReceive(message: Message, afterMs: number, sender: string): void {
+    const { history, excuses } = this.#context;
+    const fault = sender === redisHost && isClusterFailure(message) ? history.latestFault : null;
+    excuses.events.onCommunication();
+    if (fault === null) excuses.events.onResponse(sender);
+    else excuses.events.onFailure({ fault, resource: sender, isOwnRequest: true });
     if (message.role === 'response') this.#recordMessage(message);
     else if (afterMs > 2 * transitMs)
       this.#context.record({ kind: 'late-message', message, afterMs });
@@ -102,7 +173,11 @@ export class NetworkSite implements NetworkObserver {
     // What happens to a response is told as a step of the program that waits for it.
     const name = message.role === 'response' ? hosts[0] : this.#host;
     const durationMs = durationOf(effect, bytes) ?? fault.durationMs;
-    this.#context.onFault(effect.how, Number.isFinite(durationMs) ? durationMs : 0);
+    const finiteMs = Number.isFinite(durationMs) ? durationMs : 0;
+    const delayMs = effect.how === 'slice' ? finiteMs - transitMs - 1 : finiteMs;
+    this.#context.onFault(effect.how, finiteMs, delayMs);
+    if (breakingKinds.includes(effect.how))
+      this.#context.history.markBroken([send.connection], effect.how);
     const event = {
       kind: 'program-fault',
       fault: { ...fault, effect: seen },
@@ -110,10 +185,23 @@ export class NetworkSite implements NetworkObserver {
     } as const;
     this.#context.record(event, message.origin, name);
     outside(() => {
-      if (linkKinds.includes(effect.how)) this.#network.inject(hosts, ruleOf(effect), durationMs);
+      if (linkKinds.includes(effect.how)) this.#hitLink(hosts, effect, durationMs);
       else send.inject(ruleOf(effect), durationMs);
     });
   }
+
+  #hitLink(hosts: readonly [string, string], effect: ConnectionEffect, durationMs: number): void {
+    const between = this.#network
+      .connectionsOf(hosts[0])
+      .filter((connection) => connection.hosts.includes(hosts[1]));
+    if (effect.how === 'refuse') this.#context.history.markBroken(between, effect.how);
+    this.#network.inject(hosts, ruleOf(effect), durationMs);
+  }
+}
+
+/** Only the names of HTTP requests have a space. */
+function isServerError({ name, result = '' }: Message): boolean {
+  return name.includes(' /') && /^5\d\d$/.test(result);
 }
 
 function nameOf({ role, name, peer }: Message): string {

@@ -37,6 +37,7 @@ export function replaceNet(): void {
 function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]): unknown {
   const socket = self as NodeSocket;
   const sockets = socketsOf(guest, 'net.connect');
+  sockets.onOpen();
   if (socket.destroyed || !(socket._handle instanceof SocketHandle)) {
     const reinitialize = memberOf<AnyFunction>(net.Socket.prototype, 'kReinitializeHandle');
     reinitialize.call(socket, new SocketHandle(sockets));

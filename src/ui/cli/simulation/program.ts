@@ -1,10 +1,7 @@
-// A user's program in the simulator: `dsys test --simulate`, and `dsys replay` for its failures and those of
-// `dsys/sim`.
+// A user's program in the simulator: the result of `dsys test --simulate`.
 
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import type { SimulatedTestPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
-import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
 import {
   recordPlan,
   searchTestRuns,
@@ -15,16 +12,11 @@ import { type TestPlan, testResult } from '../../../lab/maelstrom/test-run.ts';
 import { historyOf } from '../../../lab/runs/history-file.ts';
 import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
 import type { Run } from '../../../lab/runs/runs.ts';
-import { replayInTest } from '../../../simulation/api/test-runner.ts';
 import {
   formatProgramReplay,
-  type ProgramReplay,
   type RecordedResult,
-  relocated,
   saveReplay,
 } from '../../../simulation/search/replay-file.ts';
-import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
-import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
@@ -32,7 +24,7 @@ import { RunProgress } from '../../terminal/phases.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
-import { type CommandResult, verdictCodes } from '../output.ts';
+import type { CommandResult } from '../output.ts';
 import { presentResult, reportOfTestRun } from '../test-run.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
@@ -118,85 +110,15 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
   };
 }
 
-/**
- * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
- * debugger.
- */
-export async function replayProgram(
-  saved: ProgramReplay,
-  command: readonly string[],
-  port: number | null,
-): Promise<RecordedResult> {
-  const { plan, directory } = saved;
-  const locate = (word: string): string => relocated(word, saved);
-  const caller = saved.caller && { ...saved.caller, args: saved.caller.args.map(locate) };
-  return interruptible(async (signal) => {
-    if (caller !== null)
-      return replayInTest({ caller, plan: encodePlan(plan), port }, { command, directory, signal });
-    const { test } = plan as SimulatedTestPlan;
-    const words = command.length > 0 ? command : ['node', ...test.command.map(locate)];
-    const { run, played } = await recordPlan(
-      { ...(plan as SimulatedTestPlan), test: { ...test, command: scriptIn(words) } },
-      signal,
-      port,
-    );
-    return { ...played, events: eventsOf(run) };
-  });
-}
-
-export function presentProgramReplay(
-  file: string,
-  before: ProgramReplay,
-  run: RecordedResult,
-): CommandResult {
-  const { why, story, evidence } = run;
-  const { seed } = before.plan;
-  const traceHash = hashOf(run);
-  const failing = failsAsBefore(before, run) ? 'fails-as-before' : 'fails-otherwise';
-  const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[
-    run.verdict
-  ];
-  const words = {
-    passes: 'no longer fails',
-    'fails-as-before': 'still fails in the same way',
-    'fails-otherwise': 'fails differently',
-    undecided: 'proves nothing',
-  };
-  const failure = run.verdict === 'valid' ? null : { seed, message: why, story };
-  const isSame = traceHash === before.traceHash;
-  return {
-    json: { file, seed, verdict, failure, before: { message: before.why }, traceHash, evidence },
-    text: () => [
-      ...storyLines(story, before.caller === null ? why : ''),
-      '',
-      `${verdictText(run.verdict)}  seed ${seed} ${words[verdict]}`,
-      ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
-      `trace ${traceHash}, ${isSame ? 'as before' : 'which is another one: try all seeds again'}`,
-    ],
-    names: [verdict],
-    exitCode: verdictCodes[run.verdict],
-  };
-}
-
-/**
- * The symptom of a failed assertion is its location, which changes when the program is edited or moved; its
- * message does not. Older files may have the symptom `invalid` or `error`, so only their message can tell.
- */
-function failsAsBefore(before: ProgramReplay, run: RecordedResult): boolean {
-  if (run.symptom === before.symptom || run.why === before.why) return true;
-  const isGeneric = before.symptom === 'invalid' || before.symptom === 'error';
-  return isGeneric && withoutNumbers(run.why) === withoutNumbers(before.why);
-}
-
-function eventsOf(run: Run): RecordedResult['events'] {
+export function eventsOf(run: Run): RecordedResult['events'] {
   return recordedTimeline(historyOf(run)).events;
 }
 
-function wrapped(line: string, indent: number): string {
+export function wrapped(line: string, indent: number): string {
   return wrapWords(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
 }
 
-function storyLines(story: readonly string[], why: string): readonly string[] {
+export function storyLines(story: readonly string[], why: string): readonly string[] {
   return [
     ...story.map((line) => wrapped(line, 18)),
     ...(why === '' ? [] : [wrapped(oneLine(why), 4)]),

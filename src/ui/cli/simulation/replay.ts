@@ -16,7 +16,7 @@ import type { CommandResult } from '../output.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { type ExplainedRun, runWithEventLog } from './explain.ts';
 import { reportOfPlan } from './failure-reports.ts';
-import { presentProgramReplay, replayProgram } from './program.ts';
+import { presentProgramReplay, replayProgram } from './program-replay.ts';
 import { replayScenario } from './script.ts';
 import { timelineOfPlan } from './timeline.ts';
 
@@ -43,7 +43,12 @@ export async function replay(
         ...{ title, verdict, trace, lines: [why, ...story], events: () => events },
         replay: { format: 'json', text: readGivenFile(file, 'a replay file') },
       }));
-    return withPage(presentProgramReplay(file, saved, run), () => run.events, flags, output);
+    return withPage(
+      presentProgramReplay(file, { before: saved, command }, run),
+      () => run.events,
+      flags,
+      output,
+    );
   }
   const message = `${file} takes no command`;
   if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });

@@ -1,0 +1,125 @@
+// Remembers in which event a process has first seen each error. An error can be stored and thrown much later,
+// and `main().catch(() => process.exit(1))` never throws it at all.
+//
+// Node.js has no hook for the creation of an error. So this watches the three ways in which errors travel:
+// the event `error`, the reason of an abort, and promises.
+
+import { EventEmitter } from 'node:events';
+import { promiseHooks } from 'node:v8';
+import { runInThisContext } from 'node:vm';
+import { currentGuest, type Guest, outside } from '../../runtime/guest.ts';
+import { replace } from '../../runtime/replacement.ts';
+import type { Cause } from './event-causes.ts';
+
+export interface Sighting {
+  readonly error: unknown;
+  /** Of the event. */
+  readonly cause: Cause | null;
+  /** True if nothing but a listener of the process has caught it. */
+  readonly isUncaught?: boolean;
+}
+
+type Entry = Sighting | { readonly promise: Promise<unknown>; readonly cause: Cause | null };
+
+/** The older half is dropped when there are more. */
+const entriesMax = 50_000;
+
+const logs = new WeakMap<Guest, ErrorLog>();
+
+function logHere(): ErrorLog | undefined {
+  const guest = currentGuest();
+  return guest && logs.get(guest);
+}
+
+export class ErrorLog {
+  readonly #causeNow: () => Cause | null;
+  #guest: Guest | null = null;
+  readonly #entries: Entry[] = [];
+  #stopHook: (() => void) | null = null;
+
+  constructor(causeNow: () => Cause | null) {
+    this.#causeNow = causeNow;
+  }
+
+  attach(guest: Guest): void {
+    this.#guest = guest;
+    logs.set(guest, this);
+  }
+
+  add(error: unknown, isUncaught = false): void {
+    this.#push({ error, cause: this.#causeNow(), isUncaught });
+  }
+
+  /** The hook slows down every promise, so it is on only after a fault. */
+  watchPromises(): void {
+    if (!this.#guest?.isAlive) return;
+    const onSettled = (promise: Promise<unknown>): void => {
+      if (currentGuest() === this.#guest) this.#push({ promise, cause: this.#causeNow() });
+    };
+    this.#stopHook ??= outside(() => promiseHooks.onSettled(onSettled)) as () => void;
+  }
+
+  ignorePromises(): void {
+    this.#stopHook?.();
+    this.#stopHook = null;
+  }
+
+  /**
+   * The oldest first. Only a handler can tell whether a promise was rejected, and it would hide an unhandled
+   * rejection. So call this after the process has ended.
+   */
+  async read(): Promise<readonly Sighting[]> {
+    const sightings: (Sighting | undefined)[] = [];
+    for (const [at, entry] of this.#entries.entries()) {
+      if ('error' in entry) sightings[at] = entry;
+      // The `then` of a subclass would run code of the program.
+      else if (entry.promise.constructor.name === 'Promise')
+        entry.promise.catch((error) => (sightings[at] = { error, cause: entry.cause }));
+    }
+    await undefined;
+    return sightings.filter((sighting) => sighting !== undefined);
+  }
+
+  #push(entry: Entry): void {
+    if (!this.#guest?.isAlive) return;
+    if (this.#entries.push(entry) > entriesMax) this.#entries.splice(0, entriesMax / 2);
+  }
+}
+
+/** Jest gives tests a copy of `process`, which gets no events. */
+const realProcess: NodeJS.Process = runInThisContext('process');
+let watchers = 0;
+let stopWatching = (): void => undefined;
+
+/** The logs of processes get their entries during `work`. */
+export async function withErrorLogs<Result>(work: () => Promise<Result>): Promise<Result> {
+  if (watchers++ === 0) stopWatching = startWatching();
+  try {
+    return await work();
+  } finally {
+    if (--watchers === 0) stopWatching();
+  }
+}
+
+function startWatching(): () => void {
+  replace(AbortController.prototype, {
+    abort({ self, real }, ...given: unknown[]) {
+      real(...given);
+      logHere()?.add((self as AbortController).signal.reason);
+    },
+  });
+  // Not a proxy as for other functions, because every stream calls this all the time.
+  const { emit } = EventEmitter.prototype;
+  function watchedEmit(this: EventEmitter, ...given: Parameters<typeof emit>): boolean {
+    if (given[0] === 'error') logHere()?.add(given[1]);
+    return Reflect.apply(emit, this, given);
+  }
+  EventEmitter.prototype.emit = watchedEmit;
+  // Without a listener, Node.js warns when `read` handles a rejection that it has already reported.
+  const ignore = (): void => undefined;
+  realProcess.on('rejectionHandled', ignore);
+  return () => {
+    realProcess.off('rejectionHandled', ignore);
+    if (EventEmitter.prototype.emit === watchedEmit) EventEmitter.prototype.emit = emit;
+  };
+}

@@ -1,0 +1,161 @@
+// Follows which events of one process a fault has caused. An event has a cause if
+//
+//   - it tells the process of a connection, a call or a file operation that a fault has made fail,
+//   - it is a timer that has expired while a fault delayed the programs, or
+//   - an event with a cause has scheduled it, as when a socket closes or a client waits for its next attempt.
+//
+// A response ends such a chain, because what follows from it no longer follows from the fault.
+
+import type { EventWatcher } from '../../runtime/guest.ts';
+import type { Scheduler } from '../../runtime/scheduler.ts';
+import type { FaultName } from '../types.ts';
+import type { Delay, FaultHistory } from './fault-history.ts';
+
+export interface Cause {
+  readonly fault: FaultName;
+  /** What has failed: a host, `disk` or `cluster`. null: a timer has expired. */
+  readonly resource: string | null;
+  /** True if the process has asked for what has failed, and may therefore try again. */
+  readonly isOwnRequest?: boolean;
+  /** The port of `resource` that has refused a connection because its server does not listen. */
+  readonly closedPort?: number;
+}
+
+/** How an event got its cause. */
+interface Link {
+  readonly cause: Cause;
+  /** The timers between the failure and this event. */
+  readonly timers: number;
+}
+
+interface Failure {
+  readonly cause: Cause;
+  readonly atMs: number;
+  /** The timers that the process has set because of it. */
+  readonly backoffs: Delay[];
+}
+
+interface EventCausesOptions {
+  readonly program: string;
+  readonly scheduler: Scheduler;
+  readonly history: FaultHistory;
+  /** In each event that has a cause. */
+  readonly onCause: (cause: Cause) => void;
+  /** Before each event that has none. */
+  readonly onOtherEvent: () => void;
+}
+
+/** Without a limit, an interval that was started after a fault would excuse errors for ever. */
+const timersMax = 3;
+
+export class EventCauses {
+  readonly #options: EventCausesOptions;
+  /** By resource, the latest failure after which the process has not used it successfully. */
+  readonly #failures = new Map<string, Failure>();
+  #link: Link | null = null;
+  /** The event of the scheduler to which `#link` belongs. */
+  #eventNumber = -1;
+  #hasCommunicated = false;
+  /** The cause of the latest timeout, until the process has sent or received something. */
+  #timeout: Cause | null = null;
+
+  constructor(options: EventCausesOptions) {
+    this.#options = options;
+  }
+
+  /** Of the event that is in progress. */
+  get current(): Cause | null {
+    return this.#currentLink?.cause ?? null;
+  }
+
+  /** The latest failure since this time from which the process has not recovered. */
+  unrecoveredSince(sinceMs: number): Cause | null {
+    return [...this.#failures.values()].findLast(({ atMs }) => atMs >= sinceMs)?.cause ?? null;
+  }
+
+  /** null: something has failed, and no fault explains it. */
+  onFailure(cause: Cause | null): void {
+    if (cause?.resource) {
+      const backoffs = this.#failures.get(cause.resource)?.backoffs ?? [];
+      this.#failures.delete(cause.resource);
+      this.#failures.set(cause.resource, { cause, atMs: this.#options.scheduler.nowMs, backoffs });
+    }
+    this.#enter(cause && { cause, timers: 0 });
+  }
+
+  /** The process waits for something that other programs or the cluster do. */
+  onCommunication(): void {
+    this.#hasCommunicated = true;
+  }
+
+  /** The process can use this resource again. */
+  onRecovery(resource: string): void {
+    for (const delay of this.#failures.get(resource)?.backoffs ?? [])
+      this.#options.history.endDelay(delay);
+    this.#failures.delete(resource);
+    this.#timeout = null;
+  }
+
+  onResponse(resource: string): void {
+    this.onRecovery(resource);
+    this.#link = null;
+  }
+
+  /** The process schedules an event. */
+  watch(ms: number): EventWatcher {
+    const { history, scheduler } = this.#options;
+    const link = this.#currentLink;
+    if (ms === 0) return { onStart: () => this.#enter(link) };
+    const setMs = scheduler.nowMs;
+    const backoff = link && this.#addBackoff(link, ms);
+    return {
+      onStart: () => this.#enter(this.#afterTimer(link) ?? this.#asTimeout(setMs)),
+      onCancel: () => backoff && history.endDelay(backoff),
+    };
+  }
+
+  get #currentLink(): Link | null {
+    return this.#eventNumber === this.#options.scheduler.eventNumber ? this.#link : null;
+  }
+
+  #enter(link: Link | null): void {
+    const isNewEvent = this.#eventNumber !== this.#options.scheduler.eventNumber;
+    this.#link = link;
+    this.#eventNumber = this.#options.scheduler.eventNumber;
+    if (link !== null) this.#options.onCause(link.cause);
+    else if (isNewEvent) this.#options.onOtherEvent();
+  }
+
+  /** While a client waits for its next attempt, whoever waits for that client is delayed. */
+  #addBackoff({ cause, timers }: Link, ms: number): Delay | null {
+    const failure = this.#failures.get(cause.resource ?? '');
+    if (failure === undefined || !cause.isOwnRequest || timers >= timersMax) return null;
+    const delay = this.#options.history.addDelay(cause.fault, this.#options.program, ms);
+    failure.backoffs.push(delay);
+    return delay;
+  }
+
+  /**
+   * A timer keeps its cause only until the process has recovered, or a retry's own timeout would have one.
+   */
+  #afterTimer(link: Link | null): Link | null {
+    if (link === null || link.timers >= timersMax) return null;
+    const { resource } = link.cause;
+    const hasRecovered = resource === null ? this.#timeout === null : !this.#failures.has(resource);
+    return hasRecovered ? null : { cause: link.cause, timers: link.timers + 1 };
+  }
+
+  #asTimeout(setMs: number): Link | null {
+    const { history, program } = this.#options;
+    if (history.latestFault === null) return null;
+    // The test can also wait for a program through `finished`, or through a variable that they share.
+    const counts = (delay: Delay): boolean =>
+      this.#hasCommunicated || (program === 'test' && delay.program !== program);
+    const fault =
+      history.explainWait(setMs, counts) ??
+      (this.#hasCommunicated ? history.explainSilence(program, setMs) : null);
+    if (fault === null) return null;
+    this.#timeout = { fault, resource: null };
+    return { cause: this.#timeout, timers: timersMax - 1 };
+  }
+}

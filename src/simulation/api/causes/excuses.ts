@@ -1,0 +1,236 @@
+// Decides whether a fault excuses the end of a process: an error that nothing has caught, or an exit with a
+// code other than 0. A correct program cannot prevent a broken connection, and may leave the rest to its
+// supervisor. The decision never depends on the name or the text of an error.
+//
+//   FaultHistory ─► EventCauses ─► ErrorLog ─► Excuses ◄─ bugs.ts
+//   (the run)       (this event)   (each error)
+
+import { DsysError, type ErrorCode } from '../../../foundation/errors.ts';
+import { errnoOf, isInjectedFileError } from '../../files/errors.ts';
+import type { Scheduler } from '../../runtime/scheduler.ts';
+import { type Frame, framesIn, traceHere } from '../../runtime/source-locations.ts';
+import {
+  framesOf,
+  isFailedAssertion,
+  isFailedCheck,
+  isInHandler,
+  isMistake,
+  isUsersBug,
+  wrappedErrorsOf,
+} from './bugs.ts';
+import { ErrorLog, type Sighting } from './error-log.ts';
+import { type Cause, EventCauses } from './event-causes.ts';
+import type { FaultHistory } from './fault-history.ts';
+
+export interface Decision {
+  /** null: nothing excuses it. */
+  readonly cause: Cause | null;
+  /** The error that explains the end best; undefined: an exit without a known reason. */
+  readonly error: unknown;
+  /** True if it came right after a fault, and is a failure only because it looks like a check. */
+  readonly isCheckAfterFault?: boolean;
+}
+
+interface ExcusesOptions {
+  readonly program: string;
+  readonly scheduler: Scheduler;
+  readonly history: FaultHistory;
+  /** Only a file can exit. */
+  readonly canExit: boolean;
+  readonly isListening: () => boolean;
+}
+
+/** The moment at which a process has chosen its exit code. */
+interface ExitRequest {
+  readonly cause: Cause | null;
+  /** A recent failure from which it had not recovered. */
+  readonly pending: Cause | null;
+  readonly trace: Error;
+}
+
+/** An exit can follow from a fault for this long. Kubernetes gives a process the same time to shut down. */
+const shutdownMsMax = 30_000;
+const connectionCalls = ['connect', 'read', 'write', 'shutdown'];
+/** A lock can be lost long after the fault that has let it expire. */
+const lockCodes: readonly ErrorCode[] = ['lock-lost', 'fenced'];
+const callersMax = 200;
+
+/** The fault that explains an error of the client library. `isLate`: the call began after `heal()`. */
+export function causeOfCallError(
+  error: unknown,
+  history: FaultHistory,
+  isLate: boolean,
+): Cause | null {
+  const fault = history.latestFault;
+  if (!(error instanceof DsysError) || fault === null) return null;
+  const isTransient = error.retryable || error.outcome === 'unknown' || error.code === 'not-at-all';
+  const isExplained = lockCodes.includes(error.code) || (isTransient && !isLate);
+  return isExplained ? { fault, resource: 'cluster', isOwnRequest: true } : null;
+}
+
+export class Excuses {
+  readonly events: EventCauses;
+  readonly errors: ErrorLog;
+  /** Why the process has stopped listening, if it has done so because of a fault. */
+  shutdown: Cause | null = null;
+  readonly #options: ExcusesOptions;
+  /** The stacks with which it has opened connections. They show which packages are drivers. */
+  readonly #callers: Error[] = [];
+  /** For each host to which a fault has broken a connection that the process has not replaced. */
+  readonly #lostConnections: Cause[] = [];
+  #causedMs = Number.NEGATIVE_INFINITY;
+  #exitRequest: ExitRequest | null = null;
+
+  constructor(options: ExcusesOptions) {
+    this.#options = options;
+    this.errors = new ErrorLog(() => this.events.current);
+    this.events = new EventCauses({
+      ...options,
+      onCause: (cause) => this.#onCause(cause),
+      onOtherEvent: () => {
+        if (!options.canExit || !this.#isSoonAfterCause) this.errors.ignorePromises();
+      },
+    });
+  }
+
+  onOpenConnection(): void {
+    this.events.onCommunication();
+    if (this.#callers.length < callersMax) this.#callers.push(traceHere());
+  }
+
+  onConnected(peer: string): void {
+    this.events.onResponse(peer);
+    const at = this.#lostConnections.findIndex(({ resource }) => resource === peer);
+    if (at >= 0) this.#lostConnections.splice(at, 1);
+  }
+
+  /** null: no fault explains it. */
+  onConnectionFailure(cause: Cause | null): void {
+    if (
+      cause?.isOwnRequest &&
+      !this.#lostConnections.some((lost) => lost.resource === cause.resource)
+    )
+      this.#lostConnections.push(cause);
+    this.events.onFailure(cause);
+  }
+
+  /** The process calls `process.exit`, or sets `process.exitCode`. */
+  onExitCode(): void {
+    this.#exitRequest = this.#describeExit();
+  }
+
+  /** Resolves before the next event. The caller must end the process at once. */
+  async decideError(error: unknown): Promise<Decision> {
+    const cause = this.events.current;
+    return this.#decide({ error, cause }, await this.errors.read());
+  }
+
+  /** An exit stands for the latest error, if the process has exited in response to one. */
+  async decideExit(): Promise<Decision> {
+    const { cause, pending, trace } = this.#exitRequest ?? this.#describeExit();
+    const direct = cause ?? (this.#isSoonAfterCause ? (pending ?? this.shutdown) : null);
+    const sightings = await this.errors.read();
+    const latest = sightings.at(-1);
+    if (latest === undefined || (cause !== null && latest.cause !== cause))
+      return { cause: direct, error: undefined };
+    const decision = this.#decide(latest, sightings);
+    if (decision.cause === null && isVerdict(decision.error)) return decision;
+    const isResponse = latest.isUncaught || isInHandler(framesIn(trace.stack ?? ''));
+    // After a shutdown that took some events, the latest error may be one of the shutdown itself.
+    const isCertain = cause !== null || decision.cause !== null || hidesBug(decision.error);
+    return isResponse && (isCertain || direct === null)
+      ? decision
+      : { cause: direct, error: undefined };
+  }
+
+  get #isSoonAfterCause(): boolean {
+    return this.#options.scheduler.nowMs - this.#causedMs <= shutdownMsMax;
+  }
+
+  #describeExit(): ExitRequest {
+    const pending = this.events.unrecoveredSince(this.#options.scheduler.nowMs - shutdownMsMax);
+    return { cause: this.events.current, pending, trace: traceHere() };
+  }
+
+  #onCause(cause: Cause): void {
+    const { scheduler, isListening } = this.#options;
+    this.errors.watchPromises();
+    this.#causedMs = scheduler.nowMs;
+    if (isListening())
+      scheduler.after(0, () => {
+        this.shutdown = isListening() ? null : cause;
+      });
+  }
+
+  #decide({ error, cause }: Sighting, sightings: readonly Sighting[]): Decision {
+    const firstCauseOf = (each: unknown, otherwise: Cause | null): Cause | null => {
+      const first = sightings.find((sighting) => sighting.error === each);
+      return first === undefined ? otherwise : first.cause;
+    };
+    const explain = (
+      each: unknown,
+      outer: Cause | null,
+      path: readonly unknown[],
+    ): Cause | null => {
+      if (isFailedAssertion(each) || isMistake(each)) return null;
+      const first = firstCauseOf(each, outer);
+      const wrapped = wrappedErrorsOf(each).filter((inner) => !path.includes(inner));
+      if (wrapped.length === 0 || each instanceof DsysError) return this.#explain(each, first);
+      // Among several reasons, one that the user's code has added needs a cause of its own.
+      const isAdded = (inner: unknown) =>
+        wrapped.length > 1 && framesOf(inner)[0]?.owner === 'user';
+      const causes = wrapped.map((inner) =>
+        explain(inner, isAdded(inner) ? null : first, [...path, each]),
+      );
+      return causes.includes(null) ? null : (causes[0] ?? null);
+    };
+    const excuse = explain(error, cause, []);
+    // A handler may have replaced a failed assertion by an error of its own.
+    const at = sightings.findIndex((each) => each.error === error);
+    const hidden = sightings
+      .slice(0, at < 0 ? undefined : at)
+      .find((each) => excuse !== null && each.cause === excuse && isVerdict(each.error));
+    if (hidden) return { cause: null, error: hidden.error };
+    const isPlain = excuse === null && !isFailedAssertion(error) && !isMistake(error);
+    const isAfterFault = isPlain && firstCauseOf(error, cause) !== null;
+    return { cause: excuse, error, isCheckAfterFault: isAfterFault && isFailedCheck(error) };
+  }
+
+  /** For an error that wraps no other. */
+  #explain(error: unknown, cause: Cause | null): Cause | null {
+    const { history } = this.#options;
+    if (isInjectedFileError(error))
+      return {
+        fault: Object(error).code === 'ENOSPC' ? 'disk-full' : 'disk-error',
+        resource: 'disk',
+      };
+    if (errnoOf(error) !== undefined) return null;
+    if (error instanceof DsysError)
+      return causeOfCallError(error, history, history.isHealed && cause === null);
+    // An error handler may make a system call that fails for a reason of its own, as with EADDRINUSE.
+    const { syscall } = Object(error);
+    if (syscall !== undefined && !connectionCalls.includes(syscall)) return null;
+    if (isFailedCheck(error)) return null;
+    const isRefusal = syscall === undefined && this.#isRefusalOfDriver(framesOf(error));
+    return cause ?? (isRefusal ? (this.#lostConnections.at(-1) ?? null) : null);
+  }
+
+  /** A client without a connection rejects a call at once, which can be long after the fault. */
+  #isRefusalOfDriver([top, ...callers]: readonly Frame[]): boolean {
+    if (top === undefined || !callers.some(({ owner }) => owner === 'user')) return false;
+    if (top.owner === 'runtime') return /^node:(net|internal\/(errors|streams))/.test(top.path);
+    return this.#callers.some(({ stack = '' }) =>
+      framesIn(stack).some((frame) => top.package !== null && frame.package === top.package),
+    );
+  }
+}
+
+/** With such an error, the user's code says that something is wrong. */
+function isVerdict(error: unknown): boolean {
+  return isUsersBug(error) || isFailedCheck(error);
+}
+
+/** A mistake in a package is a bug too, once it is known to be the reason for an exit. */
+function hidesBug(error: unknown): boolean {
+  return isFailedAssertion(error) || isMistake(error) || wrappedErrorsOf(error).some(isUsersBug);
+}

@@ -1,0 +1,42 @@
+// A framework catches the errors of request handlers and logs them, so a failed assertion there never ends
+// the process. This finds such bugs in the log of one process.
+//
+// A program may also catch and log an assertion on purpose, for example to repeat a request. So a logged bug
+// counts only if no code of the user has logged it, or if a response with a status from 500 on goes with it.
+
+import { outside } from '../../runtime/guest.ts';
+import type { Scheduler } from '../../runtime/scheduler.ts';
+import { framesIn, stackHere } from '../../runtime/source-locations.ts';
+import { bugInLog, isFailedAssertion } from './bugs.ts';
+
+export class LoggedBugs {
+  readonly #scheduler: Scheduler;
+  readonly #onBug: (error: Error) => void;
+  #latest: { readonly error: Error; readonly atMs: number } | null = null;
+  #serverErrorMs = -1;
+
+  constructor(scheduler: Scheduler, onBug: (error: Error) => void) {
+    this.#scheduler = scheduler;
+    this.#onBug = onBug;
+  }
+
+  /** Servers reject bad input with a TypeError too, so that is a bug only while a fault is being handled. */
+  onLog(text: string, isAfterFault: boolean): void {
+    const error = bugInLog(text);
+    if (error === null || !(isAfterFault || isFailedAssertion(error))) return;
+    const { nowMs } = this.#scheduler;
+    const isLoggedByUser = framesIn(stackHere()).some(({ owner }) => owner === 'user');
+    this.#latest = { error, atMs: nowMs };
+    if (!isLoggedByUser || this.#serverErrorMs === nowMs) this.#report(error);
+  }
+
+  onServerError(): void {
+    this.#serverErrorMs = this.#scheduler.nowMs;
+    if (this.#latest?.atMs === this.#serverErrorMs) this.#report(this.#latest.error);
+  }
+
+  /** In an event of its own, because the process may be about to exit with the original error. */
+  #report(error: Error): void {
+    outside(() => this.#scheduler.after(0, () => this.#onBug(error)));
+  }
+}

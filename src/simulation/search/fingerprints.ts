@@ -1,0 +1,118 @@
+// What a replay file remembers of its run, so that a replay can tell whether it is the same run: a short
+// hash of each step, and a hash of the code that was loaded. If the steps differ although the code does not,
+// the replay proves nothing.
+
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { isAbsolute, join, relative, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { tokenizer } from 'acorn';
+import { isOwnFile } from '../runtime/source-locations.ts';
+import { javaScriptOf } from '../runtime/sources.ts';
+
+/** One file of the user, or the loaded files of one package. */
+export interface CodeFingerprint {
+  /** Relative to the directory of the test. */
+  readonly path: string;
+  /** Of a package, relative to `path` and separated by line breaks. */
+  readonly files?: string;
+  readonly hash: string;
+}
+
+const digitsPerStep = 6;
+/** A run that never ends has many more, and they repeat. */
+const stepsMax = 10_000;
+
+function hashOf(text: string | Buffer, digits: number): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, digits);
+}
+
+export function hashSteps(trace: string): string {
+  const lines = trace.split('\n', stepsMax);
+  return lines.map((line) => hashOf(line, digitsPerStep)).join('');
+}
+
+/** Counted from 1. null: the steps that the file has stored are the same. */
+export function firstDifferentStep(stored: string, trace: string): number | null {
+  const actual = hashSteps(trace);
+  if (actual === stored) return null;
+  let length = 0;
+  while (actual[length] === stored[length]) length += 1;
+  return Math.floor(length / digitsPerStep) + 1;
+}
+
+/** Of everything that this process has loaded, except dsys. undefined: this Node.js has no inspector. */
+export function fingerprintLoadedCode(): readonly CodeFingerprint[] | undefined {
+  if (!process.features.inspector) return undefined;
+  const packages = new Map<string, string[]>();
+  const fingerprints: CodeFingerprint[] = [];
+  for (const file of loadedFiles()) {
+    const [folder] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(file) ?? [];
+    if (folder === undefined)
+      fingerprints.push({ path: relative('.', file), hash: hashSource(file) });
+    else packages.set(folder, [...(packages.get(folder) ?? []), file.slice(folder.length)]);
+  }
+  for (const [folder, names] of packages) {
+    const files = names.join('\n');
+    fingerprints.push({ path: relative('.', folder), files, hash: hashPackage(folder, files) });
+  }
+  return fingerprints;
+}
+
+/** The paths of the files and packages that are different now. */
+export function changedCode(
+  code: readonly CodeFingerprint[],
+  directory: string,
+): readonly string[] {
+  const hasChanged = ({ path, files, hash }: CodeFingerprint): boolean => {
+    const here = resolve(directory, path);
+    return hash !== (files === undefined ? hashSource(here) : hashPackage(here, files));
+  };
+  return code.filter(hasChanged).map(({ path }) => path);
+}
+
+/** Only the inspector knows them all, whether Node.js, a test runner or the simulator has loaded them. */
+function loadedFiles(): readonly string[] {
+  const { Session }: typeof import('node:inspector') = createRequire(import.meta.url)(
+    'node:inspector',
+  );
+  const session = new Session();
+  const files = new Set<string>();
+  session.connect();
+  session.on('Debugger.scriptParsed', ({ params: { url } }) => {
+    files.add(url.startsWith('file://') ? fileURLToPath(url) : url);
+  });
+  session.post('Debugger.enable');
+  session.disconnect();
+  return [...files]
+    .filter((file) => isAbsolute(file) && !isOwnFile(file) && existsSync(file))
+    .sort();
+}
+
+function hashPackage(folder: string, files: string): string {
+  const hashes = files.split('\n').map((name) => hashOf(contentOf(join(folder, name)), 12));
+  return hashOf(hashes.join(''), 12);
+}
+
+/** Comments, indentation and the kind of line breaks are no change of the code. */
+function hashSource(path: string): string {
+  const saved = contentOf(path).toString();
+  try {
+    const text = javaScriptOf(saved.replaceAll('\r\n', '\n'), path);
+    let previousEnd = 0;
+    const words = Array.from(tokenizer(text, { ecmaVersion: 'latest' }), ({ start, end }) => {
+      const startsLine = previousEnd === 0 || text.slice(previousEnd, start).includes('\n');
+      previousEnd = end;
+      return `${startsLine ? '\n' : ' '}${text.slice(start, end)}`;
+    });
+    return hashOf(words.join(''), 12);
+  } catch {
+    // A test runner can load other languages too.
+    return hashOf(saved, 12);
+  }
+}
+
+function contentOf(path: string): Buffer {
+  return existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
+}

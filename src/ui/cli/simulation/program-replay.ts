@@ -1,0 +1,148 @@
+// `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
+
+import { existsSync } from 'node:fs';
+import type { SimulatedTestPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
+import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
+import { recordPlan } from '../../../lab/maelstrom/simulated/search.ts';
+import { replayInTest } from '../../../simulation/api/test-runner.ts';
+import { changedCode, firstDifferentStep } from '../../../simulation/search/fingerprints.ts';
+import {
+  type ProgramReplay,
+  type RecordedResult,
+  relocated,
+} from '../../../simulation/search/replay-file.ts';
+import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
+import { encodePlan } from '../../../simulation/search/stored-plan.ts';
+import { evidenceLines } from '../../../verification/checkers/evidence.ts';
+import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import { interruptible } from '../interrupt.ts';
+import { type CommandResult, verdictCodes } from '../output.ts';
+import { eventsOf, storyLines, wrapped } from './program.ts';
+
+/**
+ * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
+ * debugger.
+ */
+export async function replayProgram(
+  saved: ProgramReplay,
+  command: readonly string[],
+  port: number | null,
+): Promise<RecordedResult> {
+  const { plan, directory } = saved;
+  const locate = (word: string): string => relocated(word, saved);
+  const caller = saved.caller && { ...saved.caller, args: saved.caller.args.map(locate) };
+  return interruptible(async (signal) => {
+    if (caller !== null)
+      return replayInTest({ caller, plan: encodePlan(plan), port }, { command, directory, signal });
+    const { test } = plan as SimulatedTestPlan;
+    const words = command.length > 0 ? command : ['node', ...test.command.map(locate)];
+    const { run, played } = await recordPlan(
+      { ...(plan as SimulatedTestPlan), test: { ...test, command: scriptIn(words) } },
+      signal,
+      port,
+    );
+    return { ...played, events: eventsOf(run) };
+  });
+}
+
+/** How a replay compares with the run in its file. */
+interface Comparison {
+  readonly isSameRun: boolean;
+  /** Counted from 1; null: there is none, or the file does not tell. */
+  readonly firstDifferentStep: number | null;
+  /** Files and packages; null: the file does not tell. */
+  readonly changedCode: readonly string[] | null;
+  readonly unreachedFaults: number;
+}
+
+const verdictWords = {
+  passes: 'no longer fails',
+  'fails-as-before': 'still fails in the same way',
+  'fails-otherwise': 'fails differently',
+  undecided: 'proves nothing',
+};
+const namesShown = 3;
+
+/** `command`: as for `replayProgram`. */
+export function presentProgramReplay(
+  file: string,
+  { before, command }: { readonly before: ProgramReplay; readonly command: readonly string[] },
+  run: RecordedResult,
+): CommandResult {
+  const { why, story, evidence } = run;
+  const { seed } = before.plan;
+  const traceHash = hashOf(run);
+  const directory = command.length === 0 && existsSync(before.directory) ? before.directory : '.';
+  const comparison = compare(before, run, directory);
+  // If nothing was fixed, a pass only shows that the failure was not repeated.
+  const isUnexplained = !comparison.isSameRun && comparison.changedCode?.length === 0;
+  const outcome = isUnexplained && run.verdict === 'valid' ? 'unknown' : run.verdict;
+  const failing = failsAsBefore(before, run) ? 'fails-as-before' : 'fails-otherwise';
+  const verdict = ({ valid: 'passes', invalid: failing, unknown: 'undecided' } as const)[outcome];
+  const failure = run.verdict === 'valid' ? null : { seed, message: why, story };
+  const json = {
+    file,
+    seed,
+    verdict,
+    failure,
+    before: { message: before.why },
+    traceHash,
+    evidence,
+  };
+  return {
+    json: { ...json, ...comparison },
+    text: () => [
+      ...storyLines(story, before.caller === null ? why : ''),
+      '',
+      `${verdictText(outcome)}  seed ${seed} ${verdictWords[verdict]}`,
+      ...[...evidenceLines(evidence), ...describe(comparison, run)].map((line) => wrapped(line, 4)),
+    ],
+    names: [verdict],
+    exitCode: verdictCodes[outcome],
+  };
+}
+
+function compare(before: ProgramReplay, run: RecordedResult, directory: string): Comparison {
+  const { steps, code } = before;
+  return {
+    isSameRun: hashOf(run) === before.traceHash,
+    firstDifferentStep: steps === undefined ? null : firstDifferentStep(steps, run.trace),
+    changedCode: code === undefined ? null : changedCode(code, directory),
+    unreachedFaults: run.unreachedFaults ?? 0,
+  };
+}
+
+function describe(comparison: Comparison, run: RecordedResult): readonly string[] {
+  const { firstDifferentStep: step, changedCode: changed, unreachedFaults } = comparison;
+  if (comparison.isSameRun) return [`trace ${hashOf(run)}, as before`];
+  const now = step === null ? undefined : run.trace.split('\n', step)[step - 1];
+  const where = step === null ? '' : `: it differs from step ${step} on`;
+  const lines = [
+    `trace ${hashOf(run)}, which is not the same run${where}${now ? ` (${oneLine(now)})` : ''}`,
+    ...(unreachedFaults > 0
+      ? [`${count(unreachedFaults, 'fault')} of the file never happened`]
+      : []),
+  ];
+  if (changed === null) return [...lines, 'try all seeds again'];
+  if (changed.length === 0)
+    return [
+      ...lines,
+      'none of your code has changed, so the run depends on something else: state from earlier runs, the ' +
+        'environment, a file with data, or the version of dsys or Node.js; try all seeds again',
+    ];
+  const more = changed.length > namesShown ? ` and ${changed.length - namesShown} more` : '';
+  return [
+    ...lines,
+    `changed: ${changed.slice(0, namesShown).join(', ')}${more}; try all seeds again`,
+  ];
+}
+
+/**
+ * The symptom of a failed assertion is its location, which changes when the program is edited or moved; its
+ * message does not. Older files may have the symptom `invalid` or `error`, so only their message can tell.
+ */
+function failsAsBefore(before: ProgramReplay, run: RecordedResult): boolean {
+  if (run.symptom === before.symptom || run.why === before.why) return true;
+  const isGeneric = before.symptom === 'invalid' || before.symptom === 'error';
+  return isGeneric && withoutNumbers(run.why) === withoutNumbers(before.why);
+}

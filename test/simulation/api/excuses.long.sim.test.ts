@@ -1,0 +1,327 @@
+// Which errors a fault excuses, what a pass says about them, and that servers must recover.
+
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, unlinkSync, writeFileSync } from 'node:fs';
+import http from 'node:http';
+import { createRequire } from 'node:module';
+import net from 'node:net';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import { type Program, simulate } from '../../../src/simulation/api/simulate.ts';
+import { failure, out } from './outcomes.ts';
+
+const ignore = (): void => undefined;
+const web: Program = () => http.createServer((_, response) => response.end('hello')).listen(80);
+const get = (url = 'http://web', signal?: AbortSignal) =>
+  fetch(url, signal && { signal }).then((response) => response.text());
+
+function fileWith(name: string, source: string): string {
+  const path = join(out, name);
+  mkdirSync(join(path, '..'), { recursive: true });
+  writeFileSync(path, source);
+  return path;
+}
+
+const driver = createRequire(import.meta.url)(
+  fileWith(
+    'node_modules/driver/index.js',
+    `exports.connect = () => {
+      let fail = () => {};
+      const socket = require('node:net').connect(80, 'web').on('error', () => {});
+      socket.on('close', () => setImmediate(() => fail(new Error('Connection terminated'))));
+      return () => new Promise((resolve, reject) => {
+        if (socket.destroyed) throw new Error('The client is closed');
+        fail = reject;
+        socket.once('data', resolve).write('GET / HTTP/1.1\\r\\nHost: web\\r\\n\\r\\n');
+      });
+    };`,
+  ),
+);
+
+describe('a fault excuses', () => {
+  const resets = { seeds: 25, faults: ['reset', 'refuse', 'crash'], programs: { web } } as const;
+  const delays = { seeds: 25, faults: ['delay', 'split', 'pause'], programs: { web } } as const;
+
+  test.each<[string, Program]>([
+    ['an error with which a driver has replaced that of its socket', () => driver.connect()()],
+    [
+      'a call that a driver rejects long after its connection broke',
+      async ({ sleep }) => {
+        const query = driver.connect();
+        await query().catch(ignore);
+        for (const _ of [1, 2, 3, 4, 5]) await sleep(100);
+        await query();
+      },
+    ],
+    [
+      'an error in a property other than cause',
+      () => get().catch((parent) => Promise.reject(Object.assign(new Error('no'), { parent }))),
+    ],
+    [
+      'an error of the program that replaces it',
+      async () => {
+        try {
+          await get();
+        } catch (error) {
+          if (error instanceof Error) throw new Error('the service is down');
+        }
+      },
+    ],
+    [
+      'giving up after the last attempt and its wait',
+      async ({ sleep }) => {
+        for (const _ of [1]) {
+          if (await get().catch(ignore)) return;
+          await sleep(100);
+        }
+        throw new Error('gave up');
+      },
+    ],
+    [
+      'an error that is thrown only after other work',
+      async ({ sleep }) => {
+        let stored: unknown;
+        http
+          .get('http://web', (response) => response.resume())
+          .on('error', (error) => (stored = error));
+        for (const _ of [1, 2, 3, 4, 5]) await sleep(100);
+        if (stored) throw stored;
+      },
+    ],
+  ])('%s', async (_, program) => {
+    expect((await simulate(resets, program)).undecided).toBeGreaterThan(0);
+  });
+
+  test.each<[string, Program]>([
+    ['the timeout of a signal', () => get('http://web', AbortSignal.timeout(200))],
+    [
+      'a timeout in a race',
+      ({ sleep }) =>
+        Promise.race([
+          get(),
+          sleep(200).then(() => {
+            throw new Error('too slow');
+          }),
+        ]),
+    ],
+  ])('%s', async (_, program) => {
+    expect((await simulate(delays, program)).undecided).toBeGreaterThan(0);
+  });
+
+  test('a timeout of the test, if the fault has delayed a server behind its server', async () => {
+    const proxy: Program = () =>
+      http.createServer((_, response) => void get().then(() => response.end())).listen(80);
+    const programs = { web, proxy };
+    const { undecided } = await simulate({ seeds: 60, programs }, async () => {
+      await once(http.get('http://proxy', { signal: AbortSignal.timeout(200) }), 'response');
+    });
+    expect(undecided).toBeGreaterThan(0);
+  });
+
+  test('an exit after a graceful shutdown', async () => {
+    const source = `const http = require('node:http');
+      const server = http.createServer().listen(80);
+      const shutDown = () => server.close(() => setTimeout(() => setTimeout(process.exit, 9, 1), 9));
+      const poll = () => http.get('http://web', (response) => response.resume()).on('error', shutDown);
+      setInterval(poll, 100);`;
+    const programs = { web, api: { file: fileWith('graceful.cjs', source) } };
+    const result = await simulate({ ...resets, programs }, ({ sleep }) => sleep(500));
+    expect(result.excusedCrashes).toBeGreaterThan(0);
+  });
+});
+
+describe('no fault excuses', () => {
+  const options = { faults: ['reset'], programs: { web } } as const;
+
+  test.each<[string, Program, RegExp]>([
+    ['a retry on the wrong port', () => get().catch(() => get('http://web:81')), /ECONNREFUSED/],
+    ['a missing file', ({ dir }) => get().catch(() => unlinkSync(`${dir}/a`)), /ENOENT/],
+    ['an assertion about its error', () => get().catch(assert.ifError), /ifError/],
+    [
+      'a misuse of Node.js',
+      () => get().catch(() => net.createServer().listen(80).listen(81)),
+      /more than once/,
+    ],
+    [
+      'a check, and the user learns how to report a fault',
+      async () => {
+        if (!(await get().catch(ignore))) throw new Error('no response');
+      },
+      /✖ test +no response.*give it the original error as its `cause`/s,
+    ],
+  ])('%s', async (_, program, expected) => {
+    expect((await failure(options, program)).message).toMatch(expected);
+  });
+
+  test('an error that is named like a timeout', async () => {
+    class SessionTimeout extends Error {}
+    const app: Program = async (world) => {
+      web(world);
+      const before = Date.now();
+      await world.sleep(100);
+      await new Promise((resolve, reject) =>
+        Date.now() < before ? reject(new SessionTimeout('corrupt')) : resolve(null),
+      );
+    };
+    expect((await failure({ faults: ['skew'], programs: { app } })).message).toMatch(/corrupt/);
+  });
+
+  test('the timeout of a retry that the server never answers', async () => {
+    const stuck: Program = () => {
+      let requests = 0;
+      http.createServer((_, response) => ++requests === 1 && response.end()).listen(80);
+    };
+    const ask = () => get('http://stuck', AbortSignal.timeout(5000));
+    const { cause } = await failure({ faults: ['reset'], programs: { stuck } }, () =>
+      ask().catch(ask),
+    );
+    expect(cause.name).toBe('TimeoutError');
+  });
+
+  test('a connection that the server itself has reset after heal', async () => {
+    const fragile: Program = ({ starts }) =>
+      http
+        .createServer(({ socket }, response) => (starts > 1 ? socket.destroy() : response.end()))
+        .listen(80);
+    const { details } = await failure(
+      { faults: ['crash'], programs: { fragile } },
+      async ({ heal }) => {
+        await get('http://fragile').catch(ignore);
+        await heal();
+        await get('http://fragile');
+      },
+    );
+    expect(details.verdict).toBe('invalid');
+  });
+
+  test('an assertion that a program only passes to console.error', async () => {
+    const job: Program = () =>
+      void get()
+        .catch(() => assert.fail('lost'))
+        .catch(console.error);
+    const { message } = await failure({ ...options, programs: { web, job } }, ({ sleep }) =>
+      sleep(99),
+    );
+    expect(message).toMatch(/✖ job +lost/);
+  });
+});
+
+test('a program may catch and log an assertion in order to try again', async () => {
+  const { undecided } = await simulate({ seeds: 20, programs: { web } }, async ({ sleep }) => {
+    for (;;)
+      try {
+        return assert.equal(await get().catch(ignore), 'hello');
+      } catch (error) {
+        console.error(error);
+        await sleep(100);
+      }
+  });
+  expect(undecided).toBe(0);
+});
+
+describe('after the faults', () => {
+  const crashes = { seeds: 20, faults: ['crash'] } as const;
+  const locking =
+    (onLock: Program): Program =>
+    async (world) => {
+      if (existsSync(`${world.dir}/lock`) && (await onLock(world)) !== 'unlocked') return;
+      writeFileSync(`${world.dir}/lock`, '');
+      web(world);
+    };
+  const healing: Program = async ({ heal }) => {
+    await get().catch(ignore);
+    await heal();
+    await get();
+  };
+
+  test.each<[string, Program, Program]>([
+    ['waits for ever', () => new Promise(ignore), healing],
+    ['returns', ignore, healing],
+    [
+      'waits for ever, and the test ends first',
+      () => new Promise(ignore),
+      () => get().catch(ignore),
+    ],
+    ['waits for ever, and the run is undecided', () => new Promise(ignore), () => get()],
+  ])('a server fails that finds its old lock and %s', async (_, onLock, program) => {
+    const { message } = await failure({ ...crashes, programs: { web: locking(onLock) } }, program);
+    expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
+  });
+
+  test('a server may take longer than half a minute to recover', async () => {
+    const slow = locking(({ sleep }) => sleep(90_000).then(() => 'unlocked'));
+    const { evidence } = await simulate({ ...crashes, programs: { web: slow } }, healing);
+    expect(evidence.faults?.effective.crash).toBeGreaterThan(0);
+  });
+
+  test('a server for one request may find that its work is done', async () => {
+    const single: Program = ({ dir }) => {
+      if (existsSync(`${dir}/done`)) return;
+      const server = http.createServer((_, response) => {
+        writeFileSync(`${dir}/done`, '');
+        response.end();
+        server.close();
+      });
+      server.listen(80);
+    };
+    const { evidence } = await simulate({ ...crashes, programs: { web: single } }, () =>
+      get().catch(ignore),
+    );
+    expect(evidence.faults?.effective.crash).toBeGreaterThan(0);
+  });
+
+  test('a leader may come back as the standby of the program that has taken over', async () => {
+    const a: Program = (world) => world.starts === 1 && web(world);
+    const b: Program = (world) => world.sleep(100).then(() => web(world));
+    await simulate({ seeds: 1, faults: [], programs: { a, b } }, async ({ crash, heal, sleep }) => {
+      await sleep(10);
+      await crash('a');
+      await heal();
+      assert.equal(await get('http://b'), 'hello');
+    });
+  });
+
+  test('the time until a hang begins again', async () => {
+    const { evidence } = await simulate(
+      { seeds: 30, faults: ['refuse'], timeMs: 2500, programs: { web } },
+      async ({ sleep }) => {
+        for (let done = 0; done < 2; done = (await get().catch(ignore)) ? done + 1 : 0)
+          for (const _ of [1, 2]) await sleep(500);
+      },
+    );
+    expect(evidence.faults?.effective.refuse).toBeGreaterThan(0);
+  });
+});
+
+describe('a pass', () => {
+  const options = { seeds: 20, faults: ['reset'] } as const;
+
+  test('says in one line what was excused, and nothing if nothing was', async () => {
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    const job: Program = () => get();
+    const result = await simulate({ ...options, programs: { web, job } }, async ({ finished }) => {
+      await get();
+      await finished();
+    });
+    const clean = await simulate({ ...options, programs: { web } }, () => get().catch(ignore));
+    const lines = write.mock.calls.map(([line]) => line);
+    write.mockRestore();
+    expect(Math.min(result.undecided, result.excusedCrashes)).toBeGreaterThan(0);
+    expect(result.mostCommonCause).toMatch(/^"fetch failed: .*" in \w+, \d+ times, after reset$/);
+    expect(clean).toMatchObject({ excusedCrashes: 0, mostCommonCause: null });
+    expect(lines).toEqual([
+      `simulate passed with ${result.undecided} of 20 runs undecided and ${result.excusedCrashes} ` +
+        `excused crashes; most common cause: ${result.mostCommonCause}\n`,
+    ]);
+  });
+
+  test('needs the situations of sometimes in runs with a verdict', async () => {
+    const { message } = await failure({ seeds: 20, programs: { web } }, async ({ sometimes }) => {
+      const request = get();
+      sometimes('a request fails', !(await request.catch(ignore)));
+      await request;
+    });
+    expect(message).toMatch(/has reached: "a request fails" \(\d+ undecided runs do not count\)/);
+  });
+});
