@@ -79,8 +79,8 @@ const loggedStack = new RegExp(
 );
 
 /**
- * Rebuilds a bug of the user's code from the stack trace in a log, where it may be a string of JSON. null: the
- * text has none.
+ * Rebuilds a bug of the user's code from the stack trace in a log, where it may be a string of JSON.
+ * null: the text has none.
  */
 export function bugInLog(text: string): Error | null {
   if (!text.includes('   at ')) return null;
