@@ -7,12 +7,15 @@ import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
 const seeds = Array.from({ length: 30 }, (_, at) => String(at + 1));
 
-test('30 seeds', async () => {
-  const seen = new Set<string>();
-  for (const seed of seeds) {
-    const { failure, coverage } = await simulate(generateAnyPlan(seed, { consensus: 'pbft' }));
-    expect(failure, `seed ${seed}`).toBeNull();
-    for (const [name, count] of Object.entries(coverage)) if (count > 0) seen.add(name);
-  }
+const seen = new Set<string>();
+
+// One test for each seed, because on a busy machine all of them together exceed the timeout of a test.
+test.each(seeds)('seed %s', async (seed) => {
+  const { failure, coverage } = await simulate(generateAnyPlan(seed, { consensus: 'pbft' }));
+  expect(failure).toBeNull();
+  for (const [name, count] of Object.entries(coverage)) if (count > 0) seen.add(name);
+});
+
+test('these seeds reach every expected event', () => {
   expect(expectedPbftCoverage.filter((name) => !seen.has(name))).toEqual([]);
 });

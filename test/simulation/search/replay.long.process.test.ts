@@ -1,0 +1,65 @@
+// A replay of `simulate` is the same run, or says that it is not.
+
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, test } from 'vitest';
+import { packageRoot } from '../../../src/foundation/package.ts';
+import { out } from '../api/outcomes.ts';
+
+function node(args: readonly string[], more = {}) {
+  const env = { ...process.env, DSYS_HOME: out, ...more };
+  return spawnSync(process.execPath, args, { cwd: out, env, encoding: 'utf8' });
+}
+
+function writeTest(body: string): void {
+  const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/api/simulate.js'));
+  const source = `import assert from 'node:assert';
+    import { randomBytes } from 'node:crypto';
+    import { simulate } from '${library}';
+    let pool;
+    await simulate({ faults: ['skew'] }, async ({ sleep }) => { ${body} })
+      .catch((error) => console.log(error.details.replay ?? error.message));`;
+  writeFileSync(join(out, 'test.mjs'), source);
+}
+
+function replay(file: string, env = {}) {
+  const { status, stdout } = node(
+    [join(packageRoot(), 'bin/dsys.js'), 'replay', file, '--json'],
+    env,
+  );
+  return { status, ...JSON.parse(stdout) };
+}
+
+const checkClock = (condition: string) => `const before = Date.now();
+  await sleep(100 + Math.random() * 100);
+  assert.ok(${condition} || Date.now() >= before);`;
+
+test('a pool of random bytes from an earlier run does not change it', () => {
+  writeTest(`pool ??= randomBytes(4096); ${checkClock('false')}`);
+  expect(replay(node(['test.mjs']).stdout.trim())).toMatchObject({
+    status: 1,
+    verdict: 'fails-as-before',
+    isSameRun: true,
+  });
+});
+
+test('it passes only if the code has changed, and a comment is no change', () => {
+  writeTest(checkClock('process.env.SKIP'));
+  const file = node(['test.mjs']).stdout.trim();
+  writeTest(`/* later */ ${checkClock('process.env.SKIP')}`);
+  expect(replay(file, { SKIP: '1' })).toMatchObject({
+    status: 2,
+    verdict: 'undecided',
+    isSameRun: false,
+    changedCode: [],
+  });
+  writeTest(checkClock('true'));
+  expect(replay(file)).toMatchObject({
+    status: 0,
+    verdict: 'passes',
+    firstDifferentStep: 2,
+    changedCode: ['test.mjs'],
+  });
+});
