@@ -12,12 +12,14 @@ interface Server {
   readonly host: Host;
   /** Those on which its process has listened. */
   readonly ports: Set<Port>;
-  /** Those that a crash has closed, with the fault behind it. */
+  /** Those that it has lost, each with the fault that is the reason. */
   readonly lost: Map<Port, FaultName>;
   /** Those on which it first listened after a fault, as a standby does when it takes over. */
   readonly takenOver: Set<Port>;
   /** Those whose refusal has excused an error. The excuse holds only if it listens on them in the end. */
   readonly promised: Set<Port>;
+  /** On how many ports it must listen again. Their numbers may be different at each start. */
+  portsNeeded: number;
   /** Another program has taken over its port, so it may come back as a standby that does not listen. */
   isReplaced: boolean;
 }
@@ -36,7 +38,13 @@ export class Servers {
 
   add(host: Host): void {
     const sets = { ports: new Set<Port>(), takenOver: new Set<Port>(), promised: new Set<Port>() };
-    this.#servers.set(host.name, { host, lost: new Map(), isReplaced: false, ...sets });
+    this.#servers.set(host.name, {
+      host,
+      lost: new Map(),
+      portsNeeded: 0,
+      isReplaced: false,
+      ...sets,
+    });
   }
 
   onListen(program: string): void {
@@ -53,8 +61,14 @@ export class Servers {
     for (const listener of this.#listeners.splice(0)) listener();
   }
 
-  onCrash(program: string, fault: FaultName): void {
-    const { ports, lost, takenOver } = this.#serverOf(program);
+  /** It has crashed, or has closed its ports in response to a failure. */
+  onDown(program: string, fault: FaultName): void {
+    const server = this.#serverOf(program);
+    const { host, ports, lost, takenOver } = server;
+    // A port that the system has chosen may be one for a single transfer.
+    const fixed = host.boundAddresses.filter(({ port }) => !isEphemeral(port));
+    const needed = Math.max(new Set(fixed.map(({ port }) => port)).size, Math.min(ports.size, 1));
+    server.portsNeeded = Math.max(server.portsNeeded, needed);
     for (const port of ports) lost.set(port, fault);
     ports.clear();
     takenOver.clear();
@@ -108,7 +122,7 @@ export class Servers {
     const server = this.#servers.get(resource ?? '');
     if (closedPort === undefined || server === undefined || server.ports.has(closedPort)) return;
     // After a restart, a server that lets the system choose its port gets another one.
-    if (closedPort < ephemeralPorts.first) server.promised.add(closedPort);
+    if (!isEphemeral(closedPort)) server.promised.add(closedPort);
   }
 
   #serverOf(program: string): Server {
@@ -116,12 +130,10 @@ export class Servers {
   }
 
   #describe(program: string): string | null {
-    const { ports, lost, promised, isReplaced } = this.#serverOf(program);
+    const { ports, portsNeeded, lost, promised, isReplaced } = this.#serverOf(program);
     if (isReplaced || this.temporary.has(program)) return null;
-    const [closed] = ports.size === 0 ? lost.keys() : [];
-    if (closed !== undefined) return `does not listen on ${nameOf(closed)} again after its crash`;
-    const [awaited] = promised;
-    return awaited === undefined ? null : `does not listen on ${nameOf(awaited)} after the faults`;
+    const [port] = [...(ports.size < portsNeeded ? lost.keys() : []), ...promised];
+    return port === undefined ? null : `does not listen on ${nameOf(port)} after the faults`;
   }
 
   #findReplacedServers(): void {
@@ -129,6 +141,10 @@ export class Servers {
     const ports = servers.flatMap(({ takenOver }) => [...takenOver]);
     for (const server of servers) server.isReplaced ||= ports.some((port) => server.lost.has(port));
   }
+}
+
+function isEphemeral(port: Port): boolean {
+  return typeof port === 'number' && port >= ephemeralPorts.first;
 }
 
 function nameOf(port: Port): string {

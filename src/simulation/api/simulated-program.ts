@@ -15,6 +15,7 @@ import type { UseLog } from '../runtime/leftover-state.ts';
 import { originHere, trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
+import { bugInLog } from './causes/bugs.ts';
 import { type Decision, Excuses } from './causes/excuses.ts';
 import type { FaultHistory } from './causes/fault-history.ts';
 import { LoggedBugs } from './causes/logged-bugs.ts';
@@ -131,6 +132,7 @@ export class SimulatedProgram {
       scheduler: context.scheduler,
       history: context.history,
       canExit: typeof this.#program !== 'function',
+      onShutdown: (fault) => context.servers.onDown(this.name, fault),
       isListening: () => this.#host.boundAddresses.length > 0,
     });
     const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
@@ -144,7 +146,7 @@ export class SimulatedProgram {
         context.servers.onListen(this.name);
         this.#onProgress('hasListened');
       },
-      onServerError: () => loggedBugs.onServerError(),
+      onServerError: (status) => loggedBugs.onServerError(status),
       shutdownOf: (name) =>
         context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),
     });
@@ -159,6 +161,7 @@ export class SimulatedProgram {
     };
     this.#process = process;
     excuses.errors.attach(guest);
+    excuses.errors.onAssertion = (error) => loggedBugs.onAssertion(error);
     this.#disk.mount(
       guest,
       new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
@@ -173,7 +176,7 @@ export class SimulatedProgram {
     if (this.#process === null) return;
     this.#record(event, location);
     history.markBroken(network.connectionsOf(this.name), fault);
-    servers.onCrash(this.name, fault);
+    servers.onDown(this.name, fault);
     this.stop();
     this.#recoverAfter(forMs, () => this.start());
   }
@@ -229,7 +232,12 @@ export class SimulatedProgram {
       wallMs: () => context.wallMs() + this.#clockOffMs,
       log: (line) => {
         this.#record({ kind: 'log', line }, originHere());
-        loggedBugs.onLog(line, excuses.events.current !== null);
+        const bug = bugInLog(line);
+        if (bug === null) return;
+        const isAfterFault = excuses.events.current !== null;
+        // The log is the only trace of an error that a synchronous `catch` has turned into an exit.
+        if (isAfterFault) excuses.errors.add(bug);
+        loggedBugs.onLog(bug, isAfterFault);
       },
       onSchedule: (ms) => excuses.events.watch(ms),
       onUncaught: (error) => excuses.errors.add(error, true),
@@ -240,7 +248,7 @@ export class SimulatedProgram {
       onLoaded: () => this.#onProgress('isLoaded'),
       onExitCode: () => excuses.onExitCode(),
       onExit: (code) =>
-        code === 0 ? this.#onFinish() : this.#onEnd(code, () => excuses.decideExit()),
+        code === 0 ? this.#onFinish() : this.#onEnd(code, () => excuses.decideExit(code)),
     });
   }
 

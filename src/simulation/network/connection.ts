@@ -45,6 +45,7 @@ export class Connection {
   readonly hosts: readonly [string, string];
   /** By the direction in which each one sends. */
   readonly ends: Readonly<Record<Direction, ConnectionEnd>>;
+  wasRefused = false;
   readonly #options: ConnectionOptions;
   readonly #streams: FaultyConnection;
   readonly #conversation: Conversation;
@@ -88,6 +89,7 @@ export class Connection {
 
   setLinkRules(rules: readonly StreamRule[]): void {
     this.#linkRules = rules;
+    this.wasRefused ||= rules.some(({ isBroken }) => isBroken);
     this.#applyRules();
   }
 

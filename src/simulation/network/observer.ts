@@ -34,6 +34,8 @@ export interface ObservedConnection {
   readonly ends: Readonly<
     Record<Direction, { readonly isOver: boolean; readonly isClosed: boolean }>
   >;
+  /** A fault that refuses connections has reset it, possibly right after its handshake. */
+  readonly wasRefused: boolean;
   /** The requests whose response the caller is still waiting for. */
   readonly unanswered: readonly Message[];
 }

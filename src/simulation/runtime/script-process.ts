@@ -45,7 +45,7 @@ export interface ScriptOptions
 
 const otherRuntimes = ['Deno', 'Bun'];
 /** The exit code of Node.js for a top-level await that can never end. */
-const unsettledAwait = 13;
+export const unsettledAwait = 13;
 
 export class ScriptProcess {
   readonly guest: Guest;

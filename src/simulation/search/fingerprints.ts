@@ -9,7 +9,7 @@ import { isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { tokenizer } from 'acorn';
 import { isOwnFile } from '../runtime/source-locations.ts';
-import { javaScriptOf } from '../runtime/sources.ts';
+import { javaScriptOf, nodeModule } from '../runtime/sources.ts';
 
 /** One file of the user, or the loaded files of one package. */
 export interface CodeFingerprint {
@@ -78,7 +78,8 @@ function loadedFiles(): readonly string[] {
     'node:inspector',
   );
   const session = new Session();
-  const files = new Set<string>();
+  // V8 forgets a script that has left no function behind, and a JSON file is no script.
+  const files = new Set(Object.keys(nodeModule.createRequire(import.meta.url).cache));
   session.connect();
   session.on('Debugger.scriptParsed', ({ params: { url } }) => {
     files.add(url.startsWith('file://') ? fileURLToPath(url) : url);

@@ -40,7 +40,11 @@ const driver = createRequire(import.meta.url)(
 );
 
 describe('a fault excuses', () => {
-  const resets = { seeds: 25, faults: ['reset', 'refuse', 'crash'], programs: { web } } as const;
+  const resets = {
+    seeds: 25,
+    faults: ['reset', 'refuse', 'crash', 'slice'],
+    programs: { web },
+  } as const;
   const delays = { seeds: 25, faults: ['delay', 'split', 'pause'], programs: { web } } as const;
 
   test.each<[string, Program]>([
@@ -54,6 +58,7 @@ describe('a fault excuses', () => {
         await query();
       },
     ],
+    ['the reset of one of two new connections', () => Promise.all([get(), get()])],
     [
       'an error in a property other than cause',
       () => get().catch((parent) => Promise.reject(Object.assign(new Error('no'), { parent }))),
@@ -150,6 +155,15 @@ describe('no fault excuses', () => {
       },
       /✖ test +no response.*give it the original error as its `cause`/s,
     ],
+    [
+      'a check that throws a variable',
+      async () => {
+        if (await get().catch(ignore)) return;
+        const error = new Error('no response');
+        throw error;
+      },
+      /no response/,
+    ],
   ])('%s', async (_, program, expected) => {
     expect((await failure(options, program)).message).toMatch(expected);
   });
@@ -193,6 +207,43 @@ describe('no fault excuses', () => {
       },
     );
     expect(details.verdict).toBe('invalid');
+  });
+
+  test('an assertion that a server answers with 500, without a log', async () => {
+    const api: Program = () =>
+      http
+        .createServer(async (_, response) => {
+          const text = await get().catch(ignore);
+          try {
+            assert.ok(text, 'lost');
+            response.end();
+          } catch {
+            response.writeHead(500).end();
+          }
+        })
+        .listen(80);
+    const ask = () => get('http://api').catch(ignore);
+    expect((await failure({ ...options, programs: { web, api } }, ask)).message).toMatch(
+      /✖ api +lost/,
+    );
+  });
+
+  test.each([
+    [
+      'a mistake that is logged before an exit',
+      `await fetch('http://web').catch((error) => {
+        try { error.response.status; } catch (bug) { console.error(bug); process.exit(1); }
+      });`,
+      /exited with code 1: Cannot read properties/,
+    ],
+    [
+      'a promise that never settles',
+      `await new Promise((resolve) => fetch('http://web').then(resolve, () => {}));`,
+      /exited with code 13/,
+    ],
+  ])('%s', async (name, source, expected) => {
+    const programs = { web, job: { file: fileWith(`${name}.mjs`, source) } };
+    expect((await failure({ ...options, programs })).message).toMatch(expected);
   });
 
   test('an assertion that a program only passes to console.error', async () => {
@@ -247,6 +298,35 @@ describe('after the faults', () => {
   ])('a server fails that finds its old lock and %s', async (_, onLock, program) => {
     const { message } = await failure({ ...crashes, programs: { web: locking(onLock) } }, program);
     expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
+  });
+
+  test('a server fails that opens only one of its two ports again', async () => {
+    const half: Program = (world) => [
+      web(world),
+      world.starts === 1 && net.createServer().listen(81),
+    ];
+    const { message } = await failure({ ...crashes, programs: { web: half } }, healing);
+    expect(message).toMatch(/^seed \d+: web does not listen on port 81 /);
+  });
+
+  test('heal waits for a server that has stopped listening in order to exit', async () => {
+    const source = `const http = require('node:http');
+      const server = http.createServer((_, response) => response.end()).listen(80);
+      http.get('http://web', (response) => response.resume()).on('error', () => {
+        server.close();
+        setTimeout(() => process.exit(1), 5000);
+      });`;
+    const programs = { web, api: { file: fileWith('drains.cjs', source) } };
+    const result = await simulate(
+      { seeds: 15, faults: ['reset'], programs },
+      async ({ heal, sleep }) => {
+        await sleep(50);
+        await heal();
+        await get('http://api');
+      },
+    );
+    expect(result.undecided).toBe(0);
+    expect(result.excusedCrashes).toBeGreaterThan(0);
   });
 
   test('a server may take longer than half a minute to recover', async () => {

@@ -14,10 +14,13 @@ function node(args: readonly string[], more = {}) {
 }
 
 function writeTest(body: string): void {
+  writeFileSync(join(out, 'skip.json'), 'false');
   const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/api/simulate.js'));
   const source = `import assert from 'node:assert';
     import { randomBytes } from 'node:crypto';
     import { simulate } from '${library}';
+    import { createRequire } from 'node:module';
+    const skip = createRequire(import.meta.url)('./skip.json');
     let pool;
     await simulate({ faults: ['skew'] }, async ({ sleep }) => { ${body} })
       .catch((error) => console.log(error.details.replay ?? error.message));`;
@@ -62,4 +65,11 @@ test('it passes only if the code has changed, and a comment is no change', () =>
     firstDifferentStep: 2,
     changedCode: ['test.mjs'],
   });
+});
+
+test('a change in a file of settings that the test has required is a change of the code', () => {
+  writeTest(checkClock('skip'));
+  const file = node(['test.mjs']).stdout.trim();
+  writeFileSync(join(out, 'skip.json'), 'true');
+  expect(replay(file)).toMatchObject({ status: 0, changedCode: ['skip.json'] });
 });

@@ -62,7 +62,8 @@ export function isFailedCheck(error: unknown): boolean {
   const frames = framesOf(error);
   if (frames[0]?.owner !== 'user') return false;
   const sites = frames.filter(({ owner }) => owner === 'user').map(callSiteOf);
-  if (!sites[0]?.isThrown || sites.some(({ isInHandler }) => isInHandler)) return false;
+  if (!sites.some(({ isThrown }) => isThrown) || sites.some(({ isInHandler }) => isInHandler))
+    return false;
   return sites.some(({ isConditional }) => isConditional);
 }
 
@@ -87,5 +88,8 @@ export function bugInLog(text: string): Error | null {
   const lines = text.replaceAll('\\n', '\n').replaceAll(/(?<=:\d+:\d+\)?)( \{|".*)$/gm, '');
   const [, name, message = '', trace = ''] = loggedStack.exec(lines) ?? [];
   if (name === undefined || !isUsers(framesIn(trace))) return null;
-  return Object.assign(new Error(message.trim()), { name, stack: `${name}: ${message}${trace}` });
+  // A TypeError with a cause only reports that one.
+  if (name !== 'AssertionError' && text.includes('[cause]')) return null;
+  const type: ErrorConstructor = Reflect.get(globalThis, name) ?? Error;
+  return Object.assign(new type(message.trim()), { name, stack: `${name}: ${message}${trace}` });
 }

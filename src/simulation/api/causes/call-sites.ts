@@ -16,7 +16,7 @@ export interface CallSite {
   readonly isInHandler: boolean;
   /** Within its function, it is reached only if some condition holds. */
   readonly isConditional: boolean;
-  /** It is part of a `throw` statement. */
+  /** It is part of a `throw` statement, or the value of a variable that its block throws. */
   readonly isThrown: boolean;
 }
 
@@ -84,8 +84,17 @@ function describe(path: readonly acorn.AnyNode[]): CallSite {
     isConditional: inFunction.some(
       (node, at) => conditionals.includes(node.type) || followsCondition(node, at),
     ),
-    isThrown: inFunction.some(({ type }) => type === 'ThrowStatement'),
+    isThrown: inFunction.some(({ type }) => type === 'ThrowStatement') || isThrownLater(inFunction),
   };
+}
+
+function isThrownLater(path: readonly acorn.AnyNode[]): boolean {
+  const variable = path.findLast((node) => node.type === 'VariableDeclarator')?.id;
+  const block = path.findLast((node) => node.type === 'BlockStatement');
+  if (variable?.type !== 'Identifier' || block === undefined) return false;
+  return block.body.some(
+    (node) => node.type === 'ThrowStatement' && Object(node.argument).name === variable.name,
+  );
 }
 
 function isHandler(node: acorn.AnyNode, parent: acorn.AnyNode | undefined): boolean {

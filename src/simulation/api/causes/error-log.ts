@@ -2,8 +2,9 @@
 // and `main().catch(() => process.exit(1))` never throws it at all.
 //
 // Node.js has no hook for the creation of an error. So this watches the three ways in which errors travel:
-// the event `error`, the reason of an abort, and promises.
+// the event `error`, the reason of an abort, and promises. Only a failed assertion shows when it is created.
 
+import { AssertionError } from 'node:assert';
 import { EventEmitter } from 'node:events';
 import { promiseHooks } from 'node:v8';
 import { runInThisContext } from 'node:vm';
@@ -33,6 +34,8 @@ function logHere(): ErrorLog | undefined {
 
 export class ErrorLog {
   readonly #causeNow: () => Cause | null;
+  /** Called before the error has its stack trace. */
+  onAssertion = (_: Error): void => undefined;
   #guest: Guest | null = null;
   readonly #entries: Entry[] = [];
   #stopHook: (() => void) | null = null;
@@ -118,8 +121,27 @@ function startWatching(): () => void {
   // Without a listener, Node.js warns when `read` handles a rejection that it has already reported.
   const ignore = (): void => undefined;
   realProcess.on('rejectionHandled', ignore);
+  const stopWatchingAssertions = watchAssertions();
   return () => {
+    stopWatchingAssertions();
     realProcess.off('rejectionHandled', ignore);
     if (EventEmitter.prototype.emit === watchedEmit) EventEmitter.prototype.emit = emit;
   };
+}
+
+/** The constructor of AssertionError assigns this property, so a setter in its prototype sees each new one. */
+function watchAssertions(): () => void {
+  const name = 'generatedMessage';
+  function set(this: Error, value: unknown): void {
+    Object.defineProperty(this, name, {
+      value,
+      writable: true,
+      enumerable: true,
+      configurable: true,
+    });
+    logHere()?.add(this);
+    logHere()?.onAssertion(this);
+  }
+  Object.defineProperty(AssertionError.prototype, name, { set, configurable: true });
+  return () => void Reflect.deleteProperty(AssertionError.prototype, name);
 }

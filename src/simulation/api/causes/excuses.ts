@@ -8,7 +8,9 @@
 import { DsysError, type ErrorCode } from '../../../foundation/errors.ts';
 import { errnoOf, isInjectedFileError } from '../../files/errors.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
+import { unsettledAwait } from '../../runtime/script-process.ts';
 import { type Frame, framesIn, traceHere } from '../../runtime/source-locations.ts';
+import type { FaultName } from '../types.ts';
 import {
   framesOf,
   isFailedAssertion,
@@ -38,6 +40,8 @@ interface ExcusesOptions {
   /** Only a file can exit. */
   readonly canExit: boolean;
   readonly isListening: () => boolean;
+  /** It has stopped listening in response to a failure. */
+  readonly onShutdown: (fault: FaultName) => void;
 }
 
 /** The moment at which a process has chosen its exit code. */
@@ -126,7 +130,8 @@ export class Excuses {
   }
 
   /** An exit stands for the latest error, if the process has exited in response to one. */
-  async decideExit(): Promise<Decision> {
+  async decideExit(code: number): Promise<Decision> {
+    if (code === unsettledAwait) return { cause: null, error: undefined };
     const { cause, pending, trace } = this.#exitRequest ?? this.#describeExit();
     const direct = cause ?? (this.#isSoonAfterCause ? (pending ?? this.shutdown) : null);
     const sightings = await this.errors.read();
@@ -153,12 +158,14 @@ export class Excuses {
   }
 
   #onCause(cause: Cause): void {
-    const { scheduler, isListening } = this.#options;
+    const { scheduler, isListening, onShutdown } = this.#options;
     this.errors.watchPromises();
     this.#causedMs = scheduler.nowMs;
     if (isListening())
       scheduler.after(0, () => {
         this.shutdown = isListening() ? null : cause;
+        // A timer that closes a server may be planned, and only have coincided with a fault.
+        if (this.shutdown?.resource) onShutdown(cause.fault);
       });
   }
 

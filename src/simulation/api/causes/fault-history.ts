@@ -95,7 +95,7 @@ export class FaultHistory {
 
   /** null: if it ends, then because one of its programs wants that. */
   faultThatBroke(connection: ObservedConnection): FaultName | null {
-    return this.#broken.get(connection) ?? null;
+    return this.#broken.get(connection) ?? (connection.wasRefused ? 'refuse' : null);
   }
 
   /** The fault that explains why something that began at `sinceMs` has not ended yet. */

@@ -1,18 +1,20 @@
-// A framework catches the errors of request handlers and logs them, so a failed assertion there never ends
-// the process. This finds such bugs in the log of one process.
+// A framework catches the errors of request handlers, so a failed assertion there never ends the process.
+// This finds such bugs in the log and the responses of one process.
 //
 // A program may also catch and log an assertion on purpose, for example to repeat a request. So a logged bug
 // counts only if no code of the user has logged it, or if a response with a status from 500 on goes with it.
+// An assertion that is not logged counts only with the status 500, which is what frameworks send.
 
 import { outside } from '../../runtime/guest.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
 import { framesIn, stackHere } from '../../runtime/source-locations.ts';
-import { bugInLog, isFailedAssertion } from './bugs.ts';
+import { isFailedAssertion, isUsersBug } from './bugs.ts';
 
 export class LoggedBugs {
   readonly #scheduler: Scheduler;
   readonly #onBug: (error: Error) => void;
   #latest: { readonly error: Error; readonly atMs: number } | null = null;
+  #assertion: { readonly error: Error; readonly atMs: number } | null = null;
   #serverErrorMs = -1;
 
   constructor(scheduler: Scheduler, onBug: (error: Error) => void) {
@@ -21,17 +23,23 @@ export class LoggedBugs {
   }
 
   /** Servers reject bad input with a TypeError too, so that is a bug only while a fault is being handled. */
-  onLog(text: string, isAfterFault: boolean): void {
-    const error = bugInLog(text);
-    if (error === null || !(isAfterFault || isFailedAssertion(error))) return;
+  onLog(error: Error, isAfterFault: boolean): void {
+    if (!isAfterFault && !isFailedAssertion(error)) return;
     const { nowMs } = this.#scheduler;
     const isLoggedByUser = framesIn(stackHere()).some(({ owner }) => owner === 'user');
     this.#latest = { error, atMs: nowMs };
     if (!isLoggedByUser || this.#serverErrorMs === nowMs) this.#report(error);
   }
 
-  onServerError(): void {
+  onAssertion(error: Error): void {
+    this.#assertion = { error, atMs: this.#scheduler.nowMs };
+  }
+
+  onServerError(status: number): void {
     this.#serverErrorMs = this.#scheduler.nowMs;
+    const { error, atMs } = this.#assertion ?? {};
+    if (error && status === 500 && atMs === this.#serverErrorMs && isUsersBug(error))
+      this.#report(error);
     if (this.#latest?.atMs === this.#serverErrorMs) this.#report(this.#latest.error);
   }
 

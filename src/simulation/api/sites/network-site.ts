@@ -35,7 +35,7 @@ interface NetworkSiteOptions {
   readonly servers: Servers;
   readonly onListen: () => void;
   /** It responds to an HTTP request with a status from 500 on. */
-  readonly onServerError: () => void;
+  readonly onServerError: (status: number) => void;
   /** Why another program has stopped listening, if it has done so because of a fault. */
   readonly shutdownOf: (program: string) => FaultName | null;
 }
@@ -72,7 +72,7 @@ export class NetworkSite implements NetworkObserver {
       else {
         context.onFault(effect.how, durationMs);
         context.record({ kind: 'program-fault', fault, site: { peer } }, originHere());
-        this.#hitLink([this.#host, callee], effect, durationMs);
+        this.#network.inject([this.#host, callee], ruleOf(effect), durationMs);
       }
     }
   }
@@ -118,7 +118,8 @@ export class NetworkSite implements NetworkObserver {
     const [message] = messages;
     context.guest.noteUse('call');
     context.excuses.events.onRecovery(hosts[send.direction === 'requests' ? 1 : 0]);
-    if (message.role === 'response' && isServerError(message)) this.#options.onServerError();
+    if (message.role === 'response' && isServerError(message))
+      this.#options.onServerError(Number(message.result));
     for (const { ttlMs = 0 } of messages) context.noteDuration(ttlMs);
     // Nothing gets lost within one host.
     const isLocal = hosts[0] === hosts[1];
@@ -185,21 +186,13 @@ export class NetworkSite implements NetworkObserver {
     } as const;
     this.#context.record(event, message.origin, name);
     outside(() => {
-      if (linkKinds.includes(effect.how)) this.#hitLink(hosts, effect, durationMs);
+      if (linkKinds.includes(effect.how)) this.#network.inject(hosts, ruleOf(effect), durationMs);
       else send.inject(ruleOf(effect), durationMs);
     });
   }
-
-  #hitLink(hosts: readonly [string, string], effect: ConnectionEffect, durationMs: number): void {
-    const between = this.#network
-      .connectionsOf(hosts[0])
-      .filter((connection) => connection.hosts.includes(hosts[1]));
-    if (effect.how === 'refuse') this.#context.history.markBroken(between, effect.how);
-    this.#network.inject(hosts, ruleOf(effect), durationMs);
-  }
 }
 
-/** Only the names of HTTP requests have a space. */
+/** Only the name of an HTTP request contains a path. */
 function isServerError({ name, result = '' }: Message): boolean {
   return name.includes(' /') && /^5\d\d$/.test(result);
 }
