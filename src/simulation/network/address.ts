@@ -4,6 +4,8 @@
 export interface Address {
   readonly ip: string | null;
   readonly port: number | string;
+  /** For a listener at `::`, which otherwise gets IPv4 too. */
+  readonly isV6Only?: boolean;
 }
 
 export function isLoopback(ip: string): boolean {
@@ -13,5 +15,7 @@ export function isLoopback(ip: string): boolean {
 /** True if a listener at `bound` gets the connections to `address`. */
 export function covers(bound: Address, { ip, port }: Address): boolean {
   if (bound.port !== port) return false;
-  return bound.ip === ip || bound.ip === '::' || (bound.ip === '0.0.0.0' && !ip?.includes(':'));
+  const isV6 = ip?.includes(':') === true;
+  if (bound.ip === '::') return isV6 || !bound.isV6Only;
+  return bound.ip === ip || (bound.ip === '0.0.0.0' && !isV6);
 }

@@ -34,10 +34,11 @@ export class Host {
   }
 
   /** Returns the address for `unbind`. Port 0 is replaced by a free one. */
-  bind({ ip, port }: Address, listener: Listener): Address | SystemErrorCode {
+  bind(wanted: Address, listener: Listener): Address | SystemErrorCode {
+    const { ip, port } = wanted;
     if (ip !== null && !isLoopback(ip) && !['::', '0.0.0.0', this.ip].includes(ip))
       return 'EADDRNOTAVAIL';
-    const address = { ip, port: port === 0 ? this.#nextPort() : port };
+    const address = { ...wanted, port: port === 0 ? this.#nextPort() : port };
     if (this.boundAddresses.some((bound) => covers(bound, address) || covers(address, bound)))
       return 'EADDRINUSE';
     this.#listeners.set(address, listener);

@@ -5,6 +5,7 @@ import { constants } from 'node:os';
 export type SystemErrorCode =
   | 'EADDRINUSE'
   | 'EADDRNOTAVAIL'
+  | 'EBADF'
   | 'ECONNREFUSED'
   | 'ECONNRESET'
   | 'ENETUNREACH'

@@ -19,8 +19,13 @@ export function replaceTimers(): void {
         new Immediate(call.guest, checked(call, callback), given),
       clearTimeout: clear,
       clearInterval: clear,
-      clearImmediate: clear,
+      clearImmediate: clearSoon,
     });
+  replace(timers, {
+    active: (call, item: Enrolled) => activate(call, item)?.ref(),
+    _unrefActive: (call, item: Enrolled) => activate(call, item)?.unref(),
+    unenroll,
+  });
   replace(promises, {
     setTimeout: (call, ms: unknown, value: unknown, options?: Abortable) =>
       wait(call.guest, { ms, value, options }, () => call.real(ms, value, options)),
@@ -61,6 +66,8 @@ abstract class Timer {
   }
 
   unref(): this {
+    // In Node.js, it can be bound to any object.
+    if (!(#hasRef in this)) return this;
     this.#hasRef = false;
     return this.#updateHold();
   }
@@ -186,6 +193,41 @@ function clear({ guest, real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();
   else if (typeof timer === 'object') real(timer);
   else numbered.get(guest)?.[Number(timer) - 1]?.close();
+}
+
+/** For any other object, Node.js would count one immediate less, and then never run that of the scheduler. */
+function clearSoon({ real }: Call, timer: unknown): void {
+  if (timer instanceof Timer) timer.close();
+  else if ('_onImmediate' in Object(timer)) real(timer);
+}
+
+/** An object that the deprecated `timers.enroll` has turned into a timer, up to Node.js 22. */
+interface Enrolled {
+  readonly _idleTimeout?: number;
+  _onTimeout?(): void;
+}
+
+const enrolled = new WeakMap<Enrolled, Timeout>();
+
+function activate({ guest }: Call, item: Enrolled): Timeout | undefined {
+  if (item instanceof Timeout) return item.refresh();
+  const { _idleTimeout: ms = -1 } = item;
+  if (ms < 0) return undefined;
+  enrolled.get(item)?.close();
+  const timer = new Timeout(guest, () => item._onTimeout?.(), [], delayOf(ms), false);
+  enrolled.set(item, timer);
+  Object.assign(item, {
+    _idleStart: timer._idleStart,
+    _idleNext: item,
+    _idlePrev: item,
+    _destroyed: false,
+  });
+  return timer;
+}
+
+function unenroll({ real }: Call, item: Enrolled): void {
+  (item instanceof Timeout ? item : enrolled.get(item))?.close();
+  real(item);
 }
 
 function checked({ real }: Call, callback: unknown): AnyFunction {

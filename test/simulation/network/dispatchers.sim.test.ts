@@ -23,6 +23,19 @@ test('no dispatcher outlives its run', async () => {
   expect(dispatcher()).toBe(ofHost);
 });
 
+test('the limits that a program sets on the global agent of http are its own', async () => {
+  const limited = () => Object.assign(http.globalAgent, { maxSockets: 1 });
+  const seen = new Set<number>();
+  await simulate(
+    { seeds: 1, faults: [], out: tmpdir(), programs: { limited } },
+    async ({ finished }) => {
+      await finished();
+      seen.add(http.globalAgent.maxSockets);
+    },
+  );
+  expect([...seen.add(http.globalAgent.maxSockets)]).toEqual([Number.POSITIVE_INFINITY]);
+});
+
 test('a program can set a global dispatcher, which only its own fetch uses', async () => {
   const out = mkdtempSync(join(tmpdir(), 'dsys-dispatchers-'));
   onTestFinished(() => rmSync(out, { recursive: true }));

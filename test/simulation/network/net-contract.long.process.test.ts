@@ -62,6 +62,14 @@ const cases: Record<string, Case> = {
     socket.connect(await context.listen(net.createServer((each) => each.end('again'))));
     await once(socket, 'close');
   },
+  async 'a server for IPv6 only refuses IPv4'({ watch }) {
+    const server = net.createServer().listen({ host: '::', port: 0, ipv6Only: true });
+    // A machine without IPv6 cannot listen, and refuses the connection too.
+    await once(server, 'listening').catch(() => undefined);
+    const { port = 1 } = { ...(server.address() as net.AddressInfo | null) };
+    await watch('client', net.connect(port, '127.0.0.1'), 'connect close');
+    server.close();
+  },
   async 'a port in use'({ listen, watch, log }) {
     const second = net.createServer().listen(await listen(net.createServer()));
     await watch('server', second, 'listening error');
@@ -76,6 +84,8 @@ const cases: Record<string, Case> = {
       () => net.connect({} as never),
       () => new net.Socket().setTimeout(-1),
       () => net.createServer().listen(-1),
+      () => net.connect({ port: 1, autoSelectFamily: 'yes' as never }),
+      () => dns.lookup('localhost', { hints: 1 << 20 }, () => undefined),
     ];
     for (const attempt of attempts)
       await Promise.resolve()

@@ -16,7 +16,7 @@ type Query = (guest: Guest, name: string, options?: never) => readonly unknown[]
 const queryMs = 1;
 
 export function replaceDns(): void {
-  replace(dns, { lookup: withCallback(lookup), resolve4: withCallback(resolve4) });
+  replace(dns, { lookup: checkedLookup, resolve4: withCallback(resolve4) });
   replace(dns.promises, {
     lookup: withPromise(lookup, (address, family) => (family ? { address, family } : address)),
     resolve4: withPromise(resolve4, (addresses) => addresses),
@@ -25,6 +25,17 @@ export function replaceDns(): void {
     hostname: ({ guest, real }) =>
       hasSockets(guest) ? socketsOf(guest, 'os.hostname').host.name : real(),
   });
+}
+
+/** Node.js needs no resolver to reject arguments, or to look up an address. */
+function checkedLookup(call: Call, name: string, ...rest: unknown[]): unknown {
+  socketsOf(call.guest, 'dns.lookup');
+  if (!name || typeof name !== 'string' || isIP(name) !== 0) return call.real(name, ...rest);
+  call.real(
+    '127.0.0.1',
+    ...rest.map((each) => (typeof each === 'function' ? () => undefined : each)),
+  );
+  return withCallback(lookup)(call, name, ...rest);
 }
 
 function lookup(guest: Guest, name: string, options: LookupOptions): readonly unknown[] {

@@ -2,43 +2,56 @@
 // the real clock: connection pools, the Date header, and the timeouts of servers.
 
 import http, { type Agent, type IncomingMessage } from 'node:http';
+import https from 'node:https';
 import type { Server, Socket } from 'node:net';
 import { currentGuest, type Guest, outside } from '../../runtime/guest.ts';
 import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
 import { socketsOf } from '../process-sockets.ts';
-import { memberOf } from './internals.ts';
+import { memberOf, symbolOf } from './internals.ts';
 import { SocketHandle } from './socket-handle.ts';
 
 export function replaceHttp(): void {
   replace(http.Agent.prototype, { getName: poolName });
+  for (const agent of [http.globalAgent, https.globalAgent]) divideAgent(agent, globalSettings);
   replace(http.OutgoingMessage.prototype, { _storeHeader: storeHeader });
 }
 
 const dividedAgents = new WeakSet<Agent>();
+/** What a program sets on a global agent must not reach other programs, later runs or the test runner. */
+const globalSettings = [
+  'maxSockets',
+  'maxFreeSockets',
+  'maxTotalSockets',
+  'keepAlive',
+  'keepAliveMsecs',
+];
 
 /**
  * An agent may be shared, as the global one is. Each process gets its own pools in it, which end with the
  * process. An agent asks for the name of a pool before it uses any.
  */
 function poolName({ guest, self, real }: Call, ...given: unknown[]): unknown {
-  const agent = self as Agent;
   socketsOf(guest, 'http.request');
-  if (!dividedAgents.has(agent)) {
-    dividedAgents.add(agent);
-    for (const name of ['sockets', 'freeSockets', 'requests'])
-      divideMember(agent, name, () => Object.create(null));
-    divideMember(agent, 'totalSocketCount', () => 0);
-  }
+  divideAgent(self as Agent, []);
   return real(...given);
 }
 
+function divideAgent(agent: Agent, settings: readonly string[]): void {
+  if (dividedAgents.has(agent)) return;
+  dividedAgents.add(agent);
+  for (const name of ['sockets', 'freeSockets', 'requests'])
+    divideMember(agent, name, () => Object.create(null));
+  divideMember(agent, 'totalSocketCount', () => 0);
+  for (const name of settings) divideMember(agent, name, (ofHost) => ofHost);
+}
+
 /** Gives each guest its own value of this member. All other code keeps the present one. */
-function divideMember(agent: Agent, name: string, create: () => unknown): void {
+function divideMember(agent: Agent, name: string, create: (ofHost: unknown) => unknown): void {
   const values = new WeakMap<object, unknown>([[agent, Reflect.get(agent, name)]]);
   Reflect.defineProperty(agent, name, {
     get() {
       const owner = currentGuest() ?? agent;
-      if (!values.has(owner)) values.set(owner, create());
+      if (!values.has(owner)) values.set(owner, create(values.get(agent)));
       return values.get(owner);
     },
     set: (value) => values.set(currentGuest() ?? agent, value),
@@ -99,13 +112,13 @@ class RequestTimeouts {
   /** Lets Node.js start its real interval, stops that, and keeps what it would have called. */
   takeOver(track: AnyFunction): void {
     outside(() => track.call(this.#server));
-    const interval = memberOf<NodeJS.Timeout>(
-      this.#server,
-      'http.server.connectionsCheckingInterval',
-    );
+    const key = symbolOf(this.#server, 'http.server.connectionsCheckingInterval');
+    const interval: NodeJS.Timeout = Reflect.get(this.#server, key);
     this.#check = Reflect.get(interval, '_onTimeout');
     this.#sinceMs = this.#guest.uptimeMs();
     interval.close();
+    // Node.js clears this in place of the interval when the server closes.
+    Reflect.set(this.#server, key, { _onTimeout: this.#check, _destroyed: false });
     this.#parsers.expired = (headersMs, requestMs) =>
       this.#parsers.active().filter((parser) => {
         const ageMs = this.#guest.uptimeMs() - (this.#startsMs.get(parser.socket) ?? Infinity);

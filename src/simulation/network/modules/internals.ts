@@ -6,7 +6,7 @@ import { assert } from '../../../core/model/assert.ts';
 const symbols = new Map<string, symbol>();
 
 /** The own symbol of `owner` with this description. */
-function symbolOf(owner: object, description: string): symbol {
+export function symbolOf(owner: object, description: string): symbol {
   const found =
     symbols.get(description) ??
     Object.getOwnPropertySymbols(owner).find((each) => each.description === description);

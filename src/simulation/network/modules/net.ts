@@ -43,12 +43,19 @@ function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]
     reinitialize.call(socket, new SocketHandle(sockets));
     socket._peername = null;
   }
-  // Node.js would open a real socket for each further address.
-  const withOneAddress = (options: unknown) =>
-    typeof options === 'object' ? { ...options, autoSelectFamily: false } : options;
   if (!Array.isArray(first)) return real(withOneAddress(first), ...rest);
   return real(Object.assign(first, [withOneAddress(first[0])]));
 }
+
+/** Node.js would open a real socket for each further address. An invalid value stays, to be rejected. */
+function withOneAddress(options: unknown): unknown {
+  if (typeof options !== 'object') return options;
+  const isValid = typeof (Object(options).autoSelectFamily ?? false) === 'boolean';
+  return isValid ? { ...options, autoSelectFamily: false } : options;
+}
+
+/** `UV_TCP_IPV6ONLY` of libuv. */
+const v6OnlyFlag = 1;
 
 type ListenArguments = [
   host: string | null,
@@ -56,18 +63,21 @@ type ListenArguments = [
   type: number,
   backlog: unknown,
   fd: unknown,
+  flags?: number,
 ];
 
 /** For a Unix domain socket, `host` is the path and `port` is -1. */
 function listen(
   { guest, self, real }: Call,
-  ...[host, port, type, backlog, fd]: ListenArguments
+  ...[host, port, type, backlog, fd, flags = 0]: ListenArguments
 ): unknown {
   const server = self as Server;
   const sockets = socketsOf(guest, 'server.listen');
   if (typeof fd === 'number' || (host === null && port === -1))
     throw guest.refuse('server.listen with a handle or a descriptor', 'listen on a port');
-  const address = port === -1 ? { ip: null, port: host ?? '' } : { ip: host ?? '::', port };
+  const isV6Only = (flags & v6OnlyFlag) !== 0;
+  const address =
+    port === -1 ? { ip: null, port: host ?? '' } : { ip: host ?? '::', port, isV6Only };
   Object.assign(server, { _handle: new ListenerHandle(sockets, address) });
   simulateHandshakes(server, guest);
   simulateRequestTimeouts(server, guest);

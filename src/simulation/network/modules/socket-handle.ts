@@ -72,6 +72,10 @@ export class SocketHandle extends Handle {
 
   /** `done` is called at once if the network takes all bytes, as in Node.js. */
   write(bytes: Buffer, done: (error?: Error) => void): void {
+    if (this.#isClosed) {
+      done(systemError('write', 'EBADF'));
+      return;
+    }
     if (bytes.length > 0 && this.sockets.guest.isAlive) this.#end?.link.beforeWrite(bytes);
     this.bytesWritten += bytes.length;
     this.#unsent = { bytes, done };
@@ -110,6 +114,11 @@ export class SocketHandle extends Handle {
     };
     const keepAlive = idleSeconds > 0 ? chosen : (this.#end?.keepAlive ?? keepAliveDefault);
     if (this.#end !== null) this.#end.keepAlive = isEnabled ? keepAlive : null;
+    return 0;
+  }
+
+  /** Small writes are never delayed. */
+  setNoDelay(): number {
     return 0;
   }
 
