@@ -28,8 +28,8 @@ test('the limits that a program sets on the global agent of http are its own', a
   const seen = new Set<number>();
   await simulate(
     { seeds: 1, faults: [], out: tmpdir(), programs: { limited } },
-    async ({ finished }) => {
-      await finished();
+    async ({ finished, sleep }) => {
+      await Promise.all([finished(), sleep(1)]);
       seen.add(http.globalAgent.maxSockets);
     },
   );

@@ -67,7 +67,7 @@ const cases: Record<string, Case> = {
     // A machine without IPv6 cannot listen, and refuses the connection too.
     await once(server, 'listening').catch(() => undefined);
     const { port = 1 } = { ...(server.address() as net.AddressInfo | null) };
-    await watch('client', net.connect(port, '127.0.0.1'), 'connect close');
+    await watch('client', net.connect(port, '127.0.0.1'), 'connect error close');
     server.close();
   },
   async 'a port in use'({ listen, watch, log }) {

@@ -39,8 +39,14 @@ function poolName({ guest, self, real }: Call, ...given: unknown[]): unknown {
 function divideAgent(agent: Agent, settings: readonly string[]): void {
   if (dividedAgents.has(agent)) return;
   dividedAgents.add(agent);
-  for (const name of ['sockets', 'freeSockets', 'requests'])
+  for (const name of ['sockets', 'freeSockets', 'requests']) {
+    const pools: object = Reflect.get(agent, name);
+    const isUnused = Object.keys(pools).length === 0 && currentGuest() !== undefined;
+    if (isUnused) Reflect.set(agent, name, Object.create(null));
     divideMember(agent, name, () => Object.create(null));
+    // The caller may already have a reference to them.
+    if (isUnused) Reflect.set(agent, name, pools);
+  }
   divideMember(agent, 'totalSocketCount', () => 0);
   for (const name of settings) divideMember(agent, name, (ofHost) => ofHost);
 }

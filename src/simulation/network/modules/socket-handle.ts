@@ -17,6 +17,9 @@ interface Request {
 /** The default of Linux. */
 const keepAliveDefault: KeepAlive = { idleMs: 7_200_000, probingMs: 9 * 75_000 };
 
+/** Before 1.52, libuv reports an orderly end if a reset has already arrived when it reads the last bytes. */
+const hidesLateResets = Number(process.versions.uv.split('.')[1]) < 52;
+
 export class SocketHandle extends Handle {
   /** Set by Node.js. */
   reading = false;
@@ -29,7 +32,6 @@ export class SocketHandle extends Handle {
   #unsent: { readonly bytes: Buffer; readonly done: (error?: Error) => void } | null = null;
   #isScheduled = false;
   #hasSeenEnd = false;
-  /** libuv reports an orderly end if a reset has already arrived when it reads the last bytes. */
   #takesResetForEnd = false;
   #isClosed = false;
 
@@ -193,7 +195,7 @@ export class SocketHandle extends Handle {
       this.reading = false;
       this.readStop();
     }
-    this.#takesResetForEnd = isBeforeReset && this.reading;
+    this.#takesResetForEnd = isBeforeReset && this.reading && hidesLateResets;
   }
 
   #onEnd(socket: Socket, code: EndCode): void {
