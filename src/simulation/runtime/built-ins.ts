@@ -29,6 +29,8 @@ export const hints = {
   http2: 'use HTTP/1.1',
   listen: 'pass the port to server.listen',
   loaders: 'compile or bundle the program first, and simulate the result',
+  signals: 'signal only the program itself, and detect a stale pid file by its age',
+  channels: 'pass messages with an EventEmitter',
   processes: 'run the other program as a simulated one, or leave it out',
   sqlite: 'use a package that keeps its database with node:fs, such as node-sqlite3-wasm',
   storage: 'keep the data in a file, or in a Map',
@@ -151,7 +153,8 @@ export const mixedModules: Readonly<Record<string, Members>> = {
       exit: 'abort exit reallyExit',
       host: `addUncaughtExceptionCaptureCallback initgroups setegid seteuid setgid setgroups setuid
         setUncaughtExceptionCaptureCallback _debugEnd _fatalException _tickCallback`,
-      processes: 'execve kill _debugProcess _kill',
+      processes: 'execve _debugProcess',
+      signals: 'kill _kill',
       terminal: 'openStdin',
     },
   },
@@ -209,7 +212,8 @@ export const globals: Members = {
     process queueMicrotask setImmediate setInterval setTimeout`,
   refused: {
     events: 'EventSource',
-    processes: 'BroadcastChannel MessageChannel Worker',
+    channels: 'BroadcastChannel MessageChannel',
+    processes: 'Worker',
     storage: 'localStorage sessionStorage',
     webSocket: 'WebSocket',
   },

@@ -11,6 +11,9 @@ type Name = string | symbol;
 /** Those of a process are empty while it runs, because they are in `globalThis` then. */
 export type GlobalVariables = Map<Name, PropertyDescriptor>;
 
+/** In place of the descriptor of a global that a process has deleted. */
+const deleted: PropertyDescriptor = {};
+
 /** As they were when the host last ran. */
 const host: GlobalVariables = new Map();
 /** The descriptors that `redirectGlobal` has replaced. */
@@ -22,9 +25,10 @@ let active: GlobalVariables | undefined;
 export function enterGlobals(variables: GlobalVariables | undefined): void {
   if (variables === active) return;
   if (active !== undefined) putAway(active);
-  else for (const name of changedNames()) host.set(name, descriptorOf(name));
+  else rememberHost();
   for (const [name, descriptor] of variables ?? [])
-    Reflect.defineProperty(globalThis, name, descriptor);
+    if (descriptor === deleted) Reflect.deleteProperty(globalThis, name);
+    else Reflect.defineProperty(globalThis, name, descriptor);
   variables?.clear();
   active = variables;
   enterTimeZone(variables);
@@ -58,7 +62,17 @@ export function restoreGlobals(): void {
   host.clear();
 }
 
+function rememberHost(): void {
+  for (const name of changedNames()) host.set(name, descriptorOf(name));
+  for (const name of host.keys()) if (!Object.hasOwn(globalThis, name)) host.delete(name);
+}
+
 function putAway(variables: GlobalVariables): void {
+  for (const [name, original] of host) {
+    if (Object.hasOwn(globalThis, name)) continue;
+    variables.set(name, deleted);
+    Reflect.defineProperty(globalThis, name, original);
+  }
   for (const name of changedNames()) {
     const [descriptor, original] = [descriptorOf(name), host.get(name)];
     // Node.js defines some globals for good when they are first needed, such as the dispatcher of `fetch`.

@@ -129,7 +129,7 @@ function startWatching(): () => void {
   };
 }
 
-/** The constructor of AssertionError assigns this property, so a setter in its prototype sees each new one. */
+/** The constructor of AssertionError assigns this property, so a setter in its prototype sees each one. */
 function watchAssertions(): () => void {
   const name = 'generatedMessage';
   function set(this: Error, value: unknown): void {
