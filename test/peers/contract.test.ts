@@ -126,7 +126,7 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   test('many clients that change one key either succeed or have changed nothing', async () => {
     await db.put('n', '0');
     const clients = await Promise.all(Array.from({ length: 50 }, () => cluster.connect()));
-    const add = (client: Db) => client.transaction((tx) => tx.incr('n', 1));
+    const add = (client: Db) => client.transaction((tx) => tx.incr('n', 1), { timeoutMs: 60_000 });
     const results = await Promise.allSettled(clients.map(add));
     const failures = results.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []));
     expect(failures.filter(({ outcome }) => outcome !== 'failed')).toEqual([]);

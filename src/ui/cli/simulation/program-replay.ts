@@ -128,7 +128,7 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
     return [
       ...lines,
       'none of your code has changed, so the run depends on something else: state from earlier runs, the ' +
-        'environment, a file with data, or the version of dsys or Node.js; try all seeds again',
+        'environment, a file with data, or the version of Node.js or of dsys; try all seeds again',
     ];
   const more = changed.length > namesShown ? ` and ${changed.length - namesShown} more` : '';
   return [
