@@ -39,6 +39,7 @@ export function loadUndici(): void {
     require: process.getBuiltinModule,
     module: { exports: {} },
     WebAssembly: synchronousWebAssembly(),
+    ...simulatedFunctions(),
   };
   const evaluate = compileFunction(`${source}\n${partsSource}`, Object.keys(variables), {
     filename: `node:${sourceId}`,
@@ -65,6 +66,17 @@ export function freeUndiciParserOf(socket: object): void {
  */
 async function warmUp({ connect }: Undici): Promise<void> {
   await Promise.allSettled([(async () => connect({}))()]);
+}
+
+/** Jest runs dsys in a context of its own, and the globals of the main context stay real. */
+function simulatedFunctions(): object {
+  const kinds = ['Timeout', 'Interval', 'Immediate'];
+  const names = [...kinds.flatMap((kind) => [`set${kind}`, `clear${kind}`]), 'queueMicrotask'];
+  const call =
+    (name: string) =>
+    (...given: unknown[]) =>
+      Reflect.get(globalThis, name)(...given);
+  return Object.fromEntries(names.map((name) => [name, call(name)]));
 }
 
 /** Compiles on this thread, so that the parser is ready before the next event. */
