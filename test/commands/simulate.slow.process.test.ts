@@ -199,7 +199,11 @@ test.each([
   ['e.mjs', '\nlet = = 1', /e.mjs.*\(2:/],
   ['f.mjs', 'import "./missing.mjs"', /Cannot find module .*missing.mjs. imported from .*f.mjs/],
   ['g.mjs', 'console.log("hello")', /not a message/],
-  ['h.mjs', serving('process.memoryUsage().heapUsed'), /not deterministic.*first run.*second run/s],
+  [
+    'h.mjs',
+    serving('process.getBuiltinModule("crypto").createECDH("prime256v1").generateKeys("hex")'),
+    /not deterministic.*first run.*second run/s,
+  ],
   [
     'i.mjs',
     `process.stdin.on('data', () => { ${ping}; ${ping} })`,
