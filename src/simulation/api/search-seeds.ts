@@ -31,8 +31,8 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
       concurrency: 1,
       generate: (seed, baseline) =>
         baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
-      run: (plan, isCompared) =>
-        play(plan, settings, { isCompared, onStep: progressOf(plan.seed) }),
+      run: (plan, isExamined) =>
+        play(plan, settings, { isExamined, onStep: progressOf(plan.seed) }),
       suspects: (one, other) => one.uses.suspects(other.uses),
       planOf: (run) => run.plan,
       variants: ({ plan }, { points }) => simplerPlans(plan, points),

@@ -1,7 +1,8 @@
 // Knows which programs must listen again after the faults, and whether a fault explains a refused connection.
 
-import type { Address } from '../network/address.ts';
-import { ephemeralPorts, type Host } from '../network/host.ts';
+import { type Address, isLoopback } from '../network/address.ts';
+import type { Host } from '../network/host.ts';
+import type { ServerRoles } from '../search/stored-plan.ts';
 import type { Cause } from './causes/event-causes.ts';
 import type { FaultHistory } from './causes/fault-history.ts';
 import type { FaultName } from './types.ts';
@@ -10,76 +11,102 @@ type Port = Address['port'];
 
 interface Server {
   readonly host: Host;
-  /** Those on which its process has listened. */
-  readonly ports: Set<Port>;
-  /** Those that it has lost, each with the fault that is the reason. */
+  /** Where its process has listened. */
+  readonly opened: Set<Address>;
+  /** The ports that it has lost, each with the fault that is the reason. */
   readonly lost: Map<Port, FaultName>;
   /** Those on which it first listened after a fault, as a standby does when it takes over. */
   readonly takenOver: Set<Port>;
   /** Those whose refusal has excused an error. The excuse holds only if it listens on them in the end. */
   readonly promised: Set<Port>;
-  /** On how many ports it must listen again. Their numbers may be different at each start. */
-  portsNeeded: number;
+  /** It must listen on as many ports again. Their numbers may be different at each start. */
+  needed: readonly Address[];
+  /** Its process has received a request. If it stops listening after that, it has still recovered. */
+  hasServed: boolean;
+  /** It has exited with the code 0 in response to a failure, before it ever listened. */
+  hasGivenUp: boolean;
   /** Another program has taken over its port, so it may come back as a standby that does not listen. */
   isReplaced: boolean;
 }
 
 export class Servers {
-  /** Programs that stop listening by themselves. After a crash, they may find that their work is done. */
-  readonly temporary: Set<string>;
   readonly #history: FaultHistory;
+  #roles: ServerRoles;
   readonly #servers = new Map<string, Server>();
   #listeners: (() => void)[] = [];
 
-  constructor(history: FaultHistory, temporary: readonly string[]) {
+  constructor(history: FaultHistory, roles: ServerRoles) {
     this.#history = history;
-    this.temporary = new Set(temporary);
+    this.#roles = roles;
   }
 
   add(host: Host): void {
-    const sets = { ports: new Set<Port>(), takenOver: new Set<Port>(), promised: new Set<Port>() };
     this.#servers.set(host.name, {
       host,
+      opened: new Set(),
       lost: new Map(),
-      portsNeeded: 0,
+      takenOver: new Set(),
+      promised: new Set(),
+      needed: [],
+      hasServed: false,
+      hasGivenUp: false,
       isReplaced: false,
-      ...sets,
     });
+  }
+
+  /** At the end of the run without faults. Returns what the other runs need to know. */
+  learnRoles(): ServerRoles {
+    const names = (isListening: boolean) =>
+      [...this.#servers.values()]
+        .filter(({ host, opened }) => opened.size > 0 && host.isListening === isListening)
+        .map(({ host }) => host.name);
+    const [temporaryServers, permanentServers] = [names(false), names(true)];
+    this.#roles = {
+      ...(temporaryServers.length > 0 && { temporaryServers }),
+      ...(permanentServers.length > 0 && { permanentServers }),
+    };
+    return this.#roles;
   }
 
   onListen(program: string): void {
     const server = this.#serverOf(program);
-    for (const { port } of server.host.boundAddresses) {
+    for (const address of server.host.boundAddresses) {
+      const { port } = address;
       const isBack = server.lost.delete(port) && !server.isReplaced;
-      if (!isBack && !server.ports.has(port) && this.#history.latestFault !== null)
+      if (!isBack && !portsOf(server.opened).has(port) && this.#history.latestFault !== null)
         server.takenOver.add(port);
-      server.ports.add(port);
+      server.opened.add(address);
       server.promised.delete(port);
     }
     server.isReplaced = false;
+    server.hasGivenUp = false;
     this.#findReplacedServers();
     for (const listener of this.#listeners.splice(0)) listener();
+  }
+
+  onRequest(program: string): void {
+    this.#serverOf(program).hasServed = true;
   }
 
   /** It has crashed, or has closed its ports in response to a failure. */
   onDown(program: string, fault: FaultName): void {
     const server = this.#serverOf(program);
-    const { host, ports, lost, takenOver } = server;
+    const { host, opened, lost, takenOver } = server;
     // A port that the system has chosen may be one for a single transfer.
-    const fixed = host.boundAddresses.filter(({ port }) => !isEphemeral(port));
-    const needed = Math.max(new Set(fixed.map(({ port }) => port)).size, Math.min(ports.size, 1));
-    server.portsNeeded = Math.max(server.portsNeeded, needed);
-    for (const port of ports) lost.set(port, fault);
-    ports.clear();
+    const fixed = host.boundAddresses.filter(({ port }) => !host.hasChosen(port));
+    const needed = fixed.length > 0 ? fixed : [...opened].slice(0, 1);
+    if (portsOf(needed).size > portsOf(server.needed).size) server.needed = needed;
+    for (const { port } of opened) lost.set(port, fault);
+    opened.clear();
     takenOver.clear();
+    server.hasServed = false;
     this.#findReplacedServers();
   }
 
-  /** Those that have listened, and have closed all their ports without a crash. */
-  get closed(): readonly string[] {
-    return [...this.#servers.values()]
-      .filter(({ host, ports }) => ports.size > 0 && host.boundAddresses.length === 0)
-      .map(({ host }) => host.name);
+  /** It has exited with the code 0, although it had not recovered from a failure. */
+  onGiveUp(program: string): void {
+    const server = this.#serverOf(program);
+    server.hasGivenUp = !server.host.hasListened && this.#isPermanent(server);
   }
 
   /** From now on, no fault explains a closed port. */
@@ -93,13 +120,13 @@ export class Servers {
   }
 
   isMissing(program: string): boolean {
-    return this.#describe(program) !== null;
+    return this.#describe(this.#serverOf(program)) !== null;
   }
 
   /** Why the run cannot pass yet; null: all servers listen. `except`: a program that waits for the others. */
   describeMissing(except = ''): { readonly program: string; readonly what: string } | null {
-    for (const program of this.#servers.keys()) {
-      const what = program === except ? null : this.#describe(program);
+    for (const [program, server] of this.#servers) {
+      const what = program === except ? null : this.#describe(server);
       if (what !== null) return { program, what };
     }
     return null;
@@ -120,31 +147,60 @@ export class Servers {
 
   onExcused({ resource, closedPort }: Cause): void {
     const server = this.#servers.get(resource ?? '');
-    if (closedPort === undefined || server === undefined || server.ports.has(closedPort)) return;
+    if (closedPort === undefined || server === undefined) return;
     // After a restart, a server that lets the system choose its port gets another one.
-    if (!isEphemeral(closedPort)) server.promised.add(closedPort);
+    if (!portsOf(server.opened).has(closedPort) && !server.host.hasChosen(closedPort))
+      server.promised.add(closedPort);
   }
 
   #serverOf(program: string): Server {
     return this.#servers.get(program) as Server;
   }
 
-  #describe(program: string): string | null {
-    const { ports, portsNeeded, lost, promised, isReplaced } = this.#serverOf(program);
-    if (isReplaced || this.temporary.has(program)) return null;
-    const [port] = [...(ports.size < portsNeeded ? lost.keys() : []), ...promised];
-    return port === undefined ? null : `does not listen on ${nameOf(port)} after the faults`;
+  #isPermanent({ host }: Server): boolean {
+    return this.#roles.permanentServers?.includes(host.name) === true;
   }
 
+  #describe(server: Server): string | null {
+    const { host, opened, needed, promised, hasServed, hasGivenUp, isReplaced } = server;
+    if (isReplaced || this.#roles.temporaryServers?.includes(host.name)) return null;
+    const open = hasServed ? [...opened] : host.boundAddresses;
+    const [port] = [...lacking(needed, open), ...promised];
+    if (port !== undefined) return `does not listen on ${nameOf(port)} after the faults`;
+    const [local] = lacking(needed.filter(isPublic), open.filter(isPublic));
+    if (local !== undefined)
+      return `accepts only its own connections on ${nameOf(local)} after the faults`;
+    const standbys = [...this.#servers.values()].filter((other) => !this.#isPermanent(other));
+    return hasGivenUp && !standbys.some(({ takenOver }) => takenOver.size > 0)
+      ? 'has exited with code 0 after a failure, and has never listened'
+      : null;
+  }
+
+  /** Replicas that listen side by side without faults do not replace each other. */
   #findReplacedServers(): void {
     const servers = [...this.#servers.values()];
-    const ports = servers.flatMap(({ takenOver }) => [...takenOver]);
-    for (const server of servers) server.isReplaced ||= ports.some((port) => server.lost.has(port));
+    for (const server of servers)
+      server.isReplaced ||= servers.some(
+        (other) =>
+          !(this.#isPermanent(server) && this.#isPermanent(other)) &&
+          [...other.takenOver].some((port) => server.lost.has(port)),
+      );
   }
 }
 
-function isEphemeral(port: Port): boolean {
-  return typeof port === 'number' && port >= ephemeralPorts.first;
+function portsOf(addresses: Iterable<Address>): ReadonlySet<Port> {
+  return new Set(Array.from(addresses, ({ port }) => port));
+}
+
+/** The needed ports that are closed, unless as many others are open. */
+function lacking(needed: readonly Address[], open: readonly Address[]): readonly Port[] {
+  const [neededPorts, openPorts] = [portsOf(needed), portsOf(open)];
+  if (openPorts.size >= neededPorts.size) return [];
+  return [...neededPorts].filter((port) => !openPorts.has(port));
+}
+
+function isPublic({ ip }: Address): boolean {
+  return ip !== null && !isLoopback(ip);
 }
 
 function nameOf(port: Port): string {

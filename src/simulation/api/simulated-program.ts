@@ -133,7 +133,7 @@ export class SimulatedProgram {
       history: context.history,
       canExit: typeof this.#program !== 'function',
       onShutdown: (fault) => context.servers.onDown(this.name, fault),
-      isListening: () => this.#host.boundAddresses.length > 0,
+      isListening: () => this.#host.isListening,
     });
     const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
     const guest = this.#launch(excuses, loggedBugs);
@@ -261,6 +261,7 @@ export class SimulatedProgram {
   }
 
   #onFinish(): void {
+    if (this.#process?.site.excuses.pendingFailure) this.#context.servers.onGiveUp(this.name);
     this.#record({ kind: 'exit', code: 0 });
     this.stop();
     this.#onReturn();

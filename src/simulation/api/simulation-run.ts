@@ -20,7 +20,7 @@ import { UseLog } from '../runtime/leftover-state.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
 import { baselineSeed } from '../search/search.ts';
-import type { FaultPlan } from '../search/stored-plan.ts';
+import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
 import { counterexampleOf, traceOf } from '../trace/counterexample.ts';
 import { eventsOfSteps } from '../trace/step-events.ts';
 import type { Step } from '../trace/steps.ts';
@@ -43,7 +43,7 @@ export interface ProgramRunResult extends RecordedResult, Observations {
   readonly plan: FaultPlan;
   /** For each label of `sometimes`, whether its condition was true. */
   readonly situations: Readonly<Record<string, boolean>>;
-  /** Empty unless the run is compared with another. */
+  /** Empty unless the run is examined for leftover state. */
   readonly uses: UseLog;
   /** The crashes of programs that faults have excused, and the end of the test if the run is undecided. */
   readonly excuses: readonly Excuse[];
@@ -56,7 +56,7 @@ export interface ProgramRunResult extends RecordedResult, Observations {
 export interface RunOptions {
   /** `explained`: steps get their lines in the source. `recorded`: also with the events for the page. */
   readonly detail?: 'explained' | 'recorded';
-  readonly isCompared?: boolean;
+  readonly isExamined?: boolean;
   readonly onStep?: (steps: readonly Step[]) => void;
 }
 
@@ -123,6 +123,8 @@ class SimulationRun implements RunContext {
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
   #isSetUp = false;
+  /** Only the run without faults has them, and the other runs take them from its plan. */
+  #learnedRoles: ServerRoles = {};
   readonly #clusterFaults = new Map<object, Delay | undefined>();
   readonly #excuses: Excuse[] = [];
   /** The programs that wait for servers to listen again. The run itself has an empty name. */
@@ -135,9 +137,9 @@ class SimulationRun implements RunContext {
     this.seed = plan.seed;
     this.settings = settings;
     this.isExplained = options.detail !== undefined;
-    this.uses = options.isCompared ? new UseLog() : null;
+    this.uses = options.isExamined ? new UseLog() : null;
     this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
-    this.servers = new Servers(this.history, plan.temporaryServers ?? []);
+    this.servers = new Servers(this.history, plan);
     this.#options = options;
     this.#faults = new FaultSource(plan, settings);
     this.#cluster = plan.withoutCluster ? null : this.#createCluster();
@@ -172,7 +174,7 @@ class SimulationRun implements RunContext {
       ...this.#faults.observations,
       elapsedMs: this.scheduler.nowMs - this.#startMs,
       isEndless: ending.symptom === hang,
-      plan: { ...this.#faults.plan, ...this.#temporaryServers },
+      plan: { ...this.#faults.plan, ...this.#learnedRoles },
       excuses: this.#excuses,
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
@@ -319,12 +321,6 @@ class SimulationRun implements RunContext {
     return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
   }
 
-  /** The other runs take this from the one without faults. */
-  get #temporaryServers(): Pick<FaultPlan, 'temporaryServers'> {
-    const names = this.seed === baselineSeed ? [...this.servers.temporary] : [];
-    return names.length > 0 ? { temporaryServers: names } : {};
-  }
-
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
     const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
     const [opening = openingOf(this.seed), ...ofCluster] = this.#cluster?.timeline?.events ?? [];
@@ -373,8 +369,7 @@ class SimulationRun implements RunContext {
 
   /** The test may have ended while a server was down. That server must still prove that it can recover. */
   async #finish(ending: Ending): Promise<void> {
-    if (this.seed === baselineSeed)
-      for (const name of this.servers.closed) this.servers.temporary.add(name);
+    if (this.seed === baselineSeed) this.#learnedRoles = this.servers.learnRoles();
     if (this.servers.describeMissing() !== null) {
       await this.#endFaults();
       await this.#untilServersListen('');

@@ -13,7 +13,7 @@ export interface Listener {
 }
 
 /** The range of Linux. */
-export const ephemeralPorts = { first: 32_768, count: 28_232 };
+const ephemeralPorts = { first: 32_768, count: 28_232 };
 
 export class Host {
   readonly name: string;
@@ -22,6 +22,7 @@ export class Host {
   hasPower = true;
   hasListened = false;
   readonly #listeners = new Map<Address, Listener>();
+  readonly #chosenPorts = new Set<Address['port']>();
   #portsUsed = 0;
 
   constructor(name: string, ip: string) {
@@ -33,6 +34,15 @@ export class Host {
     return [...this.#listeners.keys()];
   }
 
+  get isListening(): boolean {
+    return this.#listeners.size > 0;
+  }
+
+  /** True if this port has ever replaced port 0. A program may then also bind it by its number. */
+  hasChosen(port: Address['port']): boolean {
+    return this.#chosenPorts.has(port);
+  }
+
   /** Returns the address for `unbind`. Port 0 is replaced by a free one. */
   bind(wanted: Address, listener: Listener): Address | SystemErrorCode {
     const { ip, port } = wanted;
@@ -42,6 +52,7 @@ export class Host {
     if (this.boundAddresses.some((bound) => covers(bound, address) || covers(address, bound)))
       return 'EADDRINUSE';
     this.#listeners.set(address, listener);
+    if (port === 0) this.#chosenPorts.add(address.port);
     this.hasListened = true;
     return address;
   }

@@ -8,7 +8,7 @@ import type { Message } from './protocols/message.ts';
 export interface NetworkObserver {
   onListen(): void;
   /** The program calls `connect`, which may look up the address first. */
-  onOpen(): void;
+  onOpen(isByFetch: boolean): void;
   /** May inject faults, which includes killing the process. `peer` is the host and the port. */
   beforeConnect(peer: string, callee: string): void;
   /** A fault has lost its attempt to connect, and the next one is made after this time. */

@@ -42,8 +42,8 @@ export class ProcessSockets {
   }
 
   /** The program has called `connect`. */
-  onOpen(): void {
-    this.#observer.onOpen();
+  onOpen(isByFetch: boolean): void {
+    this.#observer.onOpen(isByFetch);
   }
 
   /** `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. */

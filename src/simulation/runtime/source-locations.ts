@@ -25,19 +25,52 @@ export function stackHere(): string {
   return traceHere().stack ?? '';
 }
 
+export interface Frame {
+  /** `runtime`: Node.js or dsys. */
+  readonly owner: 'user' | 'package' | 'runtime';
+  readonly package: string | null;
+  readonly path: string;
+  readonly line: number;
+  readonly column: number;
+}
+
+const framePattern = /^ +at (?:.*? \(|async )?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm;
+
+/** The innermost first. */
+function allFramesIn(stack: string): readonly Frame[] {
+  return Array.from(stack.matchAll(framePattern), ([, file = '', line, column]) => {
+    const path = file.startsWith('file:') ? fileURLToPath(file) : file;
+    const name = /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? null;
+    const isRuntime = isOwnFile(path) || path.startsWith('node:');
+    const owner = isRuntime ? 'runtime' : name === null ? 'user' : 'package';
+    const place = { path, line: Number(line), column: Number(column) };
+    return { owner, package: isRuntime ? null : name, ...place };
+  });
+}
+
+/** The calls that were in progress. Functions that only awaited them are left out. */
+export function framesIn(stack: string): readonly Frame[] {
+  return allFramesIn(stack.split(/^ +at (?:async |_?Scheduler\.)/m)[0] ?? '');
+}
+
+/** Of the user's code and of packages. */
+function programFramesIn(stack: string): readonly Frame[] {
+  return allFramesIn(stack).filter(({ owner }) => owner !== 'runtime');
+}
+
 /** For example `shop.js:12:5`. A package is named only if the program itself is not on the stack. */
 export function locationIn(stack: string): string | null {
-  const places = placesIn(stack);
-  const place = places.find(isUsers) ?? places[0];
-  return place === undefined ? null : nearby(place);
+  const frames = programFramesIn(stack);
+  const frame = frames.find(isUsers) ?? frames[0];
+  return frame === undefined ? null : locationOf(frame);
 }
 
 /** Never in a package. With `innermost`, null if the program has called a package. */
 export function usersLocationIn(stack: string, which: 'any' | 'innermost'): string | null {
-  const place = placesIn(stack)
+  const frame = programFramesIn(stack)
     .slice(0, which === 'any' ? undefined : 1)
     .find(isUsers);
-  return place === undefined ? null : nearby(place);
+  return frame === undefined ? null : locationOf(frame);
 }
 
 const usersFramesMax = 4;
@@ -48,50 +81,19 @@ const usersStacks = new Map<string, readonly string[]>();
 export function usersStackHere(): readonly string[] {
   const stack = stackHere();
   const places =
-    usersStacks.get(stack) ?? placesIn(stack).filter(isUsers).slice(0, usersFramesMax).map(nearby);
+    usersStacks.get(stack) ??
+    allFramesIn(stack).filter(isUsers).slice(0, usersFramesMax).map(locationOf);
   usersStacks.set(stack, places);
   return places;
 }
 
-function isUsers(place: string): boolean {
-  return !place.includes(`${sep}node_modules${sep}`);
+function isUsers({ owner }: Frame): boolean {
+  return owner === 'user';
 }
 
 /** The innermost package on the stack, other than dsys. */
 export function packageIn(stack: string): string | null {
-  const names = placesIn(stack).map(
-    (place) => /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(place)?.[1],
-  );
-  return names.find((name) => name !== undefined) ?? null;
-}
-
-function placesIn(stack: string): readonly string[] {
-  return [...stack.matchAll(/^ +at (?:.*? \(|async )?((?:file:\/\/)?\/.*)(:\d+:\d+)\)?$/gm)]
-    .map(([, file = '', position]) => `${file[0] === '/' ? file : fileURLToPath(file)}${position}`)
-    .filter((place) => !isOwnFile(place));
-}
-
-export interface Frame {
-  /** `runtime`: Node.js or dsys. */
-  readonly owner: 'user' | 'package' | 'runtime';
-  readonly package: string | null;
-  readonly path: string;
-  readonly line: number;
-  readonly column: number;
-}
-
-/** The calls that were in progress, the innermost first. Functions that only awaited them are left out. */
-export function framesIn(stack: string): readonly Frame[] {
-  const [frames = ''] = stack.split(/^ +at (?:async |_?Scheduler\.)/m);
-  const places = frames.matchAll(/^ +at (?:.*? \()?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm);
-  return [...places].map(([, file = '', line, column]) => {
-    const path = file.startsWith('file:') ? fileURLToPath(file) : file;
-    const name = /.*\/node_modules\/((@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? null;
-    const isRuntime = isOwnFile(path) || path.startsWith('node:');
-    const owner = isRuntime ? 'runtime' : name === null ? 'user' : 'package';
-    const place = { path, line: Number(line), column: Number(column) };
-    return { owner, package: isRuntime ? null : name, ...place };
-  });
+  return allFramesIn(stack).find((frame) => frame.package !== null)?.package ?? null;
 }
 
 /** The frames of dsys and of Node.js say nothing about the program. */
@@ -108,7 +110,7 @@ export function withoutOwnFrames(stack: string): string {
 const realCwd = process.cwd.bind(process);
 
 /** Relative to the current directory, if it is inside of it. */
-function nearby(path: string): string {
+function locationOf({ path, line, column }: Frame): string {
   const short = relative(realCwd(), path);
-  return short.startsWith('..') ? path : short;
+  return `${short.startsWith('..') ? path : short}:${line}:${column}`;
 }

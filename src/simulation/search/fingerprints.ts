@@ -24,13 +24,13 @@ const digitsPerStep = 6;
 /** A run that never ends has many more, and they repeat. */
 const stepsMax = 10_000;
 
-function hashOf(text: string | Buffer, digits: number): string {
+export function shortHash(text: string | Buffer, digits: number): string {
   return createHash('sha256').update(text).digest('hex').slice(0, digits);
 }
 
 export function hashSteps(trace: string): string {
   const lines = trace.split('\n', stepsMax);
-  return lines.map((line) => hashOf(line, digitsPerStep)).join('');
+  return lines.map((line) => shortHash(line, digitsPerStep)).join('');
 }
 
 /** Counted from 1. null: the steps that the file has stored are the same. */
@@ -92,8 +92,8 @@ function loadedFiles(): readonly string[] {
 }
 
 function hashPackage(folder: string, files: string): string {
-  const hashes = files.split('\n').map((name) => hashOf(contentOf(join(folder, name)), 12));
-  return hashOf(hashes.join(''), 12);
+  const hashes = files.split('\n').map((name) => shortHash(contentOf(join(folder, name)), 12));
+  return shortHash(hashes.join(''), 12);
 }
 
 /** Comments, indentation and the kind of line breaks are no change of the code. */
@@ -107,10 +107,10 @@ function hashSource(path: string): string {
       previousEnd = end;
       return `${startsLine ? '\n' : ' '}${text.slice(start, end)}`;
     });
-    return hashOf(words.join(''), 12);
+    return shortHash(words.join(''), 12);
   } catch {
     // A test runner can load other languages too.
-    return hashOf(saved, 12);
+    return shortHash(saved, 12);
   }
 }
 

@@ -15,6 +15,7 @@ import {
   withContext,
   withNothingChecked,
 } from '../../verification/checkers/evidence.ts';
+import { shortHash } from './fingerprints.ts';
 import { runSeeds } from './run-seeds.ts';
 import { fewerFaults, type Reducer, shrink } from './shrink.ts';
 
@@ -46,8 +47,8 @@ export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   readonly concurrency: number;
   /** `baseline`: the run without faults; null for the plan of that run itself. */
   generate(seed: string, baseline: Run | null): Plan;
-  /** `isCompared`: it will be compared with another run of the same plan. */
-  run(plan: Plan, isCompared: boolean): Promise<Run>;
+  /** `isExamined`: `suspects` may be called for it. */
+  run(plan: Plan, isExamined: boolean): Promise<Run>;
   /** The modules that have probably made two such runs differ. Absent if runs share none. */
   suspects?(one: Run, other: Run): readonly string[];
   /** For a run that chooses its faults while it happens: the plan that repeats it. */
@@ -136,7 +137,7 @@ function evidenceOf({ verdict, evidence }: RunResult): Evidence {
 }
 
 export function hashOf({ trace }: RunResult): string {
-  return createHash('sha256').update(trace).digest('hex').slice(0, 16);
+  return shortHash(trace, 16);
 }
 
 async function attempt<Plan extends SearchPlan, Run extends RunResult>(
@@ -145,7 +146,7 @@ async function attempt<Plan extends SearchPlan, Run extends RunResult>(
   repeats: boolean,
   baseline?: Attempt<Plan, Run>,
 ): Promise<Attempt<Plan, Run>> {
-  const run = await target.run(given, repeats);
+  const run = await target.run(given, given.seed === baselineSeed);
   const result = { plan: target.planOf?.(run) ?? given, run };
   const hasFailed = run.verdict === 'invalid';
   // A crash can leave a module in a state that fails every later run in the same way.
@@ -158,9 +159,13 @@ async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
   { plan, run }: Attempt<Plan, Run>,
 ): Promise<void> {
-  const again = await target.run(plan, true);
-  if (again.trace !== run.trace)
-    throw notDeterministic(plan.seed, run, again, target.suspects?.(run, again) ?? []);
+  const isBaseline = plan.seed === baselineSeed;
+  const again = await target.run(plan, isBaseline);
+  if (again.trace === run.trace) return;
+  // An examined run is slow. Only the first one must be examined at once, because it initializes modules.
+  const examined = async (known: Run) => (isBaseline ? known : target.run(plan, true));
+  const suspects = target.suspects?.(await examined(run), await examined(again)) ?? [];
+  throw notDeterministic(plan.seed, run, again, suspects);
 }
 
 const shownLengthMax = 120;

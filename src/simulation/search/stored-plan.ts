@@ -8,23 +8,28 @@ import {
   type PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
 
+/** For `simulate`: what the run without faults shows about the programs that listen. */
+export interface ServerRoles {
+  /** They stop listening by themselves. After a crash, they may find that their work is done. */
+  readonly temporaryServers?: readonly string[];
+  /** They still listen at its end. */
+  readonly permanentServers?: readonly string[];
+}
+
 /** Everything that a run depends on besides the program. */
-export interface FaultPlan {
+export interface FaultPlan extends ServerRoles {
   readonly seed: string;
   /** The settings of `dsys test`; absent for `simulate`, which takes them from the user's test. */
   readonly test?: unknown;
   readonly faults: readonly PlannedFault[];
   /** For `simulate`: its programs have not used the cluster, so none is started. */
   readonly withoutCluster?: boolean;
-  /** For `simulate`: the programs that stop listening by themselves in the run without faults. */
-  readonly temporaryServers?: readonly string[];
 }
 
-export interface StoredPlan {
+export interface StoredPlan extends ServerRoles {
   readonly seed: string;
   readonly trial?: unknown;
   readonly withoutCluster?: boolean;
-  readonly temporaryServers?: readonly string[];
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
 }
 
@@ -51,12 +56,13 @@ interface StoredClusterFault {
 }
 
 export function encodePlan(plan: FaultPlan): StoredPlan {
-  const { seed, test, faults, withoutCluster, temporaryServers } = plan;
+  const { seed, test, faults, withoutCluster, temporaryServers, permanentServers } = plan;
   return {
     seed,
     ...(test !== undefined && { trial: test }),
     ...(withoutCluster && { withoutCluster }),
     ...(temporaryServers && { temporaryServers }),
+    ...(permanentServers && { permanentServers }),
     faults: faults.map(encodeFault),
   };
 }

@@ -12,7 +12,8 @@ import { type Program, simulate } from '../../../src/simulation/api/simulate.ts'
 import { failure, out } from './outcomes.ts';
 
 const ignore = (): void => undefined;
-const web: Program = () => http.createServer((_, response) => response.end('hello')).listen(80);
+const respond: http.RequestListener = (_, response) => response.end('hello');
+const web: Program = () => http.createServer(respond).listen(80);
 const get = (url = 'http://web', signal?: AbortSignal) =>
   fetch(url, signal && { signal }).then((response) => response.text());
 
@@ -307,6 +308,69 @@ describe('after the faults', () => {
     ];
     const { message } = await failure({ ...crashes, programs: { web: half } }, healing);
     expect(message).toMatch(/^seed \d+: web does not listen on port 81 /);
+  });
+
+  const tolerant: Program = async ({ sleep }) => {
+    await get().catch(ignore);
+    await sleep(1000);
+  };
+
+  test.each<[string, Program, RegExp]>([
+    [
+      'comes back on its loopback address only',
+      ({ starts }) => http.createServer(respond).listen(80, starts > 1 ? '127.0.0.1' : '::'),
+      /accepts only its own connections on port 80 /,
+    ],
+    [
+      'closes its port again',
+      ({ starts }) => {
+        const server = http.createServer(respond).listen(80, () => starts > 1 && server.close());
+      },
+      /does not listen on port 80 /,
+    ],
+    [
+      'forgets a port in the range from which the system chooses',
+      (world) => [web(world), world.starts === 1 && net.createServer().listen(50_051)],
+      /does not listen on port 50051 /,
+    ],
+  ])('a server fails that %s', async (_, program, expected) => {
+    const { message } = await failure({ ...crashes, programs: { web: program } }, tolerant);
+    expect(message).toMatch(expected);
+  });
+
+  test('a server may close after it has come back and done its work', async () => {
+    const twice: Program = ({ starts }) => {
+      const server = http.createServer((_, response) => {
+        response.end();
+        if (starts > 1) server.close();
+      });
+      server.listen(80);
+    };
+    const { evidence } = await simulate({ ...crashes, programs: { web: twice } }, async (world) => {
+      await get().catch(ignore);
+      await world.heal();
+      await get().catch(ignore);
+    });
+    expect(evidence.faults?.effective.crash).toBeGreaterThan(0);
+  });
+
+  test('a replica fails that stays down while another one starts late', async () => {
+    const late: Program = (world) => world.sleep(100).then(() => web(world));
+    const programs = { web: locking(ignore), late };
+    const { message } = await failure({ ...crashes, programs }, tolerant);
+    expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
+  });
+
+  test('a server fails that exits with 0 because it could not reach another one at its start', async () => {
+    const start = `fetch('http://web').then(() => require('node:net').createServer().listen(80))`;
+    const options = (name: string, handler: string) => {
+      const file = fileWith(name, `${start}.catch(${handler});`);
+      return { seeds: 20, faults: ['refuse'], programs: { web, api: { file } } } as const;
+    };
+    const { message } = await failure(options('gives-up.cjs', 'console.error'), tolerant);
+    expect(message).toMatch(/^seed \d+: api has exited with code 0 after a failure/);
+    const restarted = await simulate(options('restarts.cjs', '() => process.exit(1)'), tolerant);
+    expect(restarted.excusedCrashes).toBeGreaterThan(0);
   });
 
   test('heal waits for a server that has stopped listening in order to exit', async () => {

@@ -3,6 +3,7 @@
 import { runInThisContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
+import { simulate } from '../../../src/simulation/api/simulate.ts';
 import { Guest } from '../../../src/simulation/runtime/guest.ts';
 import { UseLog } from '../../../src/simulation/runtime/leftover-state.ts';
 import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
@@ -28,4 +29,14 @@ test.each([
   const use = runInThisContext(`{ ${code} }`, `/app/node_modules/${name}/index.js`);
   const [first, second] = [await usesOf(use), await usesOf(use)];
   expect(first.suspects(second).slice(0, 1)).toEqual(suspects);
+});
+
+test.each([0, 1])('a search names a place with state that first shows in seed %i', async (from) => {
+  let runs = 0;
+  const searched = simulate({ seeds: 1, faults: [] }, async ({ seed }) => {
+    if (seed >= from) runs += 1;
+    await new Promise((resolve) => setTimeout(resolve, 1 + runs));
+    console.log(Date.now());
+  });
+  await expect(searched).rejects.toThrow(/outlives a run in: test\/.*leftover-state\.test\.ts:\d+/);
 });

@@ -47,7 +47,6 @@ interface ExcusesOptions {
 /** The moment at which a process has chosen its exit code. */
 interface ExitRequest {
   readonly cause: Cause | null;
-  /** A recent failure from which it had not recovered. */
   readonly pending: Cause | null;
   readonly trace: Error;
 }
@@ -58,19 +57,6 @@ const connectionCalls = ['connect', 'read', 'write', 'shutdown'];
 /** A lock can be lost long after the fault that has let it expire. */
 const lockCodes: readonly ErrorCode[] = ['lock-lost', 'fenced'];
 const callersMax = 200;
-
-/** The fault that explains an error of the client library. `isLate`: the call began after `heal()`. */
-export function causeOfCallError(
-  error: unknown,
-  history: FaultHistory,
-  isLate: boolean,
-): Cause | null {
-  const fault = history.latestFault;
-  if (!(error instanceof DsysError) || fault === null) return null;
-  const isTransient = error.retryable || error.outcome === 'unknown' || error.code === 'not-at-all';
-  const isExplained = lockCodes.includes(error.code) || (isTransient && !isLate);
-  return isExplained ? { fault, resource: 'cluster', isOwnRequest: true } : null;
-}
 
 export class Excuses {
   readonly events: EventCauses;
@@ -97,9 +83,15 @@ export class Excuses {
     });
   }
 
-  onOpenConnection(): void {
+  /** A recent failure from which the process has not recovered. */
+  get pendingFailure(): Cause | null {
+    return this.events.unrecoveredSince(this.#options.scheduler.nowMs - shutdownMsMax);
+  }
+
+  /** A stack trace is expensive, and that of `fetch` never shows a package. */
+  onOpenConnection(isByFetch: boolean): void {
     this.events.onCommunication();
-    if (this.#callers.length < callersMax) this.#callers.push(traceHere());
+    if (!isByFetch && this.#callers.length < callersMax) this.#callers.push(traceHere());
   }
 
   onConnected(peer: string): void {
@@ -116,6 +108,14 @@ export class Excuses {
     )
       this.#lostConnections.push(cause);
     this.events.onFailure(cause);
+  }
+
+  /** The fault that explains an error of the client library. `isLate`: the call began after `heal()`. */
+  causeOfCallError({ code, retryable, outcome }: DsysError, isLate: boolean): Cause | null {
+    const fault = this.#options.history.latestFaultOfCall(this.#options.program);
+    const isTransient = retryable || outcome === 'unknown' || code === 'not-at-all';
+    const isExplained = lockCodes.includes(code) || (isTransient && !isLate);
+    return fault && isExplained ? { fault, resource: 'cluster', isOwnRequest: true } : null;
   }
 
   /** The process calls `process.exit`, or sets `process.exitCode`. */
@@ -153,8 +153,7 @@ export class Excuses {
   }
 
   #describeExit(): ExitRequest {
-    const pending = this.events.unrecoveredSince(this.#options.scheduler.nowMs - shutdownMsMax);
-    return { cause: this.events.current, pending, trace: traceHere() };
+    return { cause: this.events.current, pending: this.pendingFailure, trace: traceHere() };
   }
 
   #onCause(cause: Cause): void {
@@ -213,7 +212,7 @@ export class Excuses {
       };
     if (errnoOf(error) !== undefined) return null;
     if (error instanceof DsysError)
-      return causeOfCallError(error, history, history.isHealed && cause === null);
+      return this.causeOfCallError(error, history.isHealed && cause === null);
     // An error handler may make a system call that fails for a reason of its own, as with EADDRINUSE.
     const { syscall } = Object(error);
     if (syscall !== undefined && !connectionCalls.includes(syscall)) return null;

@@ -26,6 +26,8 @@ const destructive: readonly FaultName[] = [
   'disk-error',
 ];
 
+const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];
+
 /**
  * Work may be nearly as slow as its timeout, so even a short delay can explain one. But if a program has gone
  * on waiting for this many times as long as the delay, it waited for something that would never have come.
@@ -47,6 +49,18 @@ export class FaultHistory {
   /** The latest fault that can have delayed or destroyed anything. */
   get latestFault(): FaultName | null {
     return this.#faults.at(-1)?.fault ?? null;
+  }
+
+  /** The latest fault that can keep a connection from being made, or from being kept alive. */
+  get latestOutage(): FaultName | null {
+    const outage = this.#faults.findLast(({ fault }) => outages.includes(fault));
+    return outage?.fault ?? this.latestFault;
+  }
+
+  /** The latest fault of the cluster or of this client. Another client can only keep it from a lock. */
+  latestFaultOfCall(program: string): FaultName | null {
+    const own = this.#faults.findLast((delay) => [program, ''].includes(delay.program));
+    return own?.fault ?? this.latestFault;
   }
 
   /** True once `heal()` has returned, unless the test has crashed something since then. */

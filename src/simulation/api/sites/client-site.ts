@@ -14,7 +14,6 @@ import { currentGuest, outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
 import type { Call, Location } from '../../trace/steps.ts';
-import { causeOfCallError } from '../causes/excuses.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { GuestLink } from './guest-link.ts';
 import type { SiteContext } from './site.ts';
@@ -118,7 +117,7 @@ export class ClientSite {
       context.onOperation(error);
       // The callback of a transaction can throw any error, which keeps the cause that it has.
       if (error instanceof DsysError)
-        excuses.events.onFailure(causeOfCallError(error, history, isLate));
+        excuses.events.onFailure(excuses.causeOfCallError(error, isLate));
       const code = error instanceof DsysError ? error.code : null;
       context.record({ kind: 'call', call: call(), result: { kind: 'error', code } }, location);
       throw error;

@@ -55,8 +55,8 @@ export class NetworkSite implements NetworkObserver {
     this.#host = options.host;
   }
 
-  onOpen(): void {
-    this.#context.excuses.onOpenConnection();
+  onOpen(isByFetch: boolean): void {
+    this.#context.excuses.onOpenConnection(isByFetch);
   }
 
   beforeConnect(peer: string, callee: string): void {
@@ -79,7 +79,7 @@ export class NetworkSite implements NetworkObserver {
 
   onConnectDelayed(ms: number): void {
     const { history } = this.#context;
-    history.addDelay(history.latestFault ?? 'split', this.#host, ms);
+    history.addDelay(history.latestOutage ?? 'split', this.#host, ms);
   }
 
   afterConnect(callee: string, port: number | string, result: ConnectResult): void {
@@ -89,7 +89,7 @@ export class NetworkSite implements NetworkObserver {
       excuses.onConnected(callee);
       return;
     }
-    const fault = result === 'injected' ? history.latestFault : shutdownOf(callee);
+    const fault = result === 'injected' ? history.latestOutage : shutdownOf(callee);
     const mayBeDown = callee !== this.#host && typeof port === 'number';
     const closed = mayBeDown ? servers.explainRefusal(callee, port) : null;
     excuses.onConnectionFailure(fault ? { fault, resource: callee, isOwnRequest: true } : closed);
@@ -106,7 +106,7 @@ export class NetworkSite implements NetworkObserver {
     const { history, excuses } = this.#context;
     // Keep-alive gives up only if the network is cut.
     const fault =
-      history.faultThatBroke(connection) ?? (code === 'ETIMEDOUT' ? history.latestFault : null);
+      history.faultThatBroke(connection) ?? (code === 'ETIMEDOUT' ? history.latestOutage : null);
     const isOwnRequest = direction === 'requests';
     const resource = connection.hosts[isOwnRequest ? 1 : 0];
     excuses.onConnectionFailure(fault && { fault, resource, isOwnRequest });
@@ -148,13 +148,17 @@ export class NetworkSite implements NetworkObserver {
 
   onReceive(message: Message, afterMs: number, sender: string): void {
     const { history, excuses } = this.#context;
-    const fault = sender === redisHost && isClusterFailure(message) ? history.latestFault : null;
+    const fault =
+      sender === redisHost && isClusterFailure(message) ? history.latestFaultOfCall(sender) : null;
     excuses.events.onCommunication();
     if (fault === null) excuses.events.onResponse(sender);
     else excuses.events.onFailure({ fault, resource: sender, isOwnRequest: true });
-    if (message.role === 'response') this.#recordMessage(message);
-    else if (afterMs > 2 * transitMs)
-      this.#context.record({ kind: 'late-message', message, afterMs });
+    if (message.role === 'response') {
+      this.#recordMessage(message);
+      return;
+    }
+    this.#options.servers.onRequest(this.#host);
+    if (afterMs > 2 * transitMs) this.#context.record({ kind: 'late-message', message, afterMs });
   }
 
   onFailure(failure: NetworkFailure, request: Message | null): void {

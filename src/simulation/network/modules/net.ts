@@ -9,6 +9,7 @@ import { memberOf } from './internals.ts';
 import { ListenerHandle } from './listener-handle.ts';
 import { SocketHandle } from './socket-handle.ts';
 import { simulateHandshakes } from './tls.ts';
+import { isFetchOptions } from './undici.ts';
 
 interface NodeSocket extends Socket {
   _handle: unknown;
@@ -37,7 +38,7 @@ export function replaceNet(): void {
 function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]): unknown {
   const socket = self as NodeSocket;
   const sockets = socketsOf(guest, 'net.connect');
-  sockets.onOpen();
+  sockets.onOpen(Array.isArray(first) && isFetchOptions(first[0]));
   if (socket.destroyed || !(socket._handle instanceof SocketHandle)) {
     const reinitialize = memberOf<AnyFunction>(net.Socket.prototype, 'kReinitializeHandle');
     reinitialize.call(socket, new SocketHandle(sockets));

@@ -10,7 +10,7 @@ const sourceId = 'internal/deps/undici/undici';
 
 /** The parts of the bundle that dsys uses. The contract tests show when one of these names changes. */
 interface Undici {
-  readonly Agent: new () => object;
+  readonly Agent: new (options: object) => object;
   readonly setGlobalDispatcher: (dispatcher: object) => void;
   readonly timers: object;
   readonly connect: (client: object) => unknown;
@@ -51,7 +51,12 @@ export function loadUndici(): void {
 
 /** Gives the running process a global dispatcher of its own. */
 export function installDispatcher(): void {
-  loaded?.setGlobalDispatcher(new loaded.Agent());
+  loaded?.setGlobalDispatcher(new loaded.Agent({ connect: { isDsysFetch: true } }));
+}
+
+/** For the options of `net.connect`, to which an agent adds its own. */
+export function isFetchOptions(options: object): boolean {
+  return 'isDsysFetch' in options;
 }
 
 /** The memory of a parser is in WebAssembly, where no garbage collector frees it. */
