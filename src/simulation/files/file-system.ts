@@ -73,6 +73,13 @@ export class FileSystem {
     this.#add(at, this.inodes.create({ kind: 'symlink', target }, 0o777, request.nowMs), request);
   }
 
+  createSocket(at: Location, mode: number, request: Request): Inode {
+    const socket = this.inodes.create({ kind: 'special' }, mode, request.nowMs);
+    update(socket, { mode: constants.S_IFSOCK | mode });
+    this.#add(at, socket, request);
+    return socket;
+  }
+
   link(inode: Inode, at: Location, request: Request): void {
     expectFree(at, false);
     if (inode.kind === 'directory') throw new Errno('EPERM');

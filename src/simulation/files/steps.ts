@@ -7,7 +7,7 @@ import type { FileOperation } from './operation.ts';
 
 export interface SystemCall<Result = unknown> {
   readonly operation: FileOperation;
-  /** false: it only reads a real file, or writes to the program's output. */
+  /** false: it only reads a real file, writes to the program's output, or is made for a socket. */
   readonly isObserved: boolean;
   readonly failsAs: FailedCall;
   /** Takes effect at one moment. Throws an Errno. */

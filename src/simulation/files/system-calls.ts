@@ -193,6 +193,13 @@ export class SystemCalls {
     );
   }
 
+  /** As `bind` does for a Unix domain socket. */
+  createSocket(path: string): Steps<Inode> {
+    return this.#onPath(path, null, { method: 'create' }, (request) =>
+      this.fileSystem.createSocket(this.#locate(path, 'never'), 0o777 & ~this.umask, request),
+    );
+  }
+
   remove(method: 'unlink' | 'rmdir', path: string): Steps<void> {
     return this.#onPath(path, null, { method }, (request) =>
       this.fileSystem[method](this.#locate(path, 'never'), request),

@@ -9,7 +9,7 @@ import type { Options } from './arguments.ts';
 
 const times = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
 /** The values of uv_dirent_type_t. */
-const direntTypes = { file: 1, directory: 2, symlink: 3, special: 6 };
+const direntTypes = { file: 1, directory: 2, symlink: 3, socket: 5, special: 6 };
 
 let bigIntPrototype: object | undefined;
 
@@ -39,8 +39,13 @@ export function fileSystemStatsOf(fileSystem: FileSystem, { bigint }: Options): 
   return bigint ? asBigInts(numbers) : numbers;
 }
 
-export function direntOf(name: string | Buffer, { kind }: Inode, parentPath: string): fs.Dirent {
-  return Reflect.construct(fs.Dirent, [name, direntTypes[kind], parentPath]);
+export function direntOf(name: string | Buffer, inode: Inode, parentPath: string): fs.Dirent {
+  const isSocket = (inode.attributes.mode & fs.constants.S_IFMT) === fs.constants.S_IFSOCK;
+  return Reflect.construct(fs.Dirent, [
+    name,
+    direntTypes[isSocket ? 'socket' : inode.kind],
+    parentPath,
+  ]);
 }
 
 function sizeOf(inode: Inode): number {
