@@ -5,6 +5,7 @@
 import hooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import dns from 'node:dns';
+import fs from 'node:fs';
 import net from 'node:net';
 import type { Guest } from './guest.ts';
 import { isLoadingModule } from './host-process.ts';
@@ -49,6 +50,8 @@ export function undoChangesAtEnd(guest: Guest): void {
 export function preserve(exports: object): void {
   if (inUse.has(exports) || processes === 0) return;
   inUse.add(exports);
+  // These classes are behind getters.
+  if (exports === fs) for (const each of [fs.ReadStream, fs.WriteStream]) preserve(each);
   if (snapshots.get(exports)?.every(isCurrent)) return;
   const own = snapshotOf(exports);
   const prototypes = own.values.flatMap(([name, { value }]) =>
