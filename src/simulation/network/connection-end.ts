@@ -129,10 +129,10 @@ export class ConnectionEnd implements Endpoint {
   }
 
   /** null: nothing has arrived. As on Linux, bytes that have arrived before a reset can still be read. */
-  read(): Buffer | EndCode | null {
+  read(bytesMax = chunkBytes): Buffer | EndCode | null {
     if (this.#receivedBytes === 0) return this.#hasEof ? 'EOF' : this.#error;
     const all = Buffer.concat(this.#received);
-    const chunk = all.subarray(0, chunkBytes);
+    const chunk = all.subarray(0, bytesMax);
     this.#received = all.length > chunk.length ? [all.subarray(chunk.length)] : [];
     this.#receivedBytes -= chunk.length;
     this.#readBytes += chunk.length;

@@ -123,7 +123,7 @@ export class Network {
 
   #establish({ caller, observer, callee, to }: Dial): ConnectionEnd | SystemErrorCode {
     const listener = callee.listenerAt(to);
-    if (listener === undefined) return to.ip === null ? 'ENOENT' : 'ECONNREFUSED';
+    if (listener === undefined) return 'ECONNREFUSED';
     const from = caller.ephemeralAddress(to);
     const connection: Connection = new Connection({
       caller: { host: caller.name, address: from, observer },

@@ -46,11 +46,15 @@ export class ProcessSockets {
     this.#observer.onOpen(isByFetch);
   }
 
-  /** `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. */
+  /**
+   * `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. With
+   * `pathError`, the path of a Unix domain socket leads to none.
+   */
   connect(
     to: Address,
     attempt: object,
     onResult: (result: ConnectionEnd | SystemErrorCode) => void,
+    pathError?: SystemErrorCode,
   ): void {
     const [host, observer] = [this.host, this.#observer];
     const callee = this.network.hostAt(to, host);
@@ -72,7 +76,8 @@ export class ProcessSockets {
     if (!this.guest.isAlive) return;
     this.dialing.set(attempt, peer);
     const isWanted = () => this.dialing.has(attempt);
-    if (callee === undefined) this.guest.after(1, () => finish('ENETUNREACH'));
+    if (callee === undefined || pathError !== undefined)
+      this.guest.after(1, () => finish(pathError ?? 'ENETUNREACH'));
     else this.network.dial({ caller: host, observer, callee, to, isWanted, onResult: finish });
   }
 

@@ -2,12 +2,15 @@
 
 import { constants } from 'node:os';
 
+/** The path of a Unix domain socket can also give the other errors of a file system. */
 export type SystemErrorCode =
+  | 'EACCES'
   | 'EADDRINUSE'
   | 'EADDRNOTAVAIL'
   | 'EBADF'
   | 'ECONNREFUSED'
   | 'ECONNRESET'
+  | 'EEXIST'
   | 'ENETUNREACH'
   | 'ENOENT'
   | 'ENOTCONN'

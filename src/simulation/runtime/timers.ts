@@ -41,7 +41,7 @@ export function replaceTimers(): void {
   replace(AbortSignal, { timeout });
 }
 
-const delayMsMax = 2 ** 31 - 1;
+export const delayMsMax = 2 ** 31 - 1;
 
 /** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
 const numbered = new WeakMap<Guest, Timeout[]>();
@@ -97,7 +97,10 @@ abstract class Timer {
   }
 
   invoke(callback: AnyFunction | null, given: readonly unknown[] = []): void {
-    if (callback) this.#context.runInAsyncScope(() => Reflect.apply(callback, this, given));
+    if (!callback) return;
+    // An exception is reported within the context, where a domain can catch it.
+    const run = () => Reflect.apply(callback, this, given);
+    this.#context.runInAsyncScope(this.#guest.attempt, this.#guest, run);
   }
 
   /** It holds its guest while it is pending and referenced. */
@@ -111,7 +114,7 @@ abstract class Timer {
   }
 }
 
-class Timeout extends Timer {
+export class Timeout extends Timer {
   /** -1: it is cleared. */
   _idleTimeout: number;
   _idleStart = 0;
@@ -153,14 +156,11 @@ class Timeout extends Timer {
 
   #fire(): void {
     this.setPending(null);
-    try {
-      this.invoke(this._onTimeout, this._timerArgs);
-    } finally {
-      if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
-        this._idleTimeout = this._repeat;
-        this.refresh();
-      } else if (!this.isPending) this._destroyed = true;
-    }
+    this.invoke(this._onTimeout, this._timerArgs);
+    if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
+      this._idleTimeout = this._repeat;
+      this.refresh();
+    } else if (!this.isPending) this._destroyed = true;
   }
 }
 
@@ -189,6 +189,11 @@ class Immediate extends Timer {
   }
 }
 
+/** For dsys itself, because a program can delete or replace the global functions. */
+export function startTimeout(guest: Guest, ms: number, callback: () => void): Timeout {
+  return new Timeout(guest, callback, [], Math.max(ms, 1), false);
+}
+
 function clear({ guest, real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();
   else if (typeof timer === 'object') real(timer);
@@ -209,7 +214,9 @@ interface Enrolled {
 
 const enrolled = new WeakMap<Enrolled, Timeout>();
 
-function activate({ guest }: Call, item: Enrolled): Timeout | undefined {
+function activate({ guest, real }: Call, item: Enrolled): Timeout | undefined {
+  // For an object without a timeout, the real function only warns that it is deprecated.
+  real({});
   if (item instanceof Timeout) return item.refresh();
   const { _idleTimeout: ms = -1 } = item;
   if (ms < 0) return undefined;
@@ -238,12 +245,13 @@ function checked({ real }: Call, callback: unknown): AnyFunction {
 /** Node.js takes everything that is not between 1 and 2^31 - 1 for 1. */
 function delayOf(given: unknown): number {
   const ms = Number(given);
-  if (ms > delayMsMax)
-    process.emitWarning(
-      `${ms} does not fit into a 32-bit signed integer.\nTimeout duration was set to 1.`,
-      'TimeoutOverflowWarning',
-    );
+  if (ms > delayMsMax) warnOfOverflow(ms, 'Timeout duration was set to 1.');
   return ms >= 1 && ms <= delayMsMax ? ms : 1;
+}
+
+export function warnOfOverflow(ms: number, consequence: string): void {
+  const message = `${ms} does not fit into a 32-bit signed integer.\n${consequence}`;
+  process.emitWarning(message, 'TimeoutOverflowWarning');
 }
 
 interface Abortable {

@@ -1,17 +1,9 @@
 // `performance.mark` and `performance.measure` in simulated time (W3C User Timing). Each guest has its own
-// entries. An observer is never notified, because Node.js would do that at a real time.
+// entries.
 
-import { PerformanceObserver } from 'node:perf_hooks';
 import type { Guest } from './guest.ts';
+import { type Entry, publishEntry, replaceObservers } from './performance-observers.ts';
 import { type Call, replace } from './replacement.ts';
-
-interface Entry {
-  readonly name: string;
-  readonly entryType: 'mark' | 'measure';
-  readonly startTime: number;
-  readonly duration: number;
-  readonly detail: unknown;
-}
 
 /** A time, or the name of a mark. */
 type Moment = number | string;
@@ -35,7 +27,7 @@ export function replaceUserTiming(): void {
     clearMarks: ({ guest }, name?: string) => clear(guest, 'mark', name),
     clearMeasures: ({ guest }, name?: string) => clear(guest, 'measure', name),
   });
-  replace(PerformanceObserver.prototype, { observe: () => undefined });
+  replaceObservers(entriesOf);
 }
 
 function mark({ guest }: Call, name: string, options?: Partial<Entry>): Entry {
@@ -73,7 +65,7 @@ function timeOf(guest: Guest, moment: Moment | undefined): number | undefined {
 function add(guest: Guest, entry: Entry): Entry {
   const entries = timelines.get(guest) ?? [];
   timelines.set(guest, entries);
-  entries.push(Object.defineProperty(entry, 'toJSON', { value: () => ({ ...entry }) }));
+  entries.push(publishEntry(guest, entry));
   return entry;
 }
 

@@ -220,6 +220,18 @@ const cases: Record<string, Case> = {
     controller.abort();
     await Promise.all([done, context.watch('server', request?.socket ?? server, 'close')]);
   },
+  async 'a parser that a process has changed is not used by another'({ listen, log }) {
+    const server = http.createServer(({ socket }, response) => {
+      const parser = Reflect.get(socket, 'parser');
+      log('server', parser.isChanged);
+      parser.isChanged = true;
+      response.end();
+    });
+    const request = http.get((await listen(server)).url, { agent: false }, (response) =>
+      response.resume(),
+    );
+    await once(request, 'close');
+  },
   async 'fetch: a timeout'(context) {
     const { url } = await context.listen(http.createServer());
     await viaFetch(context, url, { signal: AbortSignal.timeout(20) });

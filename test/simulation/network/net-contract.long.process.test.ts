@@ -4,6 +4,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import dns from 'node:dns';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import net, { type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -213,6 +214,45 @@ const cases: Record<string, Case> = {
     log('server', server.address() === path);
     await watch('client', net.connect(path), all);
     server.close();
+  },
+  async 'the file of a Unix domain socket'({ watch, log }) {
+    const path = join(tmpdir(), `dsys-contract-file-${process.pid}.sock`);
+    const greeter = (text: string) => net.createServer((each) => each.end(text));
+    await watch('no directory', greeter('').listen(join(path, 'inner')), 'listening error');
+    fs.writeFileSync(path, '');
+    await watch('ordinary file', net.connect(path), all);
+    await watch('taken', greeter('').listen(path), 'listening error');
+    fs.unlinkSync(path);
+    const first = greeter('first').listen({ path, writableAll: true });
+    log('file', fs.statSync(path).isSocket(), fs.statSync(path).mode & 0o222);
+    fs.renameSync(path, `${path}.old`);
+    const second = greeter('second').listen(path);
+    await watch('renamed', net.connect(`${path}.old`), all);
+    await watch('replaced', net.connect(path), all);
+    second.close();
+    log('file', fs.existsSync(path));
+    first.close();
+    await watch('left behind', net.connect(`${path}.old`), all);
+    fs.unlinkSync(`${path}.old`);
+  },
+  async 'the option onread fills the buffers of the program, until it returns false'({
+    listen,
+    log,
+  }) {
+    const address = await listen(net.createServer((each) => each.end('abcdefgh')));
+    const callback = (count: number, buffer: Uint8Array): boolean => {
+      log('client', Buffer.from(buffer.subarray(0, count)));
+      setImmediate(() => log('client', 'resumes', socket.resume().bytesRead));
+      return false;
+    };
+    const socket = net.connect({ ...address, onread: { buffer: () => Buffer.alloc(3), callback } });
+    await once(socket, 'close');
+  },
+  async 'a timeout adds no listener'(context) {
+    const [client, server] = await pair(context);
+    context.log('client', client.setTimeout(60_000).eventNames());
+    client.destroy();
+    server.destroy();
   },
   async 'events keep the context in which the socket was opened'({ listen, log }) {
     const storage = new AsyncLocalStorage();

@@ -82,6 +82,13 @@ const cases: Record<string, Case> = {
     log('client', ...(await once(plain, 'data')));
     log('client', await text(tls.connect({ ...clientKey, socket: plain })));
   },
+  async 'a client that is never used closes its connection'({ listen, log }) {
+    const plain = net.connect(await listen(net.createServer((each) => each.resume())));
+    await once(plain, 'connect');
+    const closed = once(plain, 'close');
+    log('client', new tls.TLSSocket(plain).destroy().encrypted);
+    await closed;
+  },
   async 'a socket around a stream that is never used'({ log }) {
     const socket = new tls.TLSSocket(new PassThrough() as never);
     log('caller', Reflect.get(socket, '_handle')._parentWrap.constructor.name);

@@ -100,6 +100,13 @@ const scripts: Readonly<Record<string, string>> = {
     ];
     for (const attempt of attempts)
       await Promise.resolve().then(attempt).catch((error) => see(error.code, error.message));`,
+  'the timeout of a socket without the global timers.cjs': `
+    const server = net.createServer().listen(0, '127.0.0.1', () => {
+      delete globalThis.setTimeout;
+      delete globalThis.clearTimeout;
+      const socket = net.connect(server.address().port, '127.0.0.1');
+      socket.setTimeout(50, () => { see('timeout'); process.exit(); });
+    });`,
   'HTTP.cjs': `
     const server = http.createServer((_, response) => { race('request'); response.end(); });
     server.listen(0, '127.0.0.1', () => {

@@ -5,6 +5,7 @@ import { isIP } from 'node:net';
 import os from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 import type { Guest } from '../../runtime/guest.ts';
+import { startEntry } from '../../runtime/performance-observers.ts';
 import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
 import { hasSockets, socketsOf } from '../process-sockets.ts';
 
@@ -68,7 +69,15 @@ function notFound(syscall: string, hostname: string, errno: number | undefined):
 
 function ask(query: Query, guest: Guest, name: string, options: unknown) {
   socketsOf(guest, 'dns.lookup');
-  return guest.sleep(queryMs).then(() => query(guest, String(name), options as never));
+  const endEntry = startEntry(guest, 'dns', query === lookup ? 'lookup' : 'queryA');
+  return guest.sleep(queryMs).then(() => {
+    const results = query(guest, String(name), options as never);
+    const addresses = [results[0]].flat().map((each) => Object(each).address ?? each);
+    endEntry?.(
+      query === lookup ? { hostname: name, addresses } : { host: name, result: addresses },
+    );
+    return results;
+  });
 }
 
 function withCallback(query: Query) {

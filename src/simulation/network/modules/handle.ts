@@ -55,9 +55,10 @@ export class Handle {
     this.#updateHold();
   }
 
-  /** In an event of its own. */
+  /** In an event of its own. An exception is reported within the context, where a domain can catch it. */
   later(event: () => void): void {
-    this.sockets.guest.after(0, () => this.#context.runInAsyncScope(event));
+    const { guest } = this.sockets;
+    guest.after(0, () => this.#context.runInAsyncScope(guest.attempt, guest, event));
   }
 
   #updateHold(): void {

@@ -5,7 +5,8 @@ import { AsyncResource } from 'node:async_hooks';
 import type { Socket } from 'node:net';
 import process from 'node:process';
 import { setImmediate } from '../../../foundation/real-time.ts';
-import { outside } from '../../runtime/guest.ts';
+import { type Guest, outside } from '../../runtime/guest.ts';
+import { replace } from '../../runtime/replacement.ts';
 import { freeUndiciParserOf } from './undici.ts';
 
 interface Parser {
@@ -17,6 +18,29 @@ interface Parser {
 
 export interface ParsedSocket {
   parser?: Parser | null;
+}
+
+/** The parsers that each guest has finished with. */
+const pools = new WeakMap<Guest, Parser[]>();
+
+/** Node.js reuses parsers. Each process has its own, because a program can change them. */
+export function replaceParserPool(): void {
+  const { parsers } = process.getBuiltinModule('_http_common') as { parsers: { ctor(): Parser } };
+  replace(parsers, {
+    alloc: ({ guest }) => pools.get(guest)?.pop() ?? parsers.ctor(),
+    free: ({ guest }, parser: Parser) => (pools.get(guest) ?? createPool(guest)).push(parser) > 0,
+  });
+}
+
+function createPool(guest: Guest): Parser[] {
+  const pool: Parser[] = [];
+  pools.set(guest, pool);
+  guest.atEnd(() =>
+    setImmediate(() => {
+      for (const parser of pool.splice(0)) parser.close();
+    }),
+  );
+  return pool;
 }
 
 /** Runs the ticks and promises that are pending. */

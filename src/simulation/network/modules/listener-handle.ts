@@ -5,20 +5,31 @@ import type { ConnectionEnd } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
 import { errnoOf } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';
+import { createSocketFile, removeSocketFile, shareSocketFile } from './socket-file.ts';
 import { SocketHandle } from './socket-handle.ts';
 
 export class ListenerHandle extends Handle {
   /** Set by Node.js. */
   onconnection: (status: number, accepted: SocketHandle) => void = () => undefined;
+  /** Of a Unix domain socket. */
+  readonly #path: string | null;
   #address: Address;
   #isListening = false;
 
   constructor(sockets: ProcessSockets, address: Address) {
     super(sockets);
+    this.#path = address.ip === null ? String(address.port) : null;
     this.#address = address;
   }
 
   listen(): number {
+    const { guest, host } = this.sockets;
+    if (this.#path !== null) {
+      const taken = host.boundAddresses.map(({ port }) => port);
+      const created = createSocketFile(guest, this.#path, taken);
+      if (typeof created === 'string') return errnoOf(created);
+      this.#address = { ip: null, port: created.name };
+    }
     const bound = this.sockets.listen(this.#address, (end) => this.later(() => this.#accept(end)));
     if (typeof bound === 'string') return errnoOf(bound);
     this.#address = bound;
@@ -28,9 +39,11 @@ export class ListenerHandle extends Handle {
   }
 
   close(): void {
-    if (this.#isListening) this.sockets.host.unbind(this.#address);
+    if (!this.#isListening) return;
+    this.sockets.host.unbind(this.#address);
     this.#isListening = false;
     this.setActive(false);
+    if (this.#path !== null) removeSocketFile(this.sockets.guest, this.#path);
   }
 
   /** Absent for a Unix domain socket, as in Node.js. */
@@ -38,7 +51,8 @@ export class ListenerHandle extends Handle {
     return this.#address.ip === null ? undefined : (out) => describeAddress(out, this.#address);
   }
 
-  fchmod(): number {
+  fchmod(flags: number): number {
+    if (this.#path !== null) shareSocketFile(this.sockets.guest, this.#path, flags);
     return 0;
   }
 

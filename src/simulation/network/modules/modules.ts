@@ -3,6 +3,7 @@
 import { replaceDns } from './dns.ts';
 import { replaceFetch } from './fetch.ts';
 import { replaceHttp } from './http.ts';
+import { replaceParserPool } from './http-parser.ts';
 import { replaceNet } from './net.ts';
 import { replaceTls } from './tls.ts';
 
@@ -11,5 +12,6 @@ export function replaceNetworkModules(): void {
   replaceDns();
   replaceTls();
   replaceHttp();
+  replaceParserPool();
   replaceFetch();
 }

@@ -3,6 +3,7 @@
 import net, { type Server, type Socket } from 'node:net';
 import type { Guest } from '../../runtime/guest.ts';
 import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
+import { delayMsMax, startTimeout, type Timeout, warnOfOverflow } from '../../runtime/timers.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { simulateRequestTimeouts } from './http.ts';
 import { memberOf } from './internals.ts';
@@ -30,6 +31,7 @@ export function replaceNet(): void {
     _writeGeneric: write,
     setTimeout: setIdleTimeout,
     _unrefTimer: ({ self }) => idleTimers.get(self as Socket)?.refresh(),
+    _destroy: destroy,
     resetAndDestroy,
   });
   replace(net.Server.prototype, { _listen2: listen });
@@ -126,17 +128,22 @@ function resetAndDestroy({ self, real }: Call): unknown {
   return socket.connecting ? socket.once('connect', () => socket._reset()) : socket._reset();
 }
 
-const idleTimers = new WeakMap<Socket, NodeJS.Timeout>();
+const idleTimers = new WeakMap<Socket, Timeout>();
 
-function setIdleTimeout({ self, real }: Call, ms: unknown, callback?: () => void): unknown {
+function destroy({ self, real }: Call, ...given: unknown[]): unknown {
+  idleTimers.get(self as Socket)?.close();
+  return real(...given);
+}
+
+function setIdleTimeout({ guest, self, real }: Call, ms: unknown, callback?: () => void): unknown {
   const socket = self as NodeSocket;
-  clearTimeout(idleTimers.get(socket));
+  idleTimers.get(socket)?.close();
   // Node.js needs no timer to turn the timeout off, or to reject its argument.
   if (socket.destroyed || typeof ms !== 'number' || !(ms > 0 && ms < Infinity))
     return real(ms, callback);
-  if (!idleTimers.has(socket)) socket.on('close', () => clearTimeout(idleTimers.get(socket)));
-  const fire = (): void => void (socket.destroyed || socket._onTimeout());
-  idleTimers.set(socket, setTimeout(fire, Math.min(ms, 2 ** 31 - 1)).unref());
+  if (ms > delayMsMax) warnOfOverflow(ms, `Timer duration was truncated to ${delayMsMax}.`);
+  const fire = (): void => socket._onTimeout();
+  idleTimers.set(socket, startTimeout(guest, Math.min(ms, delayMsMax), fire).unref());
   socket.timeout = ms;
   return callback === undefined ? socket : socket.once('timeout', callback);
 }

@@ -2,13 +2,16 @@
 // come from Node's own code.
 
 import type { Socket } from 'node:net';
+import { startEntry } from '../../runtime/performance-observers.ts';
+import type { AnyFunction } from '../../runtime/replacement.ts';
 import type { Address } from '../address.ts';
 import { type ConnectionEnd, chunkBytes, type EndCode, type KeepAlive } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';
-import { errnoOf, systemError } from '../system-errors.ts';
+import { errnoOf, type SystemErrorCode, systemError } from '../system-errors.ts';
 import { describeAddress, Handle } from './handle.ts';
 import { freeParserOf, type ParsedSocket, pushBytes } from './http-parser.ts';
 import { memberOf } from './internals.ts';
+import { findSocketFile } from './socket-file.ts';
 
 interface Request {
   oncomplete(...results: unknown[]): void;
@@ -30,6 +33,7 @@ export class SocketHandle extends Handle {
   readonly #isDualStack: boolean;
   #end: ConnectionEnd | null = null;
   #unsent: { readonly bytes: Buffer; readonly done: (error?: Error) => void } | null = null;
+  #userBuffer: Uint8Array | null = null;
   #isScheduled = false;
   #hasSeenEnd = false;
   #takesResetForEnd = false;
@@ -45,14 +49,25 @@ export class SocketHandle extends Handle {
 
   /** Without a port, `target` is the path of a Unix domain socket. */
   connect(request: Request, target: string, port?: number): number {
-    const to = port === undefined ? { ip: null, port: target } : { ip: target, port };
-    this.setRequesting(true);
-    this.sockets.connect(to, this, (result) => {
+    const { guest } = this.sockets;
+    const endEntry = port === undefined ? undefined : startEntry(guest, 'net', 'connect');
+    const onResult = (result: ConnectionEnd | SystemErrorCode): void => {
       if (typeof result !== 'string') this.#attach(result);
       const status = typeof result === 'string' ? errnoOf(result) : 0;
-      this.later(() => request.oncomplete(status, this, request, true, true));
+      this.later(() => {
+        request.oncomplete(status, this, request, true, true);
+        if (status === 0) endEntry?.({ host: target, port });
+      });
       this.setRequesting(false);
-    });
+    };
+    this.setRequesting(true);
+    if (port !== undefined) this.sockets.connect({ ip: target, port }, this, onResult);
+    else {
+      const found = findSocketFile(guest, target);
+      if (typeof found === 'string')
+        this.sockets.connect({ ip: null, port: target }, this, onResult, found);
+      else this.sockets.connect({ ip: null, port: found.name }, this, onResult);
+    }
     return 0;
   }
 
@@ -133,8 +148,9 @@ export class SocketHandle extends Handle {
     return 0;
   }
 
-  useUserBuffer(): void {
-    throw this.sockets.guest.refuse('the option onread', "listen to the event 'data'");
+  /** For the option `onread`. */
+  useUserBuffer(buffer: Uint8Array): void {
+    this.#userBuffer = buffer;
   }
 
   /** `_unrefTimer` restarts its idle timeout. */
@@ -179,7 +195,8 @@ export class SocketHandle extends Handle {
 
   #read(): void {
     const isReading = this.reading && !this.#isClosed && !this.#hasSeenEnd;
-    const result = isReading ? (this.#end?.read() ?? null) : null;
+    const bytesMax = Math.min(chunkBytes, this.#userBuffer?.length || chunkBytes);
+    const result = isReading ? (this.#end?.read(bytesMax) ?? null) : null;
     if (result === null) return;
     const socket = this.#socket;
     if (typeof result === 'string') {
@@ -189,13 +206,24 @@ export class SocketHandle extends Handle {
     this.bytesRead += result.length;
     this.beforeRead();
     socket._unrefTimer();
-    if (result.length === chunkBytes || this.#end?.hasEnded) this.#schedule();
-    const isBeforeReset = result.length < chunkBytes && this.#end?.isAtReset === true;
-    if (!pushBytes(socket, result)) {
+    if (result.length === bytesMax || this.#end?.hasEnded) this.#schedule();
+    const isBeforeReset = result.length < bytesMax && this.#end?.isAtReset === true;
+    const buffer = this.#userBuffer;
+    if (!(buffer === null ? pushBytes(socket, result) : this.#passInBuffer(buffer, result))) {
       this.reading = false;
       this.readStop();
     }
     this.#takesResetForEnd = isBeforeReset && this.reading && hidesLateResets;
+  }
+
+  /** Returns false if the callback of `onread` wants no more. */
+  #passInBuffer(buffer: Uint8Array, bytes: Buffer): boolean {
+    const socket = this.#socket;
+    buffer.set(bytes);
+    const result = memberOf<AnyFunction>(socket, 'kBufferCb').call(socket, bytes.length, buffer);
+    const next = memberOf<AnyFunction | null>(socket, 'kBufferGen')?.();
+    if (next instanceof Uint8Array) this.#userBuffer = next;
+    return result !== false;
   }
 
   #onEnd(socket: Socket, code: EndCode): void {

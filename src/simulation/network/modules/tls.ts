@@ -2,6 +2,7 @@
 // the same socket goes on as a plain stream. Every peer is trusted.
 
 import net, { type Server, type Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import tls from 'node:tls';
 import type { Guest } from '../../runtime/guest.ts';
 import { type Call, replace } from '../../runtime/replacement.ts';
@@ -100,10 +101,12 @@ function construct(call: Call, stream?: Socket, options?: tls.TLSSocketOptions):
     return stream;
   }
   const refuse = () => refusal('new tls.TLSSocket for a client', 'use tls.connect')(call);
-  if (!stream || stream instanceof net.Socket) return refuse();
-  // Packages make one around a plain stream only to reach a class of Node.js, and never use it.
+  // Only a use is refused, because packages make one just to reach a class of Node.js.
   const unused = { _start: refuse, _write: refuse, _writev: refuse, connect: refuse };
-  return Object.assign(call.real(stream, options) as object, unused);
+  // Node.js would need the real handle of a socket, or open one.
+  const isPlain = stream && !(stream instanceof net.Socket);
+  const socket = call.real(isPlain ? stream : new PassThrough(), options) as Socket;
+  return Object.assign(socket, unused).once('close', () => stream?.destroy());
 }
 
 function asSecure(socket: Socket): Socket {

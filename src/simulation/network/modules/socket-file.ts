@@ -1,0 +1,83 @@
+// The file of a Unix domain socket. As on Linux, `listen` creates it and `close` removes it, so it is left
+// behind when its process crashes. A client finds the server through the file, whatever its name is by then.
+
+import { constants } from 'node:fs';
+import { resolve } from 'node:path';
+import { mountOf } from '../../files/disk.ts';
+import { errnoOf } from '../../files/errors.ts';
+import type { Inode } from '../../files/inodes.ts';
+import type { Steps } from '../../files/steps.ts';
+import type { SystemCalls } from '../../files/system-calls.ts';
+import type { Guest } from '../../runtime/guest.ts';
+import type { SystemErrorCode } from '../system-errors.ts';
+
+/** The name under which the host knows the listener, or why there is none. */
+export type SocketName = { readonly name: string } | SystemErrorCode;
+
+const names = new WeakMap<Inode, string>();
+
+/** `taken`: the names of the host's listeners. One of them may have had this path before it was removed. */
+export function createSocketFile(
+  guest: Guest,
+  path: string,
+  taken: readonly unknown[],
+): SocketName {
+  const result = onFile(guest, path, function* (calls) {
+    const inode = yield* calls.createSocket(path);
+    let name = resolve(path);
+    while (taken.includes(name)) name += "'";
+    names.set(inode, name);
+    return { name };
+  });
+  // libuv reports a missing directory as Windows does.
+  if (result === 'ENOENT') return 'EACCES';
+  return result === 'EEXIST' ? 'EADDRINUSE' : (result ?? { name: path });
+}
+
+export function findSocketFile(guest: Guest, path: string): SocketName {
+  const result = onFile(guest, path, (calls) =>
+    calls.stat(path, 'connect', (inode): SocketName => {
+      const name = names.get(inode);
+      return name === undefined ? 'ECONNREFUSED' : { name };
+    }),
+  );
+  return result ?? { name: path };
+}
+
+/** Like libuv, it ignores errors. */
+export function removeSocketFile(guest: Guest, path: string): void {
+  onFile(guest, path, (calls) => calls.remove('unlink', path));
+}
+
+/** For `readableAll` and `writableAll`, which are the flags 1 and 2. */
+export function shareSocketFile(guest: Guest, path: string, flags: number): void {
+  const { S_IRGRP, S_IROTH, S_IWGRP, S_IWOTH } = constants;
+  const added = (flags & 1 ? S_IRGRP | S_IROTH : 0) | (flags & 2 ? S_IWGRP | S_IWOTH : 0);
+  onFile(guest, path, function* (calls) {
+    const mode = yield* calls.stat(path, 'stat', ({ attributes }) => attributes.mode);
+    yield* calls.setAttributes(path, 'chmod', { mode: mode | added });
+  });
+}
+
+/** undefined: there is no file, because the name is in the abstract namespace or the guest has no disk. */
+function onFile<Result>(
+  guest: Guest,
+  path: string,
+  steps: (calls: SystemCalls) => Steps<Result>,
+): Result | SystemErrorCode | undefined {
+  const mount = path.startsWith('\0') || !guest.isAlive ? undefined : mountOf(guest);
+  try {
+    return mount?.runSync(withoutFaults(steps(mount.calls)));
+  } catch (error) {
+    const code = errnoOf(error)?.code;
+    if (code === undefined) throw error;
+    return code as SystemErrorCode;
+  }
+}
+
+/** A program cannot notice that `close` has failed to remove the file, so no faults are injected here. */
+function* withoutFaults<Result>(steps: Steps<Result>): Steps<Result> {
+  let step = steps.next();
+  while (!step.done) step = steps.next(yield Object.assign(step.value, { isObserved: false }));
+  return step.value;
+}
