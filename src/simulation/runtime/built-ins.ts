@@ -21,7 +21,6 @@ export interface Members {
 export const hints = {
   addons: 'use a package in pure JavaScript',
   dns: 'use dns.lookup with the name of a program',
-  domains: "use AsyncLocalStorage, and process.on('uncaughtException')",
   events: 'read the events from the body of a fetch, or use the package eventsource',
   exit: 'return from the program, or call crash()',
   files: 'read, list or poll the files with other functions of node:fs',
@@ -49,7 +48,7 @@ export const wholeModules: Members = {
     readline/promises sea stream stream/consumers stream/promises stream/web string_decoder sys test/reporters
     url util/types _stream_duplex _stream_passthrough _stream_readable _stream_transform _stream_wrap
     _stream_writable _tls_common`,
-  simulated: `async_hooks buffer console diagnostics_channel http https timers timers/promises tls
+  simulated: `async_hooks buffer console diagnostics_channel domain http https timers timers/promises tls
     zlib _http_agent _http_client _http_common _http_incoming _http_outgoing _http_server _tls_wrap`,
 };
 
@@ -99,7 +98,6 @@ export const mixedModules: Readonly<Record<string, Members>> = {
   dgram: { refused: { udp: '*' } },
   dns,
   'dns/promises': dns,
-  domain: { refused: { domains: '*' } },
   ffi: { refused: { addons: '*' } },
   fs: {
     pure: 'Dir Dirent Stats',

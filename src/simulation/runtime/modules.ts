@@ -3,6 +3,7 @@
 
 import { dirname } from 'node:path';
 import { CommonJs, type CommonJsHost } from './common-js.ts';
+import { domainModuleOf } from './domains.ts';
 import { EsModule, ForeignModule, type ImportedModule } from './es-module.ts';
 import type { Guest } from './guest.ts';
 import { explainMissing, usableSource } from './module-limits.ts';
@@ -44,6 +45,7 @@ export class Modules implements CommonJsHost {
   provide(name: string): unknown {
     const bare = name.replace(/^node:/, '');
     if (bare === 'module') return this.#commonJs.Module;
+    if (bare === 'domain') return domainModuleOf(this.guest);
     const provided = this.#provided.get(name) ?? this.#provided.get(`node:${bare}`);
     if (provided !== undefined) return provided;
     if (!nodeModule.isBuiltin(name)) {

@@ -4,6 +4,7 @@
 import { inspect } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import { nodeError } from '../files/errors.ts';
+import { domainOfPromise } from './domains.ts';
 import { type Guest, outside } from './guest.ts';
 import { deliverWarning } from './process-object.ts';
 import { scriptProcessOf } from './process-state.ts';
@@ -22,7 +23,9 @@ export function replaceProcessEvents(): void {
 function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknown {
   if (event === 'unhandledRejection') {
     rejected = given[1] as Promise<unknown>;
-    guest.fail(given[0], event);
+    const domain = domainOfPromise(rejected);
+    if (domain === undefined) guest.fail(given[0], event);
+    else guest.attempt(() => domain.emit('error', given[0]));
     rejected = undefined;
     return true;
   }

@@ -13,6 +13,7 @@ import { replaceNetworkModules } from '../network/modules/modules.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
 import { enterDispatchers } from './dispatchers.ts';
+import { replaceDomains } from './domains.ts';
 import { isNewGlobal, restoreGlobals } from './globals.ts';
 import { releaseHostProcess, replaceProcessListeners } from './host-process.ts';
 import { replaceMachine } from './machine.ts';
@@ -25,10 +26,12 @@ import { replaceThreadPool } from './thread-pool.ts';
 import { replaceTimers } from './timers.ts';
 import { realIoDetector, refuseUnsupportedApis, unsupportedHost } from './unsupported-apis.ts';
 import { replaceUserTiming } from './user-timing.ts';
+import { replaceWarnings } from './warnings.ts';
 
 /** Can be repeated, for example after a test has installed fake timers. */
 export function installRuntime(): void {
   if (unsupportedHost() !== null) return;
+  replaceWarnings();
   replaceTimers();
   replaceClocks();
   replaceUserTiming();
@@ -42,6 +45,7 @@ export function installRuntime(): void {
   replaceProcessEvents();
   replaceProcessListeners();
   replaceSubscriptions();
+  replaceDomains();
   refuseUnsupportedApis();
   replace(console, { log, info: log, debug: log, warn: log, error: log });
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });

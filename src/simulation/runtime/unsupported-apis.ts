@@ -27,7 +27,7 @@ const earlyHint =
 /** Jest gives tests a copy of `process`. */
 const realProcess: NodeJS.Process = runInThisContext('process');
 /** Loading these changes the process, so they are left alone until somebody else has loaded them. */
-const loadedOnDemand = ['domain', 'repl', 'test'];
+const loadedOnDemand = ['repl', 'test'];
 const whole = new Set(listedNames(wholeModules));
 const builtIns = new Map<string, object>();
 const guarded = new Set<string>();

@@ -52,7 +52,7 @@ test('every module, member and global of this Node.js is in built-ins.ts', () =>
 test('a script can import every module, and look for every global', async () => {
   const modules = [...listedNames(wholeModules), ...Object.keys(mixedModules)]
     .map((name) => `node:${name}`)
-    .filter((name) => isBuiltin(name) && !/domain|repl/.test(name));
+    .filter((name) => isBuiltin(name) && !/repl/.test(name));
   const main = save({
     'main.mjs': `${modules.map((name) => `import '${name}';`).join('\n')}
       for (const name of ${JSON.stringify(listedNames(globals))}) typeof globalThis[name];`,

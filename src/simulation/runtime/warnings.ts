@@ -1,0 +1,135 @@
+// Node.js gives some warnings only once in the life of the real process, which would make the first run
+// differ from all others. So each guest gets the warning of a deprecated function at its own first call.
+// Warnings that depend on more than the function, such as that of `url.parse`, go to no guest.
+
+import crypto from 'node:crypto';
+import http from 'node:http';
+import net from 'node:net';
+import timers from 'node:timers';
+import util from 'node:util';
+import { runInThisContext } from 'node:vm';
+import { currentGuest, type Guest } from './guest.ts';
+import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { stackHere } from './source-locations.ts';
+
+/** The arguments of `process.emitWarning`. */
+type Warning = readonly [message: string, type: string, code?: string | undefined];
+
+/** Node.js does not expose the text of a warning, so it is known only after the first call. */
+interface Deprecation {
+  warning?: Warning;
+}
+
+/** Jest gives tests a copy of `process`, but Node.js warns through the original. */
+const realProcess: NodeJS.Process = runInThisContext('process');
+/** The types and codes of the warnings that Node.js gives only once. */
+const givenOnce = /^(DeprecationWarning|ExperimentalWarning|UNDICI-)/;
+/** The codes of the warnings that each guest has got, or the messages of those without a code. */
+const received = new WeakMap<Guest, Set<string>>();
+/** Of the deprecated function that is running. */
+let running: Deprecation | undefined;
+let isInstalled = false;
+
+/** Before the other replacements, which call the functions that are wrapped here. */
+export function replaceWarnings(): void {
+  if (isInstalled) return;
+  isInstalled = true;
+  // Not the method `open` of the streams of `fs`, which would then take it for an override.
+  for (const owner of [crypto, net, process, timers, util])
+    Object.defineProperties(owner, wrapDeprecated(owner));
+  // These accessors cannot be redefined, so they are hidden by others in front of them.
+  const accessors = wrapDeprecated(http.OutgoingMessage.prototype, 'all');
+  for (const { prototype } of [http.ClientRequest, http.ServerResponse])
+    Object.defineProperties(prototype, accessors);
+  replace(http, {
+    OutgoingMessage: ({ real, self }, ...given: unknown[]) =>
+      Object.defineProperties(real(...given) ?? self, accessors),
+  });
+  realProcess.emitWarning = new Proxy(realProcess.emitWarning, { apply: emitWarning });
+  replace(util, { deprecate });
+}
+
+function warnOnce(guest: Guest, ...[message, type, code]: Warning): void {
+  const known = received.get(guest) ?? new Set();
+  if (known.has(code ?? message)) return;
+  received.set(guest, known.add(code ?? message));
+  process.emitWarning(message, type, code);
+}
+
+/** Whether the code that has called this running function is part of Node.js. */
+export function isCalledByNode(callee: AnyFunction): boolean {
+  const trace = { stack: '' };
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 1;
+  Error.captureStackTrace(trace, callee);
+  Error.stackTraceLimit = stackTraceLimit;
+  return /[ (]node:\S+$/.test(trace.stack);
+}
+
+/** The descriptors of its deprecated members. Node.js gives nearly all such functions the same name. */
+function wrapDeprecated(
+  owner: object,
+  which: 'configurable' | 'all' = 'configurable',
+): PropertyDescriptorMap {
+  const wrapped: PropertyDescriptorMap = {};
+  for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+    if (!descriptor.configurable && which !== 'all') continue;
+    const deprecation = {};
+    for (const [part, original] of Object.entries(descriptor))
+      if (
+        typeof original === 'function' &&
+        /^(deprecated|_setSimultaneousAccepts)$/.test(original.name)
+      )
+        wrapped[name] = Object.assign(descriptor, { [part]: withWarning(original, deprecation) });
+  }
+  return wrapped;
+}
+
+function withWarning(original: AnyFunction, deprecation: Deprecation): AnyFunction {
+  const run = <Result>(call: () => Result): Result => {
+    const guest = currentGuest();
+    if (guest === undefined) return call();
+    if (deprecation.warning !== undefined) warnOnce(guest, ...deprecation.warning);
+    running = deprecation;
+    try {
+      return call();
+    } finally {
+      running = undefined;
+    }
+  };
+  return new Proxy(original, {
+    apply: (...call) => run(() => Reflect.apply(...call)),
+    construct: (...call) => run(() => Reflect.construct(...call)),
+  });
+}
+
+function emitWarning(
+  original: AnyFunction,
+  self: unknown,
+  given: [string, unknown, unknown],
+): void {
+  const guest = currentGuest();
+  const [message, type, code] = given;
+  if (guest !== undefined && isAboutListenersOfFetch(message)) return;
+  const isOnce = givenOnce.test(Object(type).code ?? type);
+  if (guest === undefined || !isOnce || !isCalledByNode(emitWarning as AnyFunction))
+    Reflect.apply(original, self, given);
+  else if (running !== undefined && running.warning === undefined) {
+    running.warning = [message, String(type), typeof code === 'string' ? code : undefined];
+    warnOnce(guest, ...running.warning);
+  }
+}
+
+/** The garbage collector would have removed them from their signal, but it is not simulated. */
+function isAboutListenersOfFetch(warning: unknown): boolean {
+  const { name, target } = Object(warning);
+  if (name !== 'MaxListenersExceededWarning' || !(target instanceof AbortSignal)) return false;
+  return /(node:internal\/deps|node_modules)\/undici\//.test(stackHere());
+}
+
+/** Node.js remembers the codes of packages for the real process too. */
+function deprecate({ real }: Call, ...given: [AnyFunction, string, string?]): AnyFunction {
+  const [, message, code] = given;
+  const warning = [message, 'DeprecationWarning', code] as const;
+  return withWarning(real(...given) as AnyFunction, { warning });
+}
