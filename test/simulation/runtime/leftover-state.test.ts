@@ -33,9 +33,9 @@ test.each([
 
 test.each([0, 1])('a search names a place with state that first shows in seed %i', async (from) => {
   let runs = 0;
-  const searched = simulate({ seeds: 1, faults: [] }, async ({ seed }) => {
+  const searched = simulate({ seeds: 1, faults: [] }, async ({ seed, sleep }) => {
     if (seed >= from) runs += 1;
-    await new Promise((resolve) => setTimeout(resolve, 1 + runs));
+    await sleep(1 + runs);
     console.log(Date.now());
   });
   await expect(searched).rejects.toThrow(/outlives a run in: .*leftover-state\.test\.ts:\d+/);
