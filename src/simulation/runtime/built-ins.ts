@@ -14,7 +14,7 @@ export interface Members {
   readonly pure?: string;
   readonly simulated?: string;
   readonly real?: string;
-  /** `*`: all others. `Class.*`: the methods of a class, whose instances may be older than the run. */
+  /** `*`: all others. */
   readonly refused?: { readonly [Hint in keyof typeof hints]?: string };
 }
 
@@ -31,7 +31,8 @@ export const hints = {
   signals: 'signal only the program itself, and detect a stale pid file by its age',
   channels: 'pass messages with an EventEmitter',
   processes: 'run the other program as a simulated one, or leave it out',
-  sqlite: 'use a package that keeps its database with node:fs, such as node-sqlite3-wasm',
+  sqlite:
+    'use :memory:, or a package that keeps its database with node:fs, such as node-sqlite3-wasm',
   storage: 'keep the data in a file, or in a Map',
   terminal: 'use process.stdin and process.stdout',
   tests: 'call simulate inside the test, and not the other way around',
@@ -58,7 +59,11 @@ const dns: Members = {
   refused: { dns: '*' },
 };
 
-const inspector: Members = { pure: 'url', refused: { host: '* Session.*' } };
+const inspector: Members = {
+  pure: 'url',
+  real: 'Session',
+  refused: { host: '*' },
+};
 
 const util: Members = {
   pure: `MIMEParams MIMEType TextDecoder TextEncoder aborted callbackify convertProcessSignalToExitCode debug
@@ -128,10 +133,9 @@ export const mixedModules: Readonly<Record<string, Members>> = {
     refused: { listen: 'BoundSocket _TransferredBoundSocket _createServerHandle' },
   },
   os: {
-    pure: `arch availableParallelism endianness getPriority machine platform release
-      totalmem type userInfo version`,
-    simulated: 'cpus freemem homedir hostname loadavg networkInterfaces tmpdir uptime',
-    refused: { host: 'setPriority' },
+    pure: `arch availableParallelism endianness machine platform release totalmem type userInfo version`,
+    simulated: `cpus freemem getPriority homedir hostname loadavg networkInterfaces setPriority tmpdir
+      uptime`,
   },
   perf_hooks: {
     pure: `Performance PerformanceEntry PerformanceMeasure PerformanceObserverEntryList
@@ -157,16 +161,24 @@ export const mixedModules: Readonly<Record<string, Members>> = {
     },
   },
   repl: { pure: 'Recoverable isValidSyntax writer', refused: { terminal: 'REPLServer start' } },
-  sqlite: { refused: { sqlite: '* DatabaseSync.* StatementSync.*' } },
-  test: { pure: 'getTestContext', refused: { tests: '*' } },
+  sqlite: {
+    pure: 'Session Statement StatementSync',
+    simulated: 'Database DatabaseSync',
+    refused: { sqlite: '*' },
+  },
+  test: {
+    pure: 'getTestContext',
+    simulated: 'after afterEach before beforeEach describe it only skip suite test todo',
+    refused: { tests: '*' },
+  },
   trace_events: { pure: 'getEnabledCategories', refused: { host: 'createTracing' } },
   tty: { simulated: 'isatty', refused: { terminal: 'ReadStream WriteStream' } },
   util,
   v8: {
     pure: `DefaultDeserializer DefaultSerializer Deserializer Serializer cachedDataVersionTag deserialize
       isStringOneByteRepresentation serialize`,
-    simulated:
-      'getCppHeapStatistics getHeapCodeStatistics getHeapSpaceStatistics getHeapStatistics',
+    simulated: `getCppHeapStatistics getHeapCodeStatistics getHeapSpaceStatistics getHeapStatistics
+      setFlagsFromString`,
     refused: { host: '*' },
   },
   vm: {

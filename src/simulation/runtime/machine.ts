@@ -5,8 +5,9 @@ import os from 'node:os';
 import tty from 'node:tty';
 import v8 from 'node:v8';
 import vm from 'node:vm';
-import { expectBoolean } from '../files/node/arguments.ts';
+import { expectBoolean, integerOf } from '../files/node/arguments.ts';
 import { hasSockets, socketsOf } from '../network/process-sockets.ts';
+import { exposesGc, setFlagsFromString } from './engine.ts';
 import type { Guest } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
 import { nodeModule } from './sources.ts';
@@ -39,12 +40,15 @@ export function replaceMachine(): void {
     loadavg: () => [0, 0, 0],
     cpus: zeros,
     networkInterfaces,
+    getPriority,
+    setPriority,
   });
   replace(v8, {
     getHeapStatistics: (call) => ({ ...Object(zeros(call)), ...heap }),
     getHeapSpaceStatistics: zeros,
     getHeapCodeStatistics: zeros,
     getCppHeapStatistics: zeros,
+    setFlagsFromString,
   });
   replace(nodeModule, {
     // The cache would be written to the real disk.
@@ -77,6 +81,21 @@ function networkInterfaces({ guest }: Call): ReturnType<typeof os.networkInterfa
   return { lo, eth0: entry(socketsOf(guest, 'os.networkInterfaces').host.ip, false) };
 }
 
+/** They have no effect, because computation takes no time. */
+const priorities = new WeakMap<Guest, number>();
+
+function getPriority({ guest, real }: Call, pid: unknown = 0): unknown {
+  return pid === 0 || pid === process.pid ? (priorities.get(guest) ?? 0) : real(pid);
+}
+
+function setPriority({ guest }: Call, first: unknown, second: unknown): void {
+  const [pid, given] = second === undefined ? [0, first] : [first, second];
+  const isOwn = [0, process.pid].includes(integerOf('pid', pid, -(2 ** 31), 2 ** 31 - 1));
+  const priority = integerOf('priority', given, -20, 19);
+  if (!isOwn) throw guest.refuse('os.setPriority of another process', 'leave this call out');
+  priorities.set(guest, priority);
+}
+
 const targets = new WeakMap<Guest, Set<unknown>>();
 
 function keepTarget({ guest, real }: Call, target: unknown): unknown {
@@ -86,9 +105,10 @@ function keepTarget({ guest, real }: Call, target: unknown): unknown {
 }
 
 /** A new context has a `Date` and a `Math` of its own, which would be real. */
-function createContext({ real }: Call, ...given: unknown[]): unknown {
+function createContext({ guest, real }: Call, ...given: unknown[]): unknown {
   const context = real(...given) as vm.Context;
   const inner: typeof globalThis = vm.runInContext('globalThis', context);
+  if (exposesGc(guest)) Reflect.set(inner, 'gc', () => undefined);
   replace(Object(inner.Math), { random: () => Math.random() });
   replace(Object(inner.Date), { now: () => Date.now() });
   replace(inner, {

@@ -26,7 +26,7 @@ function withPromise({ guest, real }: Call, ...given: unknown[]): Promise<unknow
   return guest.waitFor(() => real(...given) as Promise<unknown>);
 }
 
-function withCallback({ guest, real }: Call, ...given: unknown[]): unknown {
+export function withCallback({ guest, real }: Call, ...given: unknown[]): unknown {
   const callback = given.at(-1);
   if (typeof callback !== 'function') return real(...given);
   const start = (): Promise<unknown[]> => {

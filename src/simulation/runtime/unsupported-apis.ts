@@ -17,9 +17,12 @@ import {
   namesIn,
   wholeModules,
 } from './built-ins.ts';
+import { replaceInspector, replaceInspectorPromises } from './engine.ts';
 import { currentGuest, outside } from './guest.ts';
+import { replaceNodeTest } from './node-test.ts';
 import { type Call, replace } from './replacement.ts';
 import { stackHere } from './source-locations.ts';
+import { replaceSqlite } from './sqlite.ts';
 
 const earlyHint =
   'import dsys/sim before the program, and all modules before the simulation begins';
@@ -28,6 +31,13 @@ const earlyHint =
 const realProcess: NodeJS.Process = runInThisContext('process');
 /** Loading these changes the process, so they are left alone until somebody else has loaded them. */
 const loadedOnDemand = ['repl', 'test'];
+/** For the modules that Node.js may lack. Each can return something to use in place of the exports. */
+const replacedOnLoad: Readonly<Record<string, (exports: object) => unknown>> = {
+  inspector: replaceInspector,
+  'inspector/promises': replaceInspectorPromises,
+  sqlite: replaceSqlite,
+  test: replaceNodeTest,
+};
 const whole = new Set(listedNames(wholeModules));
 const builtIns = new Map<string, object>();
 const guarded = new Set<string>();
@@ -58,17 +68,15 @@ export function builtInModule(name: string): object {
   const known = builtIns.get(name);
   if (known !== undefined) return known;
   const exports = outside(() => load(name));
-  // `node:test` is itself the function that begins a test.
-  const module = { [name]: exports };
-  if (name === 'test') refuseCall('node:', module, name, hints.tests);
-  builtIns.set(name, module[name] as object);
+  const provided: object = outside(() => replacedOnLoad[name]?.(exports)) ?? exports;
+  builtIns.set(name, provided);
   if (whole.has(name)) return exports;
   const members = mixedModules[name] ?? {};
   // Test runners add their own functions to `process`.
   const others = name === 'process' ? {} : { unknown: '*' };
   const refused = { ...members.refused, ...others };
   outside(() => refuse(`${name.replace('/', '.')}.`, exports, { ...members, refused }));
-  return module[name] as object;
+  return provided;
 }
 
 /** Some modules are missing in this version or build of Node.js, or in a worker. */
@@ -101,12 +109,7 @@ function refuse(prefix: string, owner: object, members: Members): void {
   for (const [key, list] of Object.entries(members.refused ?? {})) {
     const hint = hints[key as keyof typeof hints];
     for (const name of namesIn(list)) {
-      const [className, isClass] = [name.slice(0, -2), name.endsWith('.*')];
-      if (isClass) {
-        const prototype = Object(Reflect.get(owner, className)?.prototype);
-        for (const method of unlistedFunctions(prototype, { pure: 'constructor' }))
-          refuseCall(`${prefix}${className}.`, prototype, method, hint);
-      } else if (key === 'storage') refuseStorage(name, hint);
+      if (key === 'storage') refuseStorage(name, hint);
       else
         for (const each of name === '*' ? unlistedFunctions(owner, members) : [name])
           refuseCall(prefix, owner, each, hint);

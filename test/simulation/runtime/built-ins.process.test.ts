@@ -64,17 +64,17 @@ const uses: readonly (readonly [call: string, code: string, isAvailable?: boolea
   ['cluster.fork', `load('cluster').fork()`],
   ['crypto.setFips', `load('crypto').setFips(false)`],
   ['inspector.open', `load('inspector').open()`],
-  ['os.setPriority', `load('os').setPriority(0)`],
+  ['os.setPriority of another process', `load('os').setPriority(2 ** 30, 0)`],
+  ['v8.setFlagsFromString with --harmony', `load('v8').setFlagsFromString('--no-opt --harmony')`],
+  [
+    "the inspector's NodeTracing.start",
+    `new (load('inspector').Session)().post('NodeTracing.start')`,
+  ],
   ['process.setuid', 'process.setuid(process.getuid())'],
   ['process.report.writeReport', 'process.report.writeReport()'],
   ['new tty.WriteStream', `new (load('tty').WriteStream)(1)`],
   ['v8.writeHeapSnapshot', `load('v8').writeHeapSnapshot()`],
   ['new wasi.WASI', `new (load('wasi').WASI)({ version: 'preview1' })`],
-  [
-    'new sqlite.DatabaseSync',
-    `new (load('sqlite').DatabaseSync)(':memory:')`,
-    isBuiltin('node:sqlite'),
-  ],
   ['sessionStorage', `sessionStorage.setItem('a', 'b')`, 'sessionStorage' in globalThis],
 ];
 

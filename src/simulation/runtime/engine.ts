@@ -1,0 +1,67 @@
+// The flags and the inspector of V8. All guests share the engine with the test runner, so nothing that they
+// set there may outlive them.
+
+import { promisify } from 'node:util';
+import { wrongType } from '../files/node/arguments.ts';
+import { hints } from './built-ins.ts';
+import type { Guest } from './guest.ts';
+import { isLoadingModule } from './host-process.ts';
+import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { withCallback } from './thread-pool.ts';
+
+/** The flags for memory, compilers and diagnostics do not change what a program computes. */
+const tuningFlags =
+  /\b(gc|space|heap|compact|flush|lazy|opt|optimize|turbofan|maglev|sparkplug|liftoff|tier|^trace|^abort)\b/;
+const exposingGc = new WeakSet<Guest>();
+
+export function setFlagsFromString({ guest }: Call, flags: unknown): void {
+  if (typeof flags !== 'string') throw wrongType('flags', 'of type string', flags);
+  for (const [flag, given = ''] of flags.matchAll(/--([\w-]+)/g)) {
+    const name = given.replaceAll('_', '-');
+    if (name === 'expose-gc') exposingGc.add(guest);
+    else if (/^no-?expose-gc$/.test(name)) exposingGc.delete(guest);
+    else if (!tuningFlags.test(name.replace(/^no-?/, '')))
+      throw guest.refuse(`v8.setFlagsFromString with ${flag}`, 'start the test with this flag');
+  }
+}
+
+/** True if its new contexts have the global `gc`. */
+export function exposesGc(guest: Guest): boolean {
+  return exposingGc.has(guest);
+}
+
+type Inspector = typeof import('node:inspector');
+
+/** The other domains belong to Node.js, and work on other threads. */
+const engineDomains = /^(Console|Debugger|HeapProfiler|Profiler|Runtime|Schema)\./;
+
+export function replaceInspector(exports: object): void {
+  replace((exports as Inspector).Session.prototype, { connect, post });
+}
+
+/** If this module was loaded before dsys, it has wrapped the original `post`. */
+export function replaceInspectorPromises(exports: object): void {
+  const { prototype } = (exports as Inspector).Session;
+  const withPromise = promisify(Object.getPrototypeOf(prototype).post as AnyFunction);
+  replace(prototype, { post: ({ self }, ...given) => Reflect.apply(withPromise, self, given) });
+}
+
+/** Breakpoints and profilers end with their session. */
+function connect({ guest, self, real }: Call): void {
+  real();
+  if (!isLoadingModule(guest)) guest.atEnd(() => (self as { disconnect(): void }).disconnect());
+}
+
+function post(call: Call, method: unknown, ...rest: unknown[]): unknown {
+  const { guest, real } = call;
+  if (typeof method !== 'string') return real(method, ...rest);
+  if (!engineDomains.test(method)) throw guest.refuse(`the inspector's ${method}`, hints.host);
+  // V8 would count the simulated functions and objects as side effects.
+  if (Object(rest[0]).throwOnSideEffect)
+    guest.decline("the inspector's throwOnSideEffect", 'leave this option out', (error) =>
+      /Possible side-effect/.test(String(Object(error).stack)),
+    );
+  // V8 responds to these in a later task of the real event loop.
+  const isLate = /^HeapProfiler\.(collectGarbage|takeHeapSnapshot)$/.test(method);
+  return isLate ? withCallback(call, method, ...rest) : real(method, ...rest);
+}
