@@ -12,6 +12,8 @@ type Outcome = { readonly value: unknown } | { readonly error: unknown };
 /** Other events happen while a program waits for its disk, and concurrent calls end in any order. */
 const [callMsMax, fsyncMsMax] = [1, 5];
 
+const request = { type: 'FSReqCallback' };
+
 export class Mount {
   readonly guest: Guest;
   readonly calls: SystemCalls;
@@ -64,7 +66,7 @@ export class Mount {
     const { random } = this.calls;
     const [msMin, msMax] = isFsync ? [1, fsyncMsMax] : [0, callMsMax];
     // Reading a real file takes no time, because a package may do it only in the first of many runs.
-    await this.guest.sleep(call.isObserved ? random.between(msMin, msMax) : 0);
+    await this.guest.sleep(call.isObserved ? random.between(msMin, msMax) : 0, request);
     return this.#perform(call, injected);
   }
 

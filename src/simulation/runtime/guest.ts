@@ -15,6 +15,12 @@ export type ErrorEvent = 'uncaughtException' | 'unhandledRejection';
 
 type ErrorTest = (error: unknown) => boolean;
 
+/** Something that keeps a process alive, with the name that Node.js has for its type. */
+export interface Resource {
+  readonly type: string;
+  readonly owner?: object;
+}
+
 /** Is told what becomes of one event that a guest has scheduled. */
 export interface EventWatcher {
   onStart(): void;
@@ -76,6 +82,7 @@ export class Guest {
   #clockReads = 0;
   #immediates = 0;
   #holds = 0;
+  readonly #resources = new Map<() => void, Resource>();
   #isIdleCheckDue = false;
   readonly #undos: (() => void)[] = [];
   readonly #declined: { readonly refusal: DsysError; readonly hasCaused: ErrorTest }[] = [];
@@ -99,14 +106,21 @@ export class Guest {
    * Keeps the process alive, as a referenced handle of Node.js does. Returns what releases it, which can be
    * called more than once.
    */
-  hold(): () => void {
+  hold(resource?: Resource): () => void {
     let isReleased = false;
-    this.#holds += 1;
-    return () => {
+    const release = (): void => {
       if (isReleased) return;
       isReleased = true;
+      if (resource) this.#resources.delete(release);
       if (--this.#holds === 0) this.#checkIdle();
     };
+    this.#holds += 1;
+    if (resource) this.#resources.set(release, resource);
+    return release;
+  }
+
+  get resources(): readonly Resource[] {
+    return [...this.#resources.values()];
   }
 
   /** For dsys itself. It does not count as a look at the clock. */
@@ -174,8 +188,8 @@ export class Guest {
     return () => cancel();
   }
 
-  sleep(ms: number): Promise<void> {
-    const release = this.hold();
+  sleep(ms: number, resource?: Resource): Promise<void> {
+    const release = this.hold(resource);
     return new Promise((resolve) => this.after(ms, () => resolve(release())));
   }
 

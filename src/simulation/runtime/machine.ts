@@ -30,9 +30,6 @@ export function replaceMachine(): void {
   replace(process, {
     memoryUsage: () => ({ rss, heapTotal, heapUsed, external: 0, arrayBuffers: 0 }),
     availableMemory: () => free,
-    getActiveResourcesInfo: () => [],
-    _getActiveHandles: () => [],
-    _getActiveRequests: () => [],
     setSourceMapsEnabled: (_, value: unknown) => expectBoolean('val', value ?? null),
   });
   replace(os, {

@@ -10,6 +10,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { replaceFiles } from '../files/files.ts';
 import { replaceNetworkModules } from '../network/modules/modules.ts';
+import { replaceActiveResources } from './active-resources.ts';
 import { replaceAddons } from './addons.ts';
 import { replaceClocks } from './clocks.ts';
 import { enterDispatchers } from './dispatchers.ts';
@@ -41,6 +42,7 @@ export function installRuntime(): void {
   replaceFiles();
   replaceNetworkModules();
   replaceMachine();
+  replaceActiveResources();
   replaceProcessState();
   replaceProcessEvents();
   replaceProcessListeners();

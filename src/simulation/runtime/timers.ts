@@ -5,7 +5,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { addAbortListener } from 'node:events';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
-import type { Guest } from './guest.ts';
+import type { Guest, Resource } from './guest.ts';
 import { type AnyFunction, type Call, replace } from './replacement.ts';
 
 export function replaceTimers(): void {
@@ -45,6 +45,14 @@ export const delayMsMax = 2 ** 31 - 1;
 
 /** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
 const numbered = new WeakMap<Guest, Timeout[]>();
+
+const [timeoutResource, immediateResource] = [{ type: 'Timeout' }, { type: 'Immediate' }];
+let firing: Timeout | null = null;
+
+/** Node.js counts a timer as active during its callback too. */
+export function firingTimer(): readonly Resource[] {
+  return firing?.hasRef() && !firing._destroyed && !firing.isPending ? [timeoutResource] : [];
+}
 
 /** Packages read the fields of Node's timers, so these classes have them too. */
 abstract class Timer {
@@ -105,7 +113,8 @@ abstract class Timer {
 
   /** It holds its guest while it is pending and referenced. */
   #updateHold(): this {
-    if (this.isPending && this.#hasRef) this.#release ??= this.#guest.hold();
+    const resource = this instanceof Timeout ? timeoutResource : immediateResource;
+    if (this.isPending && this.#hasRef) this.#release ??= this.#guest.hold(resource);
     else {
       this.#release?.();
       this.#release = null;
@@ -156,11 +165,16 @@ export class Timeout extends Timer {
 
   #fire(): void {
     this.setPending(null);
-    this.invoke(this._onTimeout, this._timerArgs);
-    if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
-      this._idleTimeout = this._repeat;
-      this.refresh();
-    } else if (!this.isPending) this._destroyed = true;
+    firing = this;
+    try {
+      this.invoke(this._onTimeout, this._timerArgs);
+    } finally {
+      firing = null;
+      if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
+        this._idleTimeout = this._repeat;
+        this.refresh();
+      } else if (!this.isPending) this._destroyed = true;
+    }
   }
 }
 

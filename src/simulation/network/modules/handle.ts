@@ -25,6 +25,10 @@ export class Handle {
     this.sockets = sockets;
   }
 
+  get resourceType(): string {
+    return 'TCPSocketWrap';
+  }
+
   ref(): void {
     this.#hasRef = true;
     this.#updateHold();
@@ -63,7 +67,7 @@ export class Handle {
 
   #updateHold(): void {
     if (this.#isRequesting || (this.#isActive && this.#hasRef))
-      this.#release ??= this.sockets.guest.hold();
+      this.#release ??= this.sockets.guest.hold({ type: this.resourceType, owner: this });
     else {
       this.#release?.();
       this.#release = null;

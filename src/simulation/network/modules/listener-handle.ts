@@ -60,4 +60,8 @@ export class ListenerHandle extends Handle {
     if (!this.#isListening) this.sockets.close(end, 'reset');
     else this.onconnection(0, new SocketHandle(this.sockets, end, this.#address.ip === '::'));
   }
+
+  override get resourceType(): string {
+    return 'TCPServerWrap';
+  }
 }
