@@ -26,9 +26,10 @@ export class Descriptors {
   /** Invariant: all from `first` up to this one are in use. */
   #lowestFree = first;
 
-  constructor(guest: Guest, stdout: OpenFile, stderr: OpenFile) {
+  /** `standard`: the files of the descriptors 0, 1 and 2. */
+  constructor(guest: Guest, standard: readonly OpenFile[]) {
     this.#guest = guest;
-    this.#files = new Map([stdout, stderr].map((file, index) => [index + 1, file]));
+    this.#files = new Map(standard.entries());
   }
 
   get inodes(): readonly Inode[] {
@@ -45,13 +46,11 @@ export class Descriptors {
 
   find(fd: number): OpenFile | undefined {
     const file = this.#files.get(fd);
-    if (file !== undefined || fd >= first || !isRealDescriptor(fd)) return file;
-    throw fd === 0
-      ? this.#guest.refuse('file descriptor 0', 'read from process.stdin')
-      : this.#guest.refuse(
-          'a file that was opened before the simulation',
-          'open it in the program',
-        );
+    if (file !== undefined || fd >= first || fd <= 2 || !isRealDescriptor(fd)) return file;
+    throw this.#guest.refuse(
+      'a file that was opened before the simulation',
+      'open it in the program',
+    );
   }
 
   remove(fd: number): void {

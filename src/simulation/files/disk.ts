@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
 import type { Guest } from '../runtime/guest.ts';
 import { FileSystem } from './file-system.ts';
+import type { File } from './inodes.ts';
 import { Mount } from './mount.ts';
 import type { FileObserver, Loss } from './operation.ts';
 import { type Output, SystemCalls } from './system-calls.ts';
@@ -16,11 +17,17 @@ export interface DiskOptions {
 }
 
 /** A mount is made when it is first used, because most programs never touch a file. */
-const mounts = new WeakMap<Guest, () => Mount>();
+const mounts = new WeakMap<Guest, (when?: 'if-used') => Mount | undefined>();
 
-/** undefined: the guest has no disk. */
-export function mountOf(guest: Guest): Mount | undefined {
-  return mounts.get(guest)?.();
+/** undefined: the guest has no disk, or, with `if-used`, none of its processes has used it yet. */
+export function mountOf(guest: Guest, when?: 'if-used'): Mount | undefined {
+  return mounts.get(guest)?.(when);
+}
+
+/** undefined: the file is as on the real disk. `path` has no symbolic links. */
+export function writtenFile(guest: Guest, path: string): File | undefined {
+  const inode = mountOf(guest, 'if-used')?.calls.fileSystem.inodes.known(path);
+  return inode?.kind === 'file' && inode.isSimulated ? inode : undefined;
 }
 
 export class Disk {
@@ -38,7 +45,8 @@ export class Disk {
   /** From now on, `node:fs` leads this guest here. By default, its descriptors 1 and 2 go to its log. */
   mount(guest: Guest, observer?: FileObserver, output: Output = logOf(guest)): void {
     let mount: Mount | undefined;
-    mounts.set(guest, () => {
+    mounts.set(guest, (when) => {
+      if (when === 'if-used' && this.#fileSystem === null) return undefined;
       mount ??= this.#use(guest, observer, output);
       return mount;
     });

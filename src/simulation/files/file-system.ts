@@ -9,6 +9,7 @@ import {
   type Attributes,
   type Directory,
   existing,
+  expectPermission,
   type File,
   type Inode,
   Inodes,
@@ -17,6 +18,7 @@ import {
 } from './inodes.ts';
 import { Journal } from './journal.ts';
 import type { FileOperation, InjectedErrorCode, Loss } from './operation.ts';
+import { Watches } from './watches.ts';
 
 /** The circumstances of one system call. */
 export interface Request {
@@ -40,6 +42,7 @@ type Entry = readonly [location: Location, inode: Inode | null];
 export class FileSystem {
   readonly inodes: Inodes;
   readonly capacityPages: number;
+  readonly watches = new Watches();
   readonly #journal = new Journal();
   readonly #openInodes: () => readonly Inode[];
   /** Never less than the truth. Space that was freed is found by counting again when this is too much. */
@@ -120,6 +123,7 @@ export class FileSystem {
       });
       return () => undefined;
     });
+    this.watches.onChange('attrib', inode);
   }
 
   truncate(file: File, size: number, request: Request): void {
@@ -131,6 +135,7 @@ export class FileSystem {
         file.contents = contents;
       };
     });
+    this.watches.onChange('modify', file);
   }
 
   /** Returns how many bytes there was space for. */
@@ -144,6 +149,7 @@ export class FileSystem {
       update(file, { mtimeMs: request.nowMs });
       return this.#journal.write(file, part, position);
     });
+    this.watches.onChange('modify', file);
     return part.length;
   }
 
@@ -197,6 +203,7 @@ export class FileSystem {
   }
 
   #setEntries(entries: readonly Entry[], request: Request): void {
+    for (const [{ parent }] of entries) expectPermission(parent, constants.W_OK);
     const inodes = entries.flatMap(([at, inode]) =>
       [at.parent, at.inode ?? [], inode ?? []].flat(),
     );
@@ -211,6 +218,7 @@ export class FileSystem {
         for (const [at] of entries) setEntry(at, at.inode);
       };
     });
+    this.watches.onEntries(entries, request.operation.method === 'link');
   }
 
   /** `apply` returns what undoes it, except for the attributes of `inodes`. */

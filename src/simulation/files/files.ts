@@ -9,7 +9,13 @@
 import fs from 'node:fs';
 import process from 'node:process';
 import { type Guest, outside } from '../runtime/guest.ts';
-import { type AnyFunction, type Call, type Replacement, replace } from '../runtime/replacement.ts';
+import {
+  type AnyFunction,
+  type Call,
+  isReplacement,
+  type Replacement,
+  replace,
+} from '../runtime/replacement.ts';
 import { mountOf } from './disk.ts';
 import type { Mount } from './mount.ts';
 import { descriptorOf, timeMsOf } from './node/arguments.ts';
@@ -24,6 +30,8 @@ import {
   promiseFunctions,
   transfers,
 } from './node/functions.ts';
+import { startWatch } from './node/watch.ts';
+import { unwatchFile, watchFile } from './node/watch-file.ts';
 
 const hints = {
   noDisk: 'keep state in the cluster; import what is only read',
@@ -50,13 +58,31 @@ export function replaceFiles(): void {
     createReadStream: createStream,
     createWriteStream: createStream,
   });
+  replaceWatchers();
   guardRealFiles();
+}
+
+function replaceWatchers(): void {
+  replace(fs, {
+    watchFile: ({ guest }, path, ...rest) =>
+      watchFile(expectMount(guest, 'fs.watchFile').calls, path, ...rest),
+    unwatchFile: ({ guest }, path, listener) =>
+      unwatchFile(expectMount(guest, 'fs.unwatchFile').calls, path, listener),
+  });
+  replace(Object(nativeBinding('fs_event_wrap').FSEvent?.prototype), {
+    start: (call, ...given) => startWatch(expectMount(call.guest, 'fs.watch').calls, call, given),
+  });
+}
+
+function nativeBinding(name: string): Record<string, AnyFunction> {
+  return Object((Reflect.get(process, 'binding') as AnyFunction | undefined)?.(name));
 }
 
 function syncForm(name: string, start: FileFunction): Replacement {
   const mayReadSource = sourceReaders.test(name);
   return ({ guest, real }, ...given) => {
     if (mayReadSource && isCalledByNode()) return outside(() => real(...given));
+    if (flushesThrough(fs.fsyncSync, name, given)) return real(...given);
     const mount = expectMount(guest, `fs.${name}Sync`);
     const result = mount.runSync(start(mount.calls, ...given));
     return name in transfers ? Object.values(result as object)[0] : result;
@@ -64,7 +90,8 @@ function syncForm(name: string, start: FileFunction): Replacement {
 }
 
 function callbackForm(name: string, start: FileFunction): Replacement {
-  return ({ guest }, ...all: unknown[]) => {
+  return ({ guest, real }, ...all: unknown[]) => {
+    if (flushesThrough(fs.fsync, name, all)) return void real(...all);
     const mount = expectMount(guest, `fs.${name}`);
     if (name === 'close' && all[1] === undefined) all[1] = throwIfFailed;
     if (name in transfers) descriptorOf(all[0]);
@@ -82,6 +109,15 @@ function callbackForm(name: string, start: FileFunction): Replacement {
       name in transfers ? (both) => Object.values(Object(both)) : undefined,
     );
   };
+}
+
+/**
+ * True if the program has put its own function in place of `fsync`, and expects this call to use it. Node's
+ * own code does, and makes its other system calls through the simulated functions too.
+ */
+function flushesThrough(fsync: unknown, name: string, given: readonly unknown[]): boolean {
+  const isWrite = name === 'writeFile' || name === 'appendFile';
+  return isWrite && Object(given[2]).flush === true && !isReplacement(fsync);
 }
 
 function promiseForm(name: string, start: FileFunction): Replacement {
@@ -138,7 +174,7 @@ function isCalledByNode(): boolean {
  * native binding, so the calls that would change a real file are refused there.
  */
 function guardRealFiles(): void {
-  const binding = (Reflect.get(process, 'binding') as AnyFunction | undefined)?.('fs') ?? {};
+  const binding = nativeBinding('fs');
   const refuse = ({ guest }: Call): never => {
     throw guest.refuse('access to a real file', hints.early);
   };

@@ -119,6 +119,14 @@ export class Inodes {
     return entries.get(name) ?? null;
   }
 
+  /** Like `locate` for a path without symbolic links, but it does not look at real files. */
+  known(path: string): Inode | undefined {
+    let inode: Inode | null | undefined = this.root;
+    for (const name of namesIn(path))
+      inode = inode?.kind === 'directory' ? inode.entries.get(name) : undefined;
+    return inode ?? undefined;
+  }
+
   /** Sorted by name. */
   children(directory: Directory): readonly (readonly [string, Inode])[] {
     const { entries, realPath } = directory;
@@ -155,6 +163,15 @@ export function existing({ inode, endsInSlash }: Location): Inode {
   if (inode === null) throw new Errno('ENOENT');
   if (endsInSlash && inode.kind !== 'directory') throw new Errno('ENOTDIR');
   return inode;
+}
+
+/**
+ * The program owns all files, so only the bits of the owner count, and none for root. Real files are not
+ * checked, because their permissions are meant for another owner.
+ */
+export function expectPermission({ realPath, attributes }: Inode, wanted: number): void {
+  if (owner.uid !== 0 && realPath === null && (wanted & ~(attributes.mode >> 6)) !== 0)
+    throw new Errno('EACCES');
 }
 
 export function isDots(name: string): boolean {

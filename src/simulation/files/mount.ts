@@ -2,7 +2,7 @@
 // observer. Nothing takes effect after the guest has died.
 
 import type { Guest } from '../runtime/guest.ts';
-import { Errno, systemError } from './errors.ts';
+import { Errno, systemError, withCode } from './errors.ts';
 import { type FileObserver, type InjectedErrorCode, injectableErrors } from './operation.ts';
 import type { Steps, SystemCall } from './steps.ts';
 import type { SystemCalls } from './system-calls.ts';
@@ -32,7 +32,10 @@ export class Mount {
     while (!step.done) {
       const call = step.value;
       if (call instanceof Promise)
-        throw new TypeError('a synchronous call cannot wait for a promise');
+        throw withCode(
+          new TypeError('a synchronous call cannot wait for a promise'),
+          'ERR_INVALID_RETURN_VALUE',
+        );
       const injected = this.#announce(call);
       this.#expectAlive();
       const outcome = this.#perform(call, injected);

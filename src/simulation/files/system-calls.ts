@@ -12,6 +12,7 @@ import type { FileSystem, Request } from './file-system.ts';
 import {
   type Attributes,
   existing,
+  expectPermission,
   type File,
   type Follow,
   type Inode,
@@ -22,7 +23,7 @@ import { realContents } from './real-files.ts';
 import { perform, type Steps } from './steps.ts';
 
 const { O_APPEND, O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW } = constants;
-const { O_RDONLY, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
+const { O_RDONLY, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY, R_OK, W_OK } = constants;
 
 /** Receives what the program writes to its standard output (1) and its standard error (2). */
 export type Output = (fd: 1 | 2, data: Uint8Array) => void;
@@ -51,7 +52,11 @@ export class SystemCalls {
     const stdout = device('/dev/stdout', (data) => output(1, data));
     const stderr = device('/dev/stderr', (data) => output(2, data));
     const devices = [stdout, stderr, device('/dev/null', () => undefined)];
-    this.descriptors = new Descriptors(guest, stdout, stderr);
+    this.descriptors = new Descriptors(guest, [
+      device('/dev/stdin', () => undefined),
+      stdout,
+      stderr,
+    ]);
     this.random = guest.random.stream('files');
     this.fileSystem = fileSystem;
     this.guest = guest;
@@ -86,6 +91,7 @@ export class SystemCalls {
     return this.#onDescriptor(fd, { method: 'read' }, (file, request) => {
       if (has(file.flags, O_WRONLY)) throw new Errno('EBADF');
       if (file.inode.kind === 'directory') throw new Errno('EISDIR');
+      if (fd === 0) throw this.guest.refuse('reading file descriptor 0', 'read from process.stdin');
       if (file.inode.kind !== 'file') return 0;
       throwIfInjected(request);
       const count = file.inode.contents.read(target, position ?? file.position);
@@ -181,9 +187,22 @@ export class SystemCalls {
     });
   }
 
-  /** True if the path leads to a file that is not as it is on the real disk. It is no system call. */
+  /** Throws an Errno. This and the next three methods are for dsys itself, and are no system calls. */
+  find(path: string): Inode {
+    return existing(this.#locate(path, 'always'));
+  }
+
+  peek(path: string): Inode | null {
+    return this.#peek(path, 'always')?.inode ?? null;
+  }
+
+  realPathOf(path: string): string {
+    return this.#locate(path, 'always').path;
+  }
+
+  /** True if the path leads to a file that is not as it is on the real disk. */
   hasWritten(path: string): boolean {
-    const inode = this.#peek(path, 'always')?.inode;
+    const inode = this.peek(path);
     return inode?.kind === 'file' && inode.isSimulated;
   }
 
@@ -242,9 +261,11 @@ export class SystemCalls {
     if (inode.kind === 'symlink') throw new Errno('ELOOP');
     if (inode.kind === 'special')
       throw this.guest.refuse(`the special file ${at.path}`, 'use a regular file');
-    if (inode.kind === 'directory') {
-      if (isWritable(flags) || has(flags, O_CREAT | O_TRUNC)) throw new Errno('EISDIR');
-    } else if (has(flags, O_TRUNC)) this.fileSystem.truncate(inode, 0, as('truncate'));
+    const writes = isWritable(flags) || has(flags, O_TRUNC);
+    if (inode.kind === 'directory' && (writes || has(flags, O_CREAT))) throw new Errno('EISDIR');
+    expectPermission(inode, (has(flags, O_WRONLY) ? 0 : R_OK) | (writes ? W_OK : 0));
+    if (inode.kind === 'directory') return inode;
+    if (has(flags, O_TRUNC)) this.fileSystem.truncate(inode, 0, as('truncate'));
     else loadIfSizeIsUnknown(inode);
     return inode;
   }

@@ -23,7 +23,7 @@ export const hints = {
   dns: 'use dns.lookup with the name of a program',
   events: 'read the events from the body of a fetch, or use the package eventsource',
   exit: 'return from the program, or call crash()',
-  files: 'read, list or poll the files with other functions of node:fs',
+  files: 'read or list the files with other functions of node:fs',
   host: 'leave this call out when the program is tested, because it would affect the test runner',
   http2: 'use HTTP/1.1',
   listen: 'pass the port to server.listen',
@@ -108,10 +108,10 @@ export const mixedModules: Readonly<Record<string, Members>> = {
     pure: 'Dir Dirent Stats',
     simulated: `${`${fileFunctions} ${descriptorFunctions}`.replaceAll(/\w+/g, '$& $&Sync')} createReadStream
       createWriteStream FileReadStream FileWriteStream ReadStream Utf8Stream WriteStream
-      _toUnixTimestamp`,
+      unwatchFile watch watchFile _toUnixTimestamp`,
     refused: { files: '*' },
   },
-  'fs/promises': { simulated: fileFunctions, refused: { files: '*' } },
+  'fs/promises': { simulated: `${fileFunctions} lchmod watch`, refused: { files: '*' } },
   http2: {
     pure: `Http2ServerRequest Http2ServerResponse getDefaultSettings getPackedSettings getUnpackedSettings`,
     refused: { http2: '*' },

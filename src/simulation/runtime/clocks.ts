@@ -48,7 +48,8 @@ function replaceUptime(process: NodeJS.Process): void {
   // The real functions reject wrong arguments.
   const unused = ({ real }: Call, ...given: unknown[]): object =>
     Object.fromEntries(Object.keys(real(...given) as object).map((name) => [name, 0]));
-  replace(os, { uptime });
+  // The machine has started before its first process.
+  replace(os, { uptime: (call) => Math.max(0.01, uptime(call)) });
   replace(process.hrtime, { bigint: (call) => BigInt(nanoseconds(call)) });
   replace(process, {
     uptime,

@@ -7,18 +7,20 @@
 import fs from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { types } from 'node:util';
 import { wrongType, wrongValue } from '../files/node/arguments.ts';
 import { declineAddon } from './addons.ts';
 import { type Guest, outside } from './guest.ts';
-import { explainMissing, usableSource } from './module-limits.ts';
+import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
 import {
   locate,
   locateFrom,
   type NodeModule,
   nodeModule,
   searchPathsOf,
-  textOf,
+  warningOf,
 } from './sources.ts';
+import { findWritten, moduleText } from './written-modules.ts';
 
 export interface CommonJsModule {
   id: string;
@@ -110,9 +112,9 @@ export class CommonJs {
   #statics(): object {
     const { guest } = this.#host;
     const extensions: Record<string, Extension> = {
-      '.js': (module, filename) => module._compile(textOf(filename), filename),
+      '.js': (module, filename) => module._compile(moduleText(guest, filename), filename),
       '.json': (module, filename) => {
-        module.exports = parseJson(filename);
+        module.exports = parseJson(moduleText(guest, filename), filename);
       },
       '.node': (_, filename) => {
         throw declineAddon(guest, filename);
@@ -164,9 +166,12 @@ export class CommonJs {
     const known = Module._cache[filename];
     if (known !== undefined) {
       if (parent?.children?.includes(known) === false) parent.children.push(known);
+      if (!known.loaded) swapPrototype(known.exports, Object.prototype, unfinishedExports);
       return known.exports;
     }
     if (this.#host.isProvided(filename)) return this.#host.provide(filename);
+    const warning = warningOf(name, parent?.filename ?? '');
+    if (warning) this.#host.process.emitWarning(...warning);
     const module = new Module(filename, parent);
     if (isMain) this.#setMain(Object.assign(module, { id: '.' }));
     Module._cache[filename] = module;
@@ -177,6 +182,7 @@ export class CommonJs {
       if (parent?.children) parent.children = parent.children.filter((each) => each !== module);
       throw error;
     }
+    swapPrototype(module.exports, unfinishedExports, Object.prototype);
     return module.exports;
   }
 
@@ -184,11 +190,7 @@ export class CommonJs {
     try {
       return this.Module._resolveFilename(name, parent, isMain);
     } catch (error) {
-      throw explainMissing(
-        this.#host.guest,
-        { name, parent: parent?.filename ?? '', extensions: Object.keys(this.Module._extensions) },
-        error,
-      );
+      throw explainMissing(this.#host.guest, name, parent?.filename ?? '', error);
     }
   }
 
@@ -208,8 +210,18 @@ export class CommonJs {
         } catch (another) {
           if (Object(another).code !== 'MODULE_NOT_FOUND') throw another;
         }
+      const written = isMissingModule(error) && this.#findWritten(name, parent);
+      if (written) return written;
       throw error;
     }
+  }
+
+  #findWritten(name: string, parent: Parent): string | undefined {
+    return findWritten(this.#host.guest, name, {
+      directory: dirname(parent?.filename ?? absolute('[eval]')),
+      paths: [...(parent?.paths ?? []), ...this.#nodePaths],
+      extensions: Object.keys(this.Module._extensions),
+    });
   }
 
   #find(name: string, parent: Parent, options: ResolveOptions | undefined): string {
@@ -276,6 +288,26 @@ export class CommonJs {
   }
 }
 
+/** The prototype of exports that a cycle has reached before their module has finished. */
+const unfinishedExports = new Proxy(
+  {},
+  {
+    get(target, name) {
+      if (!(name in target) && name !== '__esModule')
+        process.emitWarning(
+          `Accessing non-existent property '${String(name)}' of module exports inside circular dependency`,
+        );
+      return Reflect.get(target, name);
+    },
+  },
+);
+
+/** Compiled ES modules handle cycles themselves, and a proxy would notice the change. */
+function swapPrototype(exports: unknown, from: object, to: object): void {
+  if (!exports || types.isProxy(exports) || Object.getPrototypeOf(exports) !== from) return;
+  if (to === Object.prototype || !Object(exports).__esModule) Reflect.setPrototypeOf(exports, to);
+}
+
 function absolute(path: string): string {
   return isAbsolute(path) ? path : join(process.cwd(), path);
 }
@@ -286,9 +318,9 @@ function kindOf(path: string): number {
   return stats === undefined ? -2 : Number(stats.isDirectory());
 }
 
-function parseJson(filename: string): unknown {
+function parseJson(text: string, filename: string): unknown {
   try {
-    return JSON.parse(textOf(filename));
+    return JSON.parse(text);
   } catch (error) {
     if (error instanceof SyntaxError) error.message = `${filename}: ${error.message}`;
     throw error;

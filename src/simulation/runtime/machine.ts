@@ -40,6 +40,10 @@ export function replaceMachine(): void {
     getPriority,
     setPriority,
   });
+  // Node.js converts these functions to their results, for which it would call the originals.
+  for (const [name, value] of Object.entries(os))
+    if (typeof value === 'function' && Symbol.toPrimitive in value)
+      Reflect.set(value, Symbol.toPrimitive, () => Reflect.get(os, name)());
   replace(v8, {
     getHeapStatistics: (call) => ({ ...Object(zeros(call)), ...heap }),
     getHeapSpaceStatistics: zeros,

@@ -3,19 +3,17 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { mountOf } from '../files/disk.ts';
 import type { Guest } from './guest.ts';
 import { isFile, remembered, type Source, sourceOf, typedFile } from './sources.ts';
+import { moduleText } from './written-modules.ts';
 
 const hints = {
   compile: 'compile the program, for example with tsc, and simulate the result',
   paths: 'compile the program with a tool that resolves them, such as esbuild or tsc-alias',
-  written: 'read it with node:fs, or create it before the simulation',
 };
 
 /** `text`: what a hook of `require` has made of the file. */
-export function usableSource(guest: Guest, path: string, text?: string): Source {
+export function usableSource(guest: Guest, path: string, text = moduleText(guest, path)): Source {
   const source = sourceOf(path, text);
   if (source.format === 'decorated')
     throw guest.refuse(`the decorator in line ${source.line} of ${path}`, hints.compile);
@@ -28,29 +26,22 @@ export function usableSource(guest: Guest, path: string, text?: string): Source 
   return source;
 }
 
-interface Request {
-  readonly name: string;
-  readonly parent: string;
-  /** Those that are tried after the name. */
-  readonly extensions: readonly string[];
+/** Returns the error for a module that was not found. */
+export function explainMissing(
+  guest: Guest,
+  name: string,
+  parent: string,
+  error: unknown,
+): unknown {
+  if (name.startsWith('data:')) return guest.refuse('the import of a data: URL', hints.compile);
+  const isBare = !isAbsolute(name) && !/^(\.|file:)/.test(name);
+  return isMissingModule(error) && isBare && isAlias(name, dirname(parent))
+    ? guest.refuse(`the import of ${name} through the paths of a tsconfig`, hints.paths)
+    : error;
 }
 
-/** Returns the error for a module that was not found. */
-export function explainMissing(guest: Guest, request: Request, error: unknown): unknown {
-  const { name, parent, extensions } = request;
-  if (name.startsWith('data:')) return guest.refuse('the import of a data: URL', hints.compile);
-  if (!String(Object(error).code).endsWith('MODULE_NOT_FOUND')) return error;
-  const path = name.startsWith('file:') ? fileURLToPath(name) : name;
-  if (!isAbsolute(path) && !path.startsWith('.'))
-    return isAlias(name, dirname(parent))
-      ? guest.refuse(`the import of ${name} through the paths of a tsconfig`, hints.paths)
-      : error;
-  const wanted = resolve(dirname(parent), path);
-  const calls = mountOf(guest)?.calls;
-  const endings = ['', ...extensions, '/index.js', '/package.json'];
-  return endings.some((ending) => calls?.hasWritten(wanted + ending))
-    ? guest.refuse(`the import of ${wanted}, which the program has written,`, hints.written)
-    : error;
+export function isMissingModule(error: unknown): boolean {
+  return String(Object(error).code).endsWith('MODULE_NOT_FOUND');
 }
 
 interface PathOptions {

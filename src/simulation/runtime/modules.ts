@@ -2,14 +2,16 @@
 // start needs its own state, also in packages.
 
 import { dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { CommonJs, type CommonJsHost } from './common-js.ts';
 import { domainModuleOf } from './domains.ts';
 import { EsModule, ForeignModule, type ImportedModule } from './es-module.ts';
 import type { Guest } from './guest.ts';
-import { explainMissing, usableSource } from './module-limits.ts';
+import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
 import { preserve } from './shared-objects.ts';
-import { type EsSource, locate, nodeModule, resolveUrl } from './sources.ts';
+import { type EsSource, locate, nodeModule, resolveUrl, searchPathsOf } from './sources.ts';
 import { builtInModule } from './unsupported-apis.ts';
+import { findWritten } from './written-modules.ts';
 
 export class Modules implements CommonJsHost {
   readonly guest: Guest;
@@ -91,7 +93,12 @@ export class Modules implements CommonJsHost {
     try {
       return this.#provided.has(name) ? name : locate(name, parent, 'import');
     } catch (error) {
-      throw explainMissing(this.guest, { name, parent, extensions: [] }, error);
+      const directory = dirname(parent);
+      const path = name.startsWith('file:') ? fileURLToPath(name) : name;
+      const search = { directory, paths: searchPathsOf(directory), extensions: null };
+      const written = isMissingModule(error) && findWritten(this.guest, path, search);
+      if (written) return written;
+      throw explainMissing(this.guest, name, parent, error);
     }
   }
 

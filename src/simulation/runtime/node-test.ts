@@ -57,7 +57,8 @@ function rootOf(guest: Guest): Test {
   roots.set(guest, root);
   void guest.sleep(0).then(() => root.start());
   scriptProcessOf(guest)?.once('beforeExit', () => {
-    if (root.isBusy) throw new Error('a test is pending, and the program has nothing left to wait for');
+    if (root.isBusy)
+      throw new Error('a test is pending, and the program has nothing left to wait for');
   });
   return root;
 }
@@ -88,7 +89,7 @@ class Test {
     this.guest = guest;
     this.#parent = parent;
     this.#context = this.#createContext(name);
-    guest.atEnd(() => this.mocks.reset());
+    guest.atEnd(() => this.#resetMocks());
   }
 
   get isBusy(): boolean {
@@ -153,6 +154,15 @@ class Test {
         const result = running.run(this, () => each.call(context, context, done));
         if (each.length < 2) resolve(result);
       }).catch((error) => this.#fail(error));
+  }
+
+  #resetMocks(): void {
+    try {
+      this.mocks.reset();
+    } catch {
+      // Node.js cannot restore a getter that an object has inherited, and then does not get to the timers.
+      this.mocks.timers.reset();
+    }
   }
 
   #fail(error: unknown): void {

@@ -88,9 +88,21 @@ function write({ guest }: Call, data: unknown, ...rest: unknown[]): boolean {
   return true;
 }
 
-/** A global that is not configurable would outlive its process. */
+const languageObjects = new Set<unknown>(
+  [Array, Date, Error, Function, Map, Number, Object, Promise, RegExp, Set, String, Symbol].flatMap(
+    (each) => [each, each.prototype],
+  ),
+);
+
+/**
+ * A global that is not configurable would outlive its process, and such a property of `Array.prototype` could
+ * not be defined again by the next one.
+ */
 function defineProperty({ real }: Call, target: unknown, name: string, given: object): unknown {
-  return real(target, name, isNewGlobal(target, name) ? { ...given, configurable: true } : given);
+  const isShared =
+    isNewGlobal(target, name) ||
+    (languageObjects.has(target) && !Object.hasOwn(target as object, name));
+  return real(target, name, isShared ? { ...given, configurable: true } : given);
 }
 
 function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {

@@ -58,7 +58,7 @@ export class ScriptProcess {
   #inside = (work: () => void): void => work();
   #isLoaded = false;
   #isExiting = false;
-  /** An error ends it, whatever its listeners of `exit` do. */
+  /** Its listeners of `exit` run because of an error, so they can only change the exit code. */
   #isDying = false;
 
   constructor(options: ScriptOptions) {
@@ -161,6 +161,8 @@ export class ScriptProcess {
           return;
         }
         this.#notifyOfDeath();
+        // A listener of `exit` can turn an error into a success, but a failed assertion remains a bug.
+        if (this.#process.exitCode === 0 && Object(error).code !== 'ERR_ASSERTION') this.#end(0);
         outside(() => this.#die(error, event));
       } catch (another) {
         outside(() => this.#die(another, 'uncaughtException'));
@@ -185,9 +187,9 @@ export class ScriptProcess {
 
   /** Node.js emits `exit` after an uncaught error too, and ignores the errors of those listeners. */
   #notifyOfDeath(): void {
+    this.#process.exitCode = 1;
     if (this.#isExiting) return;
     this.#isDying = true;
-    this.#process.exitCode = 1;
     try {
       this.#emitExit();
     } catch (error) {

@@ -50,15 +50,18 @@ export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
 /** The members that `require` itself uses. */
 export interface NodeModule {
   readonly globalPaths: readonly string[];
+  _pathCache: object;
   _findPath(...given: unknown[]): unknown;
   _nodeModulePaths(directory: string): string[];
   _resolveFilename(name: string, parent: object, isMain: boolean, options?: object): string;
   _resolveLookupPaths(name: string, parent: object): unknown;
 }
 
+const realProcess: NodeJS.Process = runInThisContext('process');
 /** Jest replaces this module by one with its own resolver. */
-export const nodeModule: typeof import('node:module') & NodeModule =
-  runInThisContext('process').getBuiltinModule('node:module');
+export const nodeModule: typeof import('node:module') & NodeModule = Object(
+  realProcess.getBuiltinModule('node:module'),
+);
 
 const commonJsNames = 'exports, require, module, __filename, __dirname';
 const conditions = new Set(['node', 'import', 'module-sync', 'node-addons']);
@@ -69,10 +72,31 @@ export const locate = remembered((name: string, parent: string, how: 'import' | 
   const typed =
     isTypeScript(parent) && name.startsWith('.') && typedFile(resolve(dirname(parent), name));
   if (typed) return realpathSync(typed);
-  if (how === 'require') return nodeModule.createRequire(parent).resolve(name);
+  if (how === 'require') return resolveWithWarnings(name, parent);
   const url = moduleResolve(name, pathToFileURL(parent), conditions);
   return url.protocol === 'node:' ? url.href : fileURLToPath(url);
 });
+
+/** What Node.js has warned of while `locate` looked for a name, such as an invalid `main` field. */
+const warnings = new Map<string, Parameters<typeof process.emitWarning>>();
+
+export function warningOf(name: string, parent: string) {
+  return warnings.size === 0 ? undefined : warnings.get(`${name}\0${parent}`);
+}
+
+/** Node.js would warn the test runner, and only if the result is not in its cache. */
+function resolveWithWarnings(name: string, parent: string): string {
+  const [{ emitWarning }, { _pathCache }] = [realProcess, nodeModule];
+  realProcess.emitWarning = (...given: unknown[]) =>
+    void warnings.set(`${name}\0${parent}`, given as never);
+  nodeModule._pathCache = Object.create(null);
+  try {
+    return nodeModule.createRequire(parent).resolve(name);
+  } finally {
+    realProcess.emitWarning = emitWarning;
+    nodeModule._pathCache = _pathCache;
+  }
+}
 
 /** As `import.meta.resolve`. */
 export const resolveUrl = remembered(importMetaResolve);

@@ -1,5 +1,5 @@
 // `node:sqlite` for databases that are in memory or only read. SQLite reaches files without `node:fs`, so
-// whatever would write one is refused. Its functions for time and randomness are defined again, in JavaScript.
+// whatever would write one is refused. Its functions for time and randomness are replaced.
 
 import crypto from 'node:crypto';
 import fs from 'node:fs';
@@ -126,14 +126,17 @@ function expectAccepted(guest: Guest, database: Database | undefined): void {
 }
 
 const quotesAndComments = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g;
-const fileCommands =
-  /(?<=(^|;)\s*)(attach\b(?!\s*(database\s*)?':memory:'\s*as\b)|vacuum\b[^;]*\binto\b)|\bload_extension(?=\s*\()/i;
+const fileCommands = {
+  ATTACH: /(^|;)\s*attach\b(?!\s*(database\s*)?':memory:'\s*as\b)/i,
+  'VACUUM INTO': /(^|;)\s*vacuum\b[^;]*\binto\b/i,
+  load_extension: /\bload_extension\s*\(/i,
+};
 
 function expectNoFiles(guest: Guest, sql: string): void {
   if (!/attach|vacuum|load_extension/i.test(sql)) return;
   const code = sql.replaceAll(quotesAndComments, (text) => (text === "':memory:'" ? text : ' '));
-  const [command] = fileCommands.exec(code) ?? [];
-  if (command !== undefined) throw guest.refuse(`SQLite's ${command.toUpperCase()}`, hints.sqlite);
+  for (const [name, pattern] of Object.entries(fileCommands))
+    if (pattern.test(code)) throw guest.refuse(`SQLite's ${name}`, hints.sqlite);
 }
 
 /** For each function, the positions of its arguments that are times. */

@@ -166,15 +166,12 @@ export class Timeout extends Timer {
   #fire(): void {
     this.setPending(null);
     firing = this;
-    try {
-      this.invoke(this._onTimeout, this._timerArgs);
-    } finally {
-      firing = null;
-      if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
-        this._idleTimeout = this._repeat;
-        this.refresh();
-      } else if (!this.isPending) this._destroyed = true;
-    }
+    this.invoke(this._onTimeout, this._timerArgs);
+    firing = null;
+    if (this._repeat && this._onTimeout && this._idleTimeout >= 0) {
+      this._idleTimeout = this._repeat;
+      this.refresh();
+    } else if (!this.isPending) this._destroyed = true;
   }
 }
 

@@ -157,7 +157,7 @@ function refuseStorage(name: string, hint: string): void {
 /** By the type of the resource in async_hooks. */
 const realWork: readonly (readonly [RegExp, string])[] = [
   [/^(Timeout|Immediate)$/, 'a real timer'],
-  [/^(FSREQ|FSEVENT|FILEHANDLE|STATWATCHER)/, 'access to a file'],
+  [/^(FSREQ|FILEHANDLE|STATWATCHER)/, 'access to a file'],
   [/^(TCP|UDP|PIPECONNECT|GETADDRINFO|QUERYWRAP)/, 'a socket'],
   [/^(PROCESSWRAP|WORKER$)/, 'another process or thread'],
 ];

@@ -162,8 +162,7 @@ test('descriptors 1 and 2 lead to the output of the guest', async () => {
 });
 
 test.each([
-  ['fs.watch', () => fs.watch('/data')],
-  ['fs.promises.watch', () => fs.promises.watch('/data')],
+  ['reading file descriptor 0', () => fs.readFileSync(0)],
   ['the special file /dev/zero', () => fs.openSync('/dev/zero', 'r')],
 ])('%s is refused', async (call, use) => {
   await expect(new Machine().run<unknown>(use)).rejects.toMatchObject({ details: { call } });

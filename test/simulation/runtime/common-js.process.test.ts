@@ -51,6 +51,27 @@ const programs: Readonly<Record<string, Files>> = {
       made._compile('exports.name = __filename;', __dirname + '/made.js');
       console.log(made.exports, made instanceof module.constructor);`,
   },
+  'modules that the program writes': {
+    'main.js': `const fs = require('node:fs');
+      process.chdir(__dirname);
+      fs.mkdirSync('node_modules/tea', { recursive: true });
+      fs.writeFileSync('node_modules/tea/package.json', '{ "main": "lib" }');
+      fs.writeFileSync('node_modules/tea/lib.js', 'module.exports = require("../../prices");');
+      fs.writeFileSync('plugin.mjs', 'export { default } from "tea";');
+      console.log(require('./prices'));
+      fs.writeFileSync('prices.json', '4');
+      delete require.cache[require.resolve('./prices')];
+      import('./plugin.mjs').then((plugin) => console.log(plugin.default));`,
+    'prices.json': '3',
+  },
+  'the warnings about a cycle and an invalid main field': {
+    'main.js': `process.on('warning', (warning) => console.log(warning.code ?? warning.message));
+      require('./a'); require('./b');
+      console.log(Object.getPrototypeOf(require('./a')) === Object.prototype);`,
+    'a.js': `require('./a').late; exports.late = 1;`,
+    'b/package.json': '{ "main": "absent.js" }',
+    'b/index.js': '',
+  },
   'wrong names': {
     'main.js': `for (const name of ['', 1, 'node:absent', './broken.json'])
         try { require(name); } catch (error) { console.log(error.code ?? error.message.split(':')[0]); }`,
@@ -95,9 +116,10 @@ test('a namespace of types does no harm', async () => {
   expect(await run(main)).toMatchObject({ status: 0 });
 });
 
-test('a module that the program has written is refused', async () => {
+test('the exports of a package that the program has written are refused', async () => {
   const main = save({
-    'main.js': `require('node:fs').writeFileSync('/data/a.json', '1'); require('/data/a');`,
+    'main.js': `require('node:fs').writeFileSync('/data/package.json', '{ "exports": {} }');
+      require('/data');`,
   });
   await expect(run(main)).rejects.toMatchObject({ code: 'not-simulated' });
 });

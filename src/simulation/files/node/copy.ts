@@ -59,7 +59,7 @@ function* copyAny(calls: SystemCalls, from: string, to: string, options: CopyOpt
       ? calls.stat(path, 'stat', (inode) => inode)
       : calls.stat({ link: path }, 'lstat', (inode) => inode);
   const copy = { from, to, source: yield* find(from), target: yield* unless(['ENOENT'], find(to)) };
-  expectPossible(copy, options);
+  expectPossible(calls, copy, options);
   if (
     !(yield* unless(
       ['ENOENT'],
@@ -72,15 +72,18 @@ function* copyAny(calls: SystemCalls, from: string, to: string, options: CopyOpt
   else yield* copyRegularFile(calls, copy, options);
 }
 
-function expectPossible({ from, to, source, target }: Copy, { recursive }: CopyOptions): void {
+function expectPossible(calls: SystemCalls, copy: Copy, { recursive }: CopyOptions): void {
+  const { from, to, source, target } = copy;
   const isDirectory = source.kind === 'directory';
   if (source === target) throw copyError('CP_EINVAL', 'src and dest cannot be the same', to);
   if (target !== undefined && isDirectory !== (target.kind === 'directory'))
     throw isDirectory
       ? copyError('CP_DIR_TO_NON_DIR', `cannot overwrite a file with the directory ${from}`, to)
       : copyError('CP_NON_DIR_TO_DIR', `cannot overwrite a directory with the file ${from}`, to);
-  if (isDirectory && resolve(to).startsWith(join(resolve(from), '/')))
+  if (isDirectory && isBelow(calls, resolve(to), source))
     throw copyError('CP_EINVAL', `cannot copy ${from} into itself`, to);
+  if ((source.attributes.mode & constants.S_IFMT) === constants.S_IFSOCK)
+    throw copyError('CP_SOCKET', 'cannot copy a socket', to);
   if (isDirectory && !recursive)
     throw copyError('EISDIR', 'a directory is copied only with the option recursive', from);
 }
@@ -122,6 +125,12 @@ function* copyRegularFile(calls: SystemCalls, copy: Copy, options: CopyOptions):
   yield* copyFile(calls, from, to, options.mode ?? constants.COPYFILE_FICLONE);
   const { atimeMs, mtimeMs } = source.attributes;
   if (options.preserveTimestamps) yield* calls.setAttributes(to, 'utimes', { atimeMs, mtimeMs });
+}
+
+/** Also if a symbolic link leads there. */
+function isBelow(calls: SystemCalls, path: string, directory: Inode): boolean {
+  const parent = dirname(path);
+  return parent !== path && (calls.peek(parent) === directory || isBelow(calls, parent, directory));
 }
 
 function isWithin(path: string, directory: string): boolean {

@@ -69,6 +69,8 @@ export function* readv(calls: SystemCalls, fd: unknown, buffers: unknown, positi
 
 export function* write(calls: SystemCalls, fd: unknown, buffer: unknown, ...rest: unknown[]) {
   const isText = typeof buffer === 'string';
+  if (isText && rest[1] === 'hex' && buffer.length % 2 !== 0)
+    throw wrongValue('encoding', 'hex', `is invalid for data of length ${buffer.length}`);
   const range = isText ? { position: rest[0] } : rangeOf(rest);
   const data = isText ? bytesOf(buffer, rest[1]) : partOf(bytesOf(buffer, null, 'buffer'), range);
   integerOf('length', data.length, 0, 2 ** 31 - 1);

@@ -10,6 +10,24 @@ import type { Mount } from '../mount.ts';
 import { callBack, splitCallback } from './callbacks.ts';
 import { type FileFunction, promiseFunctions } from './functions.ts';
 
+/** The methods of a handle, and the functions for descriptors that they call. */
+const methods = {
+  appendFile: 'writeFile',
+  chmod: 'fchmod',
+  chown: 'fchown',
+  datasync: 'fdatasync',
+  read: 'read',
+  readFile: 'readFile',
+  readv: 'readv',
+  stat: 'fstat',
+  sync: 'fsync',
+  truncate: 'ftruncate',
+  utimes: 'futimes',
+  write: 'write',
+  writeFile: 'writeFile',
+  writev: 'writev',
+} as const;
+
 export class FileHandle extends EventEmitter {
   readonly #mount: Mount;
   readonly #running = new Set<Promise<unknown>>();
@@ -27,20 +45,16 @@ export class FileHandle extends EventEmitter {
     return this.#fd;
   }
 
-  appendFile = this.#method('writeFile');
-  chmod = this.#method('fchmod');
-  chown = this.#method('fchown');
-  datasync = this.#method('fdatasync');
-  read = this.#method('read');
-  readFile = this.#method('readFile');
-  readv = this.#method('readv');
-  stat = this.#method('fstat');
-  sync = this.#method('fsync');
-  truncate = this.#method('ftruncate');
-  utimes = this.#method('futimes');
-  write = this.#method('write');
-  writeFile = this.#method('writeFile');
-  writev = this.#method('writev');
+  // They are in the prototype, where tests replace them to inject errors.
+  static {
+    for (const [method, name] of Object.entries(methods))
+      Reflect.set(FileHandle.prototype, method, function (this: unknown, ...given: unknown[]) {
+        if (this instanceof FileHandle) return this.#call(name, given);
+        return Promise.reject(
+          nodeError('ERR_INTERNAL_ASSERTION', 'handle must be an instance of FileHandle'),
+        );
+      });
+  }
 
   /** Waits for the calls that are under way. */
   close = (): Promise<void> => {
@@ -87,29 +101,27 @@ export class FileHandle extends EventEmitter {
       (method: 'close' | 'read' | 'sync' | 'write' | 'writev') =>
       (_: number, ...all: unknown[]): void => {
         const [callback, given] = splitCallback(all);
-        callBack(callback, this[method](...(given as [])), (both) => Object.values(Object(both)));
+        callBack(callback, Object(this)[method](...given), (both) => Object.values(Object(both)));
       };
     const [read, write, writev] = [through('read'), through('write'), through('writev')];
-    const methods = { read, write, writev, fsync: through('sync'), close: through('close') };
-    const stream = create({ ...options, fd: this.#fd, fs: methods });
+    const own = { read, write, writev, fsync: through('sync'), close: through('close') };
+    const stream = create({ ...options, fd: this.#fd, fs: own });
     this.once('close', () => stream.close());
     return stream;
   }
 
-  #method(name: keyof typeof promiseFunctions): (...given: unknown[]) => Promise<unknown> {
-    return async (...given) => {
-      const guest = currentGuest();
-      if (guest !== undefined && guest !== this.#mount.guest)
-        throw guest.refuse('a file of another program or start', 'open it again each time');
-      if (this.#fd === -1) throw nodeError('EBADF', 'file closed', { syscall: name });
-      const start: FileFunction = promiseFunctions[name];
-      const result = this.#mount.runAsync(start(this.#mount.calls, this.#fd, ...given));
-      this.#running.add(result);
-      try {
-        return await result;
-      } finally {
-        this.#running.delete(result);
-      }
-    };
+  async #call(name: keyof typeof promiseFunctions, given: readonly unknown[]): Promise<unknown> {
+    const guest = currentGuest();
+    if (guest !== undefined && guest !== this.#mount.guest)
+      throw guest.refuse('a file of another program or start', 'open it again each time');
+    if (this.#fd === -1) throw nodeError('EBADF', 'file closed', { syscall: name });
+    const start: FileFunction = promiseFunctions[name];
+    const result = this.#mount.runAsync(start(this.#mount.calls, this.#fd, ...given));
+    this.#running.add(result);
+    try {
+      return await result;
+    } finally {
+      this.#running.delete(result);
+    }
   }
 }

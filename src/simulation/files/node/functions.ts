@@ -3,6 +3,7 @@
 
 import { constants } from 'node:fs';
 import { Errno, errnoOf, nodeError } from '../errors.ts';
+import { expectPermission } from '../inodes.ts';
 import { type Steps, unless } from '../steps.ts';
 import type { SystemCalls, Target } from '../system-calls.ts';
 import {
@@ -79,9 +80,12 @@ export const functions = {
   cp,
 } satisfies Record<string, FileFunction>;
 
-/** The promise form takes more kinds of data, and its `realpath` is the native one. */
+/** The promise form takes more kinds of data, and has the native `realpath` and Linux's `lchmod`. */
 export const promiseFunctions = {
   ...functions,
+  lchmod() {
+    throw nodeError('ERR_METHOD_NOT_IMPLEMENTED', 'The lchmod() method is not implemented');
+  },
   realpath: resolving('realpath'),
   writeFile: data.writeIterable,
   appendFile: data.appending(data.writeIterable),
@@ -112,11 +116,16 @@ function symlink(
   return calls.symlink(pathOf(target, 'target'), pathOf(path));
 }
 
-/** Permissions are stored but not enforced, as for root. */
 function access(calls: SystemCalls, path: unknown, mode?: unknown): Steps<void> {
-  const executes = (integerOf('mode', mode ?? 0, 0, 7) & constants.X_OK) !== 0;
-  return calls.stat(pathOf(path), 'access', ({ kind, attributes }) => {
-    if (executes && kind !== 'directory' && (attributes.mode & 0o111) === 0)
+  const wanted = integerOf('mode', mode ?? 0, 0, 7);
+  return calls.stat(pathOf(path), 'access', (inode) => {
+    expectPermission(inode, wanted);
+    // Even root cannot execute a file that nobody may execute.
+    if (
+      wanted & constants.X_OK &&
+      inode.kind !== 'directory' &&
+      (inode.attributes.mode & 0o111) === 0
+    )
       throw new Errno('EACCES');
   });
 }

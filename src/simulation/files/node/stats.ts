@@ -32,6 +32,15 @@ export function statsOf(inode: Inode, { bigint }: Options = {}): fs.Stats {
   return Object.setPrototypeOf(fields, bigIntPrototype ?? null);
 }
 
+/** What `fs.watchFile` reports for a missing file. */
+export function emptyStats({ inodes }: FileSystem, options: Options): fs.Stats {
+  const stats = statsOf(inodes.root, options);
+  const zero = options.bigint ? 0n : 0;
+  for (const [name, value] of Object.entries(stats))
+    Reflect.set(stats, name, typeof value === 'object' ? new Date(0) : zero);
+  return stats;
+}
+
 export function fileSystemStatsOf(fileSystem: FileSystem, { bigint }: Options): object {
   const [all, free] = [fileSystem.capacityPages, fileSystem.countFreePages()];
   const space = { bsize: pageBytes, blocks: all, bfree: free, bavail: free };
