@@ -33,6 +33,17 @@ export function replace(owner: object, replacements: Readonly<Record<string, Rep
   }
 }
 
+/** Like `replace`, but also for every function that is later assigned to this property. */
+export function keepReplaced(owner: object, name: string, replacement: Replacement): void {
+  const current = { [name]: Reflect.get(owner, name) };
+  const set = (value: unknown): void => {
+    current[name] = value;
+    replace(current, { [name]: replacement });
+  };
+  set(current[name]);
+  Reflect.defineProperty(owner, name, { get: () => current[name], set, configurable: true });
+}
+
 export function isReplacement(value: unknown): boolean {
   return typeof value === 'function' && proxies.has(value);
 }

@@ -21,7 +21,7 @@ import { replaceMachine } from './machine.ts';
 import { replaceProcessEvents } from './process-events.ts';
 import { replaceProcessState } from './process-state.ts';
 import { replaceRandomness } from './random.ts';
-import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { type AnyFunction, type Call, keepReplaced, replace } from './replacement.ts';
 import { replaceSubscriptions } from './shared-objects.ts';
 import { replaceThreadPool } from './thread-pool.ts';
 import { replaceTimers } from './timers.ts';
@@ -53,7 +53,8 @@ export function installRuntime(): void {
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
   replace(Object, { defineProperty });
   replace(globalThis, { queueMicrotask: guarded });
-  replace(process, { nextTick: guarded });
+  // Vitest assigns the original whenever it reports progress, and does not always put ours back.
+  keepReplaced(process, 'nextTick', guarded);
   syncBuiltinESMExports();
 }
 

@@ -1,13 +1,17 @@
 // Nothing that a run changes in the real process outlives it.
 
+import assert from 'node:assert';
 import channels from 'node:diagnostics_channel';
 import http from 'node:http';
 import net from 'node:net';
+import { dirname } from 'node:path';
 import imported, { env } from 'node:process';
 import { expect, test } from 'vitest';
 import { simulate } from '../../../src/simulation/api/simulate.ts';
 import type { Program } from '../../../src/simulation/api/types.ts';
 import { save } from './scripts.ts';
+
+const originalNextTick = process.nextTick;
 
 function stateNow(): unknown {
   return {
@@ -71,4 +75,14 @@ test('what a file changes in built-in modules ends with its run', async () => {
   });
   await simulate({ seeds: 2, faults: [], programs: { app: { file } } }, ({ sleep }) => sleep(1));
   expect(stateNow()).toEqual(before);
+});
+
+test("an exception in a tick is the program's, even if the test runner has restored nextTick", async () => {
+  const result = simulate({ seeds: 1, out: dirname(save({ 'a.js': '' })) }, async ({ sleep }) => {
+    await sleep(1);
+    process.nextTick(() => assert.fail('in a tick'));
+    await sleep(1);
+  });
+  process.nextTick = originalNextTick;
+  await expect(result).rejects.toThrow('in a tick');
 });
