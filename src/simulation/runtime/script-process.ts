@@ -58,7 +58,7 @@ export class ScriptProcess {
   #inside = (work: () => void): void => work();
   #isLoaded = false;
   #isExiting = false;
-  /** Its listeners of `exit` run because of an error, so they can only change the exit code. */
+  /** An error ends it, whatever its listeners of `exit` do. */
   #isDying = false;
 
   constructor(options: ScriptOptions) {
@@ -161,8 +161,6 @@ export class ScriptProcess {
           return;
         }
         this.#notifyOfDeath();
-        // A listener of `exit` can turn an error into a success, but a failed assertion remains a bug.
-        if (this.#process.exitCode === 0 && Object(error).code !== 'ERR_ASSERTION') this.#end(0);
         outside(() => this.#die(error, event));
       } catch (another) {
         outside(() => this.#die(another, 'uncaughtException'));

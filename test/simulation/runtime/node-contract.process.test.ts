@@ -12,8 +12,6 @@ const programs: Readonly<Record<string, string>> = {
     fs.stat('.', () => { const timer = setInterval(() => { list(); clearInterval(timer); list(); }); });
     setImmediate(() => {});
     list();`,
-  'a listener of exit sets the code after an error': `process.on('exit', () => { process.exitCode = 0; });
-    throw new Error('expected');`,
   'a copy into its own source, through a link': `fs.mkdirSync('a'); fs.symlinkSync('a', 'b');
     attempt(() => fs.promises.cp('a', 'b/c', { recursive: true }));`,
   'the permissions of the owner': `fs.writeFileSync('a', '', { mode: 0o400 }); fs.mkdirSync('b', 0o500);
@@ -35,12 +33,13 @@ test.each(Object.entries(programs))('as in Node.js: %s', (_, code) =>
   expectSameAsNode({ 'main.js': `${opening}\n${code}` }),
 );
 
-test('a listener of exit cannot hide a failed assertion', async () => {
-  const main = save({
-    'main.js': `process.on('exit', () => process.exit(0)); require('assert').fail();`,
-  });
-  expect(await run(main)).toMatchObject({ status: 1 });
-});
+test.each(['process.exit(0)', 'process.exitCode = 0'])(
+  'a listener of exit cannot hide an uncaught error with %s',
+  async (code) => {
+    const main = save({ 'main.js': `process.on('exit', () => { ${code}; }); throw new Error();` });
+    expect(await run(main)).toMatchObject({ status: 1 });
+  },
+);
 
 test('each start can define the same property of a prototype', async () => {
   const main = save({
