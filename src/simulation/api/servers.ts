@@ -33,6 +33,8 @@ export class Servers {
   readonly #history: FaultHistory;
   #roles: ServerRoles;
   readonly #servers = new Map<string, Server>();
+  /** For each program that has crashed long after the faults, the server that refused it. */
+  readonly #waitsFor = new Map<string, string>();
   #listeners: (() => void)[] = [];
 
   constructor(history: FaultHistory, roles: ServerRoles) {
@@ -151,6 +153,18 @@ export class Servers {
     // After a restart, a server that lets the system choose its port gets another one.
     if (!portsOf(server.opened).has(closedPort) && !server.host.hasChosen(closedPort))
       server.promised.add(closedPort);
+  }
+
+  /**
+   * Long after the faults, only a server that is still recovering explains a crash. It does not if it is down
+   * because this program has refused it in turn, directly or through others.
+   */
+  excuseLateCrash(program: string, { resource, closedPort }: Cause): boolean {
+    if (closedPort === undefined || resource === null) return false;
+    for (let next: string | undefined = resource; next; next = this.#waitsFor.get(next))
+      if (next === program) return false;
+    this.#waitsFor.set(program, resource);
+    return true;
   }
 
   #serverOf(program: string): Server {

@@ -248,8 +248,9 @@ class SimulationRun implements RunContext {
       if (this.#programs.has(name)) program.crash(restartMs, 'crash', crashEventOf(exitCode));
       return;
     }
-    const isLate = startMs > this.#watchdog.faultsUntilMs + restartsMs && !cause?.closedPort;
-    if (cause === null || isLate || this.settings.strict) {
+    const isLate = startMs > this.#watchdog.faultsUntilMs + restartsMs;
+    const isEndless = isLate && cause !== null && !this.servers.excuseLateCrash(name, cause);
+    if (cause === null || isEndless || this.settings.strict) {
       this.record(step);
       this.#end({ ...ending, verdict: 'invalid' });
       return;

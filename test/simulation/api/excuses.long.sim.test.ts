@@ -143,6 +143,17 @@ describe('no fault excuses', () => {
   test.each<[string, Program, RegExp]>([
     ['a retry on the wrong port', () => get().catch(() => get('http://web:81')), /ECONNREFUSED/],
     ['a missing file', ({ dir }) => get().catch(() => unlinkSync(`${dir}/a`)), /ENOENT/],
+    [
+      'a port that its handler cannot get',
+      () => get().catch(() => [1, 2].map(() => net.createServer().listen(80))),
+      /EADDRINUSE/,
+    ],
+    [
+      'an error of the program beside that of the fault',
+      () =>
+        get().catch((error) => Promise.reject(new AggregateError([error, new Error()], 'both'))),
+      /both/,
+    ],
     ['an assertion about its error', () => get().catch(assert.ifError), /ifError/],
     [
       'a misuse of Node.js',
@@ -245,6 +256,48 @@ describe('no fault excuses', () => {
   ])('%s', async (name, source, expected) => {
     const programs = { web, job: { file: fileWith(`${name}.mjs`, source) } };
     expect((await failure({ ...options, programs })).message).toMatch(expected);
+  });
+
+  test('an exit a minute after the failure', async () => {
+    const source = `let hasFailed = false;
+      fetch('http://web').catch(() => { hasFailed = true; });
+      setTimeout(() => hasFailed && process.exit(1), 60_000);`;
+    const programs = { web, job: { file: fileWith('late-exit.cjs', source) } };
+    expect((await failure({ ...options, programs })).message).toMatch(/exited with code 1/);
+  });
+
+  test('two programs that go on making each other exit', async () => {
+    const peer =
+      (other: string): Program =>
+      async ({ sleep }) => {
+        net.createServer((socket) => socket.on('error', ignore).resume()).listen(80);
+        await sleep(100);
+        net.connect(80, other).end();
+      };
+    const programs = { a: peer('b'), b: peer('a') };
+    // After these crashes, each of them starts while the other one is down.
+    const { message } = await failure({ faults: [], programs }, async ({ crash, sleep }) => {
+      await sleep(1000);
+      await crash('a');
+      await sleep(200);
+      await crash('b');
+      await sleep(40_000);
+    });
+    expect(message).toMatch(/ECONNREFUSED/);
+  });
+
+  test('a lock that is still held after heal', async () => {
+    const holder: Program = async ({ connect, crash, starts, sleep }) => {
+      if (starts === 1) await crash();
+      await (await connect()).lock('job');
+      await sleep(60_000);
+    };
+    const { message } = await failure({ faults: [], programs: { holder } }, async (world) => {
+      await world.sleep(3000);
+      await world.heal();
+      await (await world.connect()).lock('job', { waitMs: 500 });
+    });
+    expect(message).toMatch(/✖ test .*lock/);
   });
 
   test('an assertion that a program only passes to console.error', async () => {
