@@ -12,7 +12,7 @@ import { saveLastVerdict } from '../src/lab/runs/runs.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, clusterFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import { pageFlag, writePage } from '../src/ui/cli/viewer.ts';
 import { verdictText } from '../src/ui/terminal/text.ts';
@@ -53,6 +53,7 @@ export default class Check extends DsysCommand<typeof Check> {
     }),
     html: pageFlag({ description: 'write a report that a browser can open offline' }),
     ...artifactsFlag,
+    ...verboseFlag,
     timeout: timeFlag({ description: 'how long the check may take (default 60s)' }),
     memory: Flags.string({ description: 'memory limit (default 400MB)', helpValue: 'SIZE' }),
   };
@@ -118,7 +119,11 @@ function shown(
       ...(isOpen && { recording: true }),
       ...(html === undefined ? {} : { html }),
     },
-    text: () => [...textOf(result, facts), ...(html === undefined ? [] : [`report: ${html}`])],
+    text: (detail) => [
+      headline(result, facts),
+      ...resultLines(result, detail),
+      ...(html === undefined ? [] : [`report: ${html}`]),
+    ],
     names: [result.verdict],
     exitCode: verdictCodes[result.verdict],
   };
@@ -171,13 +176,13 @@ function parseMemory(text: string | undefined): number {
   });
 }
 
-function textOf(
+function headline(
   result: HistoryResult,
   { history, seconds }: { readonly history: FoundHistory; readonly seconds: number },
-): readonly string[] {
-  const { verdict, model, operations } = result;
+): string {
+  const { verdict, model, evidence } = result;
   const { run, isOpen, name } = history;
   const where = isOpen ? `${name}, ` : run === null ? '' : `run ${run}, `;
-  const facts = `${where}${model}, ${operations} operations, ${seconds.toFixed(1)} s`;
-  return [`${verdictText(verdict)}  ${facts}`, ...resultLines(result)];
+  const facts = `${where}${model}, ${evidence.operations} operations, ${seconds.toFixed(1)} s`;
+  return `${verdictText(verdict)}  ${facts}`;
 }

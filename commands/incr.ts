@@ -5,6 +5,7 @@ import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { presentWrite } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
+import { brief } from '../src/verification/checkers/evidence.ts';
 
 const bounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
 
@@ -36,5 +37,8 @@ export default class Incr extends DsysCommand<typeof Incr> {
 
 /** The result on the first line, details on the second. */
 function sumLines(shown: CommandResult): CommandResult['text'] {
-  return async () => [String(shown.json.value), ...((await shown.text()) as readonly string[])];
+  return async () => [
+    String(shown.json.value),
+    ...((await shown.text(brief)) as readonly string[]),
+  ];
 }

@@ -14,7 +14,7 @@ import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
 import { expectPlayable, withLiveSystem } from '../src/lab/runs/live-system.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, clusterFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, clusterFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
@@ -48,6 +48,7 @@ export default class Play extends DsysCommand<typeof Play> {
     }),
     html: pageFlag(),
     ...artifactsFlag,
+    ...verboseFlag,
   };
   static override completions = { scenario: 'scenarios' } as const;
   static override examples = [
@@ -85,9 +86,9 @@ function shown(
   const word = verdict === 'valid' ? 'PASSED' : passed ? 'PLAYED' : 'UNKNOWN';
   return {
     json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
-    text: () => [
+    text: (detail) => [
       `${word.padEnd(7)} ${name}: ${steps.length} steps in ${durationText(elapsedMs)}`,
-      ...[...(why === undefined ? [] : [why]), ...evidenceLines(evidence)].map(
+      ...[...(why === undefined ? [] : [why]), ...evidenceLines(evidence, detail)].map(
         (line) => `        ${line}`,
       ),
       ...pageLines(html),

@@ -2,7 +2,7 @@
 
 import { withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { replay } from '../src/ui/cli/simulation/replay.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
@@ -34,6 +34,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
     ...viewerFlags(['ui']),
     html: pageFlag(),
     ...artifactsFlag,
+    ...verboseFlag,
     inspect: Flags.boolean({ description: 'wait for a debugger before the run begins' }),
     'inspect-port': numberFlag({
       description: 'port for the debugger (default 9229; 0: a free one)',

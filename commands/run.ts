@@ -17,7 +17,13 @@ import { watchServers, withServers } from '../src/lab/servers/servers.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, numberFlag, recipeFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import {
+  artifactsFlag,
+  numberFlag,
+  recipeFlag,
+  timeFlag,
+  verboseFlag,
+} from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import {
@@ -91,6 +97,7 @@ export default class Run extends DsysCommand<typeof Run> {
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
     timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
     ...artifactsFlag,
+    ...verboseFlag,
   };
   static override completions = {
     server: 'files',

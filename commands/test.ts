@@ -17,7 +17,7 @@ import {
 } from '../src/lab/maelstrom/workloads.ts';
 import type { ReportingOutput } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import {
   clientsOf,
   clientsRange,
@@ -135,6 +135,7 @@ export default class Test extends DsysCommand<typeof Test> {
     ...viewerFlags(['ui']),
     html: pageFlag(),
     ...artifactsFlag,
+    ...verboseFlag,
     ...maelstromFlags,
   };
   static override completions = {

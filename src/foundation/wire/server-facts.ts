@@ -51,6 +51,8 @@ export interface Service {
   /** The services that must be ready before this one starts. */
   readonly dependsOn: readonly string[];
   readonly stopSignal?: string | undefined;
+  /** Its UDP sockets carry no data, so faults need not reach them. */
+  readonly ignoresUdp?: boolean | undefined;
   /** Of each node. */
   readonly url?: string | undefined;
 }
@@ -97,6 +99,7 @@ function readService(field: JsonField): Service {
     readyCommand: field.at('readyCommand').ifPresent(readList) ?? undefined,
     dependsOn: readList(field.at('dependsOn')),
     stopSignal: textIn(field, 'stopSignal'),
+    ignoresUdp: field.at('ignoresUdp').value === true || undefined,
     url: textIn(field, 'url'),
   };
 }

@@ -13,13 +13,8 @@ import { monotonicMs } from '../../foundation/real-time.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { evidenceLines } from '../../verification/checkers/evidence.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
-import {
-  canonical,
-  isList,
-  isMap,
-  type Json,
-  show,
-} from '../../verification/checkers/history/json.ts';
+import { isList, isMap, type Json } from '../../verification/checkers/history/json.ts';
+import { summarizeRead } from '../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import type { FoundHistory } from './history-file.ts';
 import {
@@ -116,21 +111,11 @@ function witnessOf(operation: Operation, all: readonly Operation[]): WitnessOper
   const event = operationEventOf(operation);
   return {
     ...event,
-    text: summaryOf(operation, all) ?? event.text,
+    text: summarizeRead(operation, all) ?? event.text,
     line,
     written,
     returned: jsonOf(output),
   };
-}
-
-/** For example `read → 280 elements, without 3`. An excerpt of a long list would not show that. */
-function summaryOf({ f, output }: Operation, all: readonly Operation[]): string | null {
-  if (f !== 'read' || !isList(output)) return null;
-  const found = new Set(output.map(canonical));
-  const added = all.map(writtenBy).filter((value) => value !== null);
-  const missing = added.filter((value) => !found.has(canonical(value))).map((each) => show(each));
-  const size = `${output.length} ${output.length === 1 ? 'element' : 'elements'}`;
-  return missing.length === 0 ? null : `read → ${size}, without ${missing.join(', ')}`;
 }
 
 /** null: nothing, or several values. */

@@ -22,7 +22,7 @@ export function reportOfHistory(
   return {
     title,
     verdict: result.verdict === 'invalid' ? 'invalid' : 'unknown',
-    lines: resultLines(result),
+    lines: resultLines(result, { verbose: true }),
     events: () => timelineWithResult(history, result),
     history: { text, summary },
     logs: directory === null ? {} : logsIn(directory),

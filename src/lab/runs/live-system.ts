@@ -18,7 +18,7 @@ import { assertNotInterrupted, noProgress } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/sites.ts';
-import { actionTimeoutMs, ProcessSystem } from './process-system.ts';
+import { ProcessSystem } from './process-system.ts';
 import { ServerSystem } from './server-system.ts';
 
 interface LiveSystemOptions {
@@ -112,7 +112,7 @@ class LiveSystem extends ProcessSystem implements StoreUnderTest {
   }
 
   async join(name: string): Promise<void> {
-    const limit = { timeoutMs: actionTimeoutMs, signal: this.#signal };
+    const limit = { timeoutMs: this.actionTimeoutMs, signal: this.#signal };
     await joinNode(this.cluster, { name, zone: '', wait: 'ready', limit }, noProgress);
     this.cluster = readCluster(this.cluster.paths);
   }

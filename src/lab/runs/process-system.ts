@@ -6,14 +6,16 @@ import { can } from '../../database/client/capabilities.ts';
 import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import type { ProcessAction, SystemUnderTest } from '../../verification/system-under-test.ts';
+import {
+  needsLink,
+  type ProcessAction,
+  type SystemUnderTest,
+} from '../../verification/system-under-test.ts';
 import { type Cluster, consensusOf, kindOf } from '../cluster/cluster.ts';
 import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
 import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import { actOnNodes } from '../cluster/processes/node-actions.ts';
 import { pause } from '../cluster/wait-until.ts';
-
-export const actionTimeoutMs = 60_000;
 
 /** What ends an action on a node. */
 const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
@@ -27,11 +29,12 @@ const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
 export class ProcessSystem implements SystemUnderTest {
   readonly consensus: ConsensusName;
   cluster: Cluster;
-  /** Set once connections have bypassed a fault: what that means, as a sentence. */
+  protected actionTimeoutMs = 60_000;
+  /** Set once traffic has bypassed a fault: what that means, as a sentence. */
   bypass: string | null = null;
   /** The faults that are not over, by id. */
   readonly #faults = new Map<string, LiveEffect>();
-  /** Faults that had met no traffic when they were last looked at. */
+  /** Faults that had met no traffic, or that some had bypassed, when they were last looked at. */
   readonly #missed = new WeakSet<LiveEffect>();
   readonly #warnings = new Set<string>();
   readonly #undo = new Map<string, ProcessAction>();
@@ -60,7 +63,7 @@ export class ProcessSystem implements SystemUnderTest {
       words: [node],
       signal: 'SIGKILL',
       losesUnsynced,
-      timeoutMs: actionTimeoutMs,
+      timeoutMs: this.actionTimeoutMs,
       warn: () => undefined,
     });
     for (const each of node === 'all' ? this.nodes : [node]) {
@@ -93,12 +96,15 @@ export class ProcessSystem implements SystemUnderTest {
   /** Most warnings end with their fault, so this is also called before each end. */
   #review(): void {
     for (const effect of this.#faults.values()) this.#missed.delete(effect);
-    for (const { kind, faults, message } of faultWarnings(this.cluster)) {
+    for (const { kind, faults, message, hint } of faultWarnings(this.cluster)) {
+      const effects = faults
+        .flatMap((id) => this.#faults.get(id) ?? [])
+        .filter((effect) => kind !== 'udp' || needsLink(effect));
+      const isBypass = kind === 'bypass' || kind === 'udp';
+      if (isBypass && effects.length > 0) this.bypass = `${message}; ${hint}`;
       this.#warnings.add(message);
-      if (kind === 'bypass' && faults.some((id) => this.#faults.has(id))) this.bypass = message;
-      if (kind !== 'no-links' && kind !== 'no-traffic') continue;
-      for (const effect of faults.flatMap((id) => this.#faults.get(id) ?? []))
-        this.#missed.add(effect);
+      if (isBypass || kind === 'no-links' || kind === 'no-traffic')
+        for (const effect of effects) this.#missed.add(effect);
     }
   }
 

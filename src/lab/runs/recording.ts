@@ -199,9 +199,10 @@ function driftMsOf({ at, micros }: RecordingStart, events: readonly ClusterEvent
 
 const faultActions = ['kill', 'stop', 'restart', 'pause'];
 
-function faultsOf(
+/** Those that anybody has injected since the start. */
+export function faultsOf(
   cluster: Recorded,
-  start: RecordingStart,
+  start: Pick<RecordingStart, 'at' | 'faults'>,
   all: readonly ClusterEvent[],
 ): FaultEvidence {
   const events = all.filter(({ at }) => Date.parse(at) >= Math.floor(start.at));

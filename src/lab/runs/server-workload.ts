@@ -1,68 +1,54 @@
-// Plays a workload on servers of the user, through their adapter. Each client stays at one node, so a split
-// has clients on both sides. A run that proves too little gets a doubt, and is then never valid.
+// Plays a workload on servers of the user, through their adapter. A run that proves too little gets a doubt,
+// and is then never valid.
+//
+//   set up ─► read at every node ─► clients and faults ─► recover ─► write ─► read until all agree
+//
+// After that, and outside the history, it looks for traffic that has bypassed the faults.
 
-import { seededRandom } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
 import { missedAllFaults } from '../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
-import type { Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
-  type LoadPlan,
-  playWorkload,
-  type Workload,
-  WorkloadClient,
-  type WorkloadName,
-} from '../../verification/workloads/workloads.ts';
-import type { Cluster } from '../cluster/cluster.ts';
+  findAnsweredWhileDown,
+  isAcknowledged,
+  isAcknowledgedWrite,
+  type Period,
+  reads,
+} from '../../verification/workloads/acknowledgments.ts';
+import type { Recorded } from '../../verification/workloads/recorder.ts';
+import { playWorkload, type WorkloadName } from '../../verification/workloads/workloads.ts';
+import { warningAbout } from '../cluster/faults/fault-warnings.ts';
+import { findShortBypasses } from '../cluster/faults/short-connections.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
-import { type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
+import { pause, waitUntil } from '../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
-import {
-  AdapterConnection,
-  adapterOperations,
-  clientNodes,
-} from '../servers/adapters/connection.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
+import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
-import { ServerSystem } from './server-system.ts';
-
-/** An error that clients have got, with numbers replaced by N. */
-export interface ClientError {
-  readonly message: string;
-  readonly outcome: 'failed' | 'unknown';
-  readonly count: number;
-}
+import { type ClientError, ServerClients } from './server-clients.ts';
+import type { ServerPlan, ServerWork } from './server-work.ts';
+import { describeCrash, WorkloadSystem } from './workload-system.ts';
 
 export interface ServerRun {
   readonly faults: FaultCounts;
+  /** When the clients played the workload. */
+  readonly period: Period;
+  readonly convergedMs: number | null;
   readonly doubt: string | null;
+  /** Why the history cannot be believed, even if it shows a violation. */
+  readonly distrust?: string;
   readonly warnings: readonly string[];
   /** The most frequent ones. */
   readonly errors: readonly ClientError[];
 }
 
-export interface ServerPlan extends LoadPlan {
-  /** Responses to requests that contain this text are lost now and then. */
-  readonly lose?: string | undefined;
-}
-
-export interface ServerWork {
-  readonly cluster: Cluster;
-  readonly adapter: LoadedAdapter;
-  readonly workload: Workload;
-  readonly plan: ServerPlan;
-  readonly recorder: Recorder;
-  readonly signal: AbortSignal;
-  readonly progress: WaitProgress;
-}
-
-/** How long the cluster may take to recover, and then how long the final operation may take. */
-const recoveryMsMax = 30_000;
-const finalMsMax = 10_000;
-const retryMs = 100;
-const errorsKeptMax = 1000;
-const errorsShown = 5;
-const noFaults: FaultCounts = { injected: {}, effective: {} };
+const retryMs = 50;
+const linkFaults = ['partition', 'isolate', 'slow', 'flaky'];
+/** How long a node may take to call another one after a request. */
+const callMs = 250;
+/** The first random fault comes after this many microseconds. */
+const faultlessMicros = 1_000_000;
 
 /** Throws `unsupported`. */
 export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadName): void {
@@ -76,89 +62,205 @@ export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadN
   throw new DsysError({ code: 'unsupported', message, hint: instead });
 }
 
-export async function playOnServers(work: ServerWork): Promise<ServerRun> {
-  const { cluster, adapter, plan, recorder, signal, progress } = work;
-  const system = new ServerSystem(cluster, adapter);
-  const clients = new ServerClients(work);
-  let [faults, problem]: [FaultCounts, string | null] = [noFaults, null];
-  try {
-    await clients.setUp(await system.leaderOrFirst());
-    faults = await play(work, system, clients);
-    progress.begin('waiting until the cluster has recovered');
-    if (!signal.aborted && acknowledgedKinds(recorder.operations).has('write'))
-      problem = await finish(work, system, clients);
-  } catch (cause) {
-    if (!(cause instanceof DsysError)) throw cause;
-    problem = cause.message.split('\n')[0] ?? '';
-  } finally {
-    await clients.close();
-    await system.close();
-  }
-  const { errors, nodes } = clients;
-  const crash = crashedNodes(cluster).map(
-    ({ name, crash }) => `${name} has crashed: ${crash?.message}`,
-  )[0];
-  const doubts = [
-    adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
-    signal.aborted && 'the workload was interrupted',
-    crash,
-    problem,
-    lackOfEvidence(recorder.operations, errors),
-    system.bypass,
-    missedAllFaults({ requested: requestedFaults(plan), ...faults }) &&
-      'none of the requested faults took effect',
-  ];
-  const idle = clientNodes(cluster, adapter).filter((node) => !nodes.includes(node));
-  const warnings = [
-    ...system.warnings(),
-    ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
-  ];
-  return { faults, doubt: doubts.find(Boolean) || null, warnings, errors };
-}
-
 export function requestedFaults({ faults, lose }: ServerPlan): readonly string[] {
   return lose === undefined ? faults : [...faults, 'lose'];
 }
 
-async function play(
-  work: ServerWork,
-  system: ServerSystem,
-  clients: ServerClients,
-): Promise<FaultCounts> {
-  const { cluster, plan } = work;
-  const over = new AbortController();
-  const playing = playWorkload({ ...work, system, clients: clients.all }).finally(() =>
-    over.abort(),
-  );
-  const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
-  // Both end before an error is thrown.
-  await Promise.allSettled([playing, losing]);
-  const [{ faults, steps }, lose] = await Promise.all([playing, losing]);
-  clients.steps = steps;
-  if (lose === 0) return faults;
-  return { injected: { ...faults.injected, lose }, effective: { ...faults.effective, lose } };
+export function playOnServers(work: ServerWork): Promise<ServerRun> {
+  return new ServerWorkload(work).run();
 }
 
-/** A deposed leader may still have writes that it is about to lose. Returns why it has failed, or null. */
-async function finish(work: ServerWork, system: ServerSystem, clients: ServerClients) {
-  const { cluster, adapter, signal } = work;
-  const missing = await waitUntilFormed(cluster, adapter, { timeoutMs: recoveryMsMax, signal });
-  if (missing !== null) return `the cluster has not recovered after its faults: ${missing}`;
-  const ask = async () =>
-    (await clients.finish(await system.leaderOrFirst())) || adapter.thread.bug !== null || null;
-  if (await waitUntil({ ask, everyMs: retryMs, timeoutMs: finalMsMax, signal })) return null;
-  return `no operation succeeded after the workload and its faults had ended: ${clients.lastError}`;
-}
+class ServerWorkload {
+  readonly #work: ServerWork;
+  readonly #system: WorkloadSystem;
+  readonly #clients: ServerClients;
+  readonly #reads: FullReads;
+  #faults: FaultCounts = { injected: {}, effective: {} };
+  #period: Period = { from: 0, until: 0 };
+  #convergedMs: number | null = null;
+  readonly #problems: (string | null)[] = [];
+  readonly #warnings: string[] = [];
 
-function isAcknowledged({ outcome }: Recorded): boolean {
-  return outcome === 'ok';
-}
+  constructor(work: ServerWork) {
+    this.#work = work;
+    this.#system = new WorkloadSystem(work);
+    this.#clients = new ServerClients(work);
+    this.#reads = new FullReads(work, this.#clients);
+  }
 
-function acknowledgedKinds(operations: readonly Recorded[]): ReadonlySet<'read' | 'write'> {
-  const stepsOf = ({ f, input }: Recorded) =>
-    f === 'txn' && Array.isArray(input) ? input.map(([step]) => step) : [f];
-  const steps = operations.filter(isAcknowledged).flatMap(stepsOf);
-  return new Set(steps.map((f) => (f === 'r' || f === 'read' ? 'read' : 'write')));
+  async run(): Promise<ServerRun> {
+    const { recorder, signal } = this.#work;
+    try {
+      const leader = await this.#system.leaderOrFirst();
+      await this.#setUp(leader);
+      this.#problems.push(await this.#reads.begin(leader));
+      await this.#play();
+      if (!signal.aborted && recorder.operations.some(isAcknowledgedWrite)) await this.#finish();
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      this.#problems.push(cause.message.split('\n')[0] ?? '');
+    } finally {
+      await this.#clients.close();
+      await this.#system.close();
+    }
+    return this.#result();
+  }
+
+  /** Without `isLeader`, only trying shows which node accepts writes. */
+  async #setUp(leader: string): Promise<void> {
+    const nodes = [...new Set([leader, ...this.#clients.nodes])];
+    for (const node of nodes)
+      try {
+        return void (await this.#work.workload.setUp?.(this.#clients.readerAt(node).client));
+      } catch (cause) {
+        if (Object(cause).outcome !== 'failed' || node === nodes.at(-1)) throw cause;
+      }
+  }
+
+  async #play(): Promise<void> {
+    const { cluster, plan, workload, recorder } = this.#work;
+    const from = recorder.now();
+    const over = new AbortController();
+    const playing = playWorkload({
+      system: this.#system,
+      workload,
+      clients: this.#clients.all.map(({ client }) => client),
+      plan,
+      signal: AbortSignal.any([this.#work.signal, this.#system.signal]),
+      firstStep: this.#reads.steps,
+    }).finally(() => {
+      this.#period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
+      over.abort();
+    });
+    const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
+    const all = [playing, losing, this.#reads.repeat(over.signal)] as const;
+    // All of them end before an error is thrown.
+    await Promise.allSettled(all);
+    const [{ faults, steps }, lose] = await Promise.all(all);
+    const lost = lose === 0 ? {} : { lose };
+    this.#reads.steps = steps;
+    this.#faults = {
+      injected: { ...faults.injected, ...lost },
+      effective: { ...faults.effective, ...lost },
+    };
+  }
+
+  /** A deposed leader may still have writes that it is about to lose, so the recovery comes first. */
+  async #finish(): Promise<void> {
+    const { cluster, adapter, plan, progress, signal } = this.#work;
+    const endedMs = monotonicMs();
+    const isWhole = () => this.#system.downNodes().length === 0;
+    progress.begin('waiting until the cluster has recovered');
+    const limit = { timeoutMs: plan.settleMs, signal };
+    const missing = isWhole() ? await waitUntilFormed(cluster, adapter, limit) : null;
+    this.#problems.push(missing && `the cluster has not recovered after its faults: ${missing}`);
+    if (isWhole() && missing === null) this.#problems.push(await this.#writeAgain());
+    progress.begin(`waiting up to ${plan.settleMs / 1000} s until all nodes have every write`);
+    const leader = await this.#system.leaderOrFirst();
+    const finals = await this.#reads.finish(leader, this.#system.downNodes(), missing === null);
+    this.#problems.push(finals.doubt);
+    this.#warnings.push(...finals.warnings);
+    this.#convergedMs = finals.agreedAtMs && Math.round(finals.agreedAtMs - endedMs);
+    if (!signal.aborted && isWhole() && this.#system.bypass === null) await this.#lookForBypass();
+  }
+
+  async #lookForBypass(): Promise<void> {
+    const { cluster, workload, recorder } = this.#work;
+    const faults = Object.entries(this.#faults.effective);
+    const others = faults.filter(([kind]) => !linkFaults.includes(kind));
+    if (others.length === faults.length) return;
+    const { length } = recorder.operations;
+    this.#clients.stopCountingErrors();
+    const requests: Promise<unknown>[] = [];
+    const sendRequests = async (): Promise<void> => {
+      for (const { client } of this.#clients.all)
+        requests.push(workload.step(client, this.#reads.steps++));
+      await pause(callMs);
+    };
+    const bypasses = await findShortBypasses(cluster, sendRequests).finally(async () => {
+      await Promise.allSettled(requests);
+      recorder.operations.length = length;
+    });
+    const warning = warningAbout(cluster, bypasses);
+    if (warning === undefined) return;
+    this.#system.bypass = `${warning.message}; ${warning.hint}`;
+    this.#warnings.push(warning.message);
+    this.#faults = { ...this.#faults, effective: Object.fromEntries(others) };
+  }
+
+  /** If every node accepted writes before the faults, each must do so again. Returns why not, or null. */
+  async #writeAgain(): Promise<string | null> {
+    const { workload, recorder, plan, adapter, signal } = this.#work;
+    const writers = new Set(
+      recorder.operations
+        .filter(
+          (each) => isAcknowledgedWrite(each) && each.call < this.#period.from + faultlessMicros,
+        )
+        .map(({ node }) => node),
+    );
+    const clients = this.#clients.all.slice(0, this.#clients.nodes.length);
+    const needed = clients.every(({ node }) => writers.has(node)) ? clients.length : 1;
+    const errors = new Map(clients.map(({ node }) => [node, 'no write succeeded']));
+    const write = async ({ node, record }: (typeof clients)[number]): Promise<void> => {
+      const made = await record((client) => workload.step(client, this.#reads.steps++));
+      const error = made.at(-1)?.error;
+      if (made.some(isAcknowledgedWrite)) errors.delete(node);
+      else if (error !== undefined) errors.set(node, error);
+    };
+    const ask = async () => {
+      await Promise.all(clients.filter(({ node }) => errors.has(node)).map(write));
+      return clients.length - errors.size >= needed || adapter.thread.bug !== null || null;
+    };
+    if (await waitUntil({ ask, everyMs: retryMs, timeoutMs: plan.settleMs, signal })) return null;
+    const [[node, error] = []] = errors;
+    const who = errors.size === clients.length ? 'no node accepts' : `${node} accepts no`;
+    return `${who} writes after the workload and its faults have ended: ${error}`;
+  }
+
+  #result(): ServerRun {
+    const { cluster, adapter, plan, recorder, signal } = this.#work;
+    const { errors, nodes, all } = this.#clients;
+    const [crashed] = crashedNodes(cluster);
+    const doubts = [
+      adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
+      signal.aborted && 'the workload was interrupted',
+      this.#system.failure,
+      crashed?.crash && `${crashed.name} has crashed: ${describeCrash(crashed.crash)}`,
+      ...this.#problems,
+      lackOfEvidence(recorder.operations, errors),
+      this.#system.bypass,
+      missedAllFaults({ requested: requestedFaults(plan), ...this.#faults }) &&
+        'none of the requested faults took effect',
+    ];
+    const idle = nodes.slice(all.length);
+    const { distrust, warning } = this.#judgeAdapter();
+    return {
+      faults: this.#faults,
+      period: this.#period,
+      convergedMs: this.#convergedMs,
+      doubt: distrust ?? (doubts.find(Boolean) || null),
+      ...(distrust && { distrust }),
+      warnings: [
+        ...this.#system.warnings(),
+        ...this.#warnings,
+        ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
+        ...(warning === undefined ? [] : [warning]),
+      ],
+      errors,
+    };
+  }
+
+  #judgeAdapter(): { readonly distrust?: string; readonly warning?: string } {
+    const { recorder, adapter } = this.#work;
+    const answered = findAnsweredWhileDown(recorder.operations, this.#system.downtimes);
+    if (answered === null) return {};
+    const { node, count, isRedirected } = answered;
+    const writes = `${count} ${count === 1 ? 'write' : 'writes'}`;
+    const fact = `${adapter.thread.name} has acknowledged ${writes} at ${node} while that was killed`;
+    return isRedirected
+      ? { warning: `${fact}, so its clients do not stay at their nodes` }
+      : { distrust: `${fact}; it must throw the errors of its driver` };
+  }
 }
 
 function lackOfEvidence(
@@ -167,101 +269,13 @@ function lackOfEvidence(
 ): string | null {
   const done = operations.filter(isAcknowledged);
   const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
-  const kinds = acknowledgedKinds(operations);
   const lack = [
     done.length === 0 && 'no operation succeeded',
-    !kinds.has('write') && 'no write succeeded',
-    !kinds.has('read') && 'no read succeeded',
+    !done.some(isAcknowledgedWrite) && 'no write succeeded',
+    !done.some(reads) && 'no read succeeded',
     unknown.length > done.length && 'more operations have an unknown outcome than have succeeded',
   ].find(Boolean);
   return lack
     ? `${lack}${error === undefined ? '' : `; the most frequent error: ${error.message}`}`
     : null;
-}
-
-class ServerClients {
-  readonly all: readonly WorkloadClient[];
-  /** Of each client. */
-  readonly nodes: readonly string[];
-  lastError = '';
-  /** How many steps of the workload were made. */
-  steps = 0;
-  readonly #work: ServerWork;
-  readonly #connections: AdapterConnection[] = [];
-  readonly #errors = new Map<string, ClientError>();
-
-  constructor(work: ServerWork) {
-    this.#work = work;
-    const nodes = clientNodes(work.cluster, work.adapter);
-    if (nodes.length === 0)
-      throw new DsysError({
-        code: 'config-invalid',
-        message: 'the clients of the workload have no server to connect to',
-        hint: 'give the command of a service a {port}',
-      });
-    this.nodes = Array.from(
-      { length: work.plan.clients },
-      (_, at) => nodes[at % nodes.length] ?? '',
-    );
-    this.all = this.nodes.map((node, number) =>
-      this.#clientAt(node, number, work.adapter.timeoutMs),
-    );
-  }
-
-  get errors(): readonly ClientError[] {
-    return [...this.#errors.values()].sort((a, b) => b.count - a.count).slice(0, errorsShown);
-  }
-
-  async setUp(node: string): Promise<void> {
-    await this.#work.workload.setUp?.(this.#clientAt(node, 0, finalMsMax));
-  }
-
-  /** One more operation, by a new client at this node. Returns whether it has succeeded. */
-  async finish(node: string): Promise<boolean> {
-    const { workload, recorder, plan } = this.#work;
-    const before = recorder.operations.length;
-    const number = Math.max(
-      ...this.all.map(({ process }) => process),
-      recorder.operations.at(-1)?.client ?? 0,
-    );
-    // As for all clients, the remainder of its number says where it is.
-    const own =
-      (Math.floor(number / plan.clients) + 1) * plan.clients +
-      Math.max(0, this.nodes.indexOf(node));
-    const client = this.#clientAt(node, own, finalMsMax);
-    await (workload.finish?.(client) ?? workload.step(client, this.steps++));
-    await this.#connections.pop()?.close();
-    return recorder.operations.slice(before).some(isAcknowledged);
-  }
-
-  async close(): Promise<void> {
-    await Promise.all(this.#connections.map((connection) => connection.close()));
-  }
-
-  #clientAt(node: string, number: number, timeoutMs: number): WorkloadClient {
-    const { cluster, adapter, plan, recorder } = this.#work;
-    const connection = new AdapterConnection(adapter, cluster, node);
-    this.#connections.push(connection);
-    const operations = adapterOperations(
-      adapter,
-      <Result>(name: string, args: readonly unknown[]) =>
-        connection.call<Result>(name, args, timeoutMs).catch((cause: DsysError) => {
-          this.#count(cause);
-          throw cause;
-        }),
-    );
-    const random = seededRandom(plan.seed).stream(`client/${number}`);
-    const options = { number, clients: plan.clients, recorder, random };
-    return new WorkloadClient({ ...options, lastNode: () => node }, operations);
-  }
-
-  #count({ message: exact, outcome }: DsysError): void {
-    this.lastError = exact;
-    const message = exact.startsWith('no response')
-      ? exact
-      : exact.replaceAll(/\b\d[\d.:]*\b/g, 'N');
-    const count = (this.#errors.get(message)?.count ?? 0) + 1;
-    if (count > 1 || this.#errors.size < errorsKeptMax)
-      this.#errors.set(message, { message, outcome, count });
-  }
 }

@@ -18,14 +18,18 @@ import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import {
   type Evidence,
   faultName,
+  type RunContext,
+  secondsText,
   uncheckedEvidence,
 } from '../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
 import { type RandomFaultKind, randomFaultKinds } from '../../verification/faults/random-faults.ts';
+import { longestOutageMs } from '../../verification/workloads/acknowledgments.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
   connectClients,
   playWorkload,
+  settleMsDefault,
   singleKeyWorkloads,
   type WorkloadName,
   type WorkloadPlan,
@@ -44,17 +48,19 @@ import { serversOf } from '../servers/sites.ts';
 import { withLiveStore } from './live-system.ts';
 import { recordLogs } from './record-logs.ts';
 import { recordTimeline } from './record-timeline.ts';
+import { faultsOf } from './recording.ts';
 import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from './runs.ts';
+import type { ServerPlan, ServerWork } from './server-work.ts';
 import {
   expectWorkload,
   playOnServers,
   requestedFaults,
-  type ServerPlan,
   type ServerRun,
-  type ServerWork,
 } from './server-workload.ts';
 
 const watchMs = 100;
+/** A shorter time without writes is an ordinary failover. */
+const outageMsMin = 5000;
 
 export interface NamedPlan extends WorkloadPlan, ServerPlan {
   readonly workload: WorkloadName;
@@ -114,13 +120,14 @@ export async function runWorkload(
           )),
         }
       : await playOnStore(work, startedAt);
-    const { faults, warnings, ...facts } = played;
+    const { faults, settled, errors, doubt, distrust } = played;
     const { model } = workload;
-    const context = {
-      faults: { requested: requestedFaults(plan), effective: faults.effective },
-      warnings,
+    const context = contextOf(work, played, startedAt);
+    const findings = {
+      difference: settled?.difference ?? null,
+      doubt,
+      ...(distrust && { distrust }),
     };
-    const findings = { difference: played.settled?.difference ?? null, doubt: played.doubt };
     saveSummary(run, {
       model,
       ...(plan.isolation && { isolation: plan.isolation }),
@@ -133,13 +140,34 @@ export async function runWorkload(
       answered: operations.ok + operations.fail,
     };
     const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
-    return { run, model, operations, faults: faults.injected, ...facts, evidence };
+    const facts = { faults: faults.injected, settled, doubt, ...(errors && { errors }) };
+    return { run, model, operations, ...facts, evidence };
   } finally {
     over.abort();
     await recording;
     const events = historyEvents(readEvents(cluster.paths), startedAt);
     saveHistory(run, formatHistory(workload.format, recorder.operations, events));
   }
+}
+
+function contextOf(
+  { cluster, plan, recorder }: Omit<ServerWork, 'adapter'>,
+  { faults, warnings, period, convergedMs }: Played,
+  startedAt: number,
+): RunContext {
+  const requested = requestedFaults(plan);
+  const outageMs = longestOutageMs(recorder.operations, period);
+  const timeMs = (period.until - period.from) / 1000;
+  const outage = `no write succeeded in ${secondsText(outageMs)} of the ${secondsText(timeMs)} of the run`;
+  return {
+    // Without random faults, the user may have injected some from another terminal.
+    faults:
+      requested.length > 0
+        ? { requested, effective: faults.effective }
+        : faultsOf(cluster, { at: startedAt, faults: [] }, readEvents(cluster.paths)),
+    warnings: [...warnings, ...(outageMs > Math.max(timeMs / 2, outageMsMin) ? [outage] : [])],
+    recovery: { convergedMs, longestOutageMs: outageMs },
+  };
 }
 
 /** An upstream outlives its clusters, so it may have the keys of an earlier run with this name. */
@@ -157,14 +185,18 @@ function playOnStore(
     const clients = await connectClients(system, plan, recorder);
     const [first] = clients;
     if (first !== undefined) await workload.setUp?.(first);
+    const from = recorder.now();
     const { faults } = await whileNodesRun(cluster, signal, (any) =>
       playWorkload({ system, workload, clients, plan, signal: any }),
     );
+    const period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
     progress.begin('waiting until all replicas are equal');
-    const settled = await settle(cluster, system.db, startedAt);
+    const settled = await settle(cluster, system.db, startedAt, plan.settleMs);
     if (first !== undefined) await workload.finish?.(first);
     const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
-    return { faults, settled, doubt: idleness(recorder.operations) ?? settled.silence, warnings };
+    const convergedMs = settled.verdict === 'equal' ? settled.afterMs : null;
+    const doubt = idleness(recorder.operations) ?? settled.silence;
+    return { faults, period, convergedMs, settled, doubt, warnings };
   });
 }
 
@@ -276,8 +308,6 @@ interface Settled {
 type ReplicaState = ReplicaHash & Partial<EtcdHash> & { readonly node: string };
 
 const pollMs = 100;
-/** Without faults and load, replicas are equal within a few seconds. */
-const settleMsMax = 30_000;
 /** A replica that is behind and applies nothing for so long will never catch up. */
 const stuckMs = 10_000;
 
@@ -289,6 +319,7 @@ export async function settle(
   cluster: Cluster,
   db: Db | undefined,
   since: number,
+  timeoutMs = settleMsDefault,
 ): Promise<Settled> {
   const startedAt = monotonicMs();
   let difference: string | null = null;
@@ -310,7 +341,7 @@ export async function settle(
     const isDown = cluster.nodes.every((node) => hasEnded(cluster, node)) && !isComplete;
     return difference !== null || isStuck || isDown || (isComplete && late === null) || null;
   };
-  await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMsMax });
+  await waitUntil({ ask, everyMs: pollMs, timeoutMs });
   const afterMs = Math.round(monotonicMs() - startedAt);
   difference ??= late;
   if (difference !== null) return { verdict: 'different', afterMs, difference, silence: null };

@@ -30,7 +30,7 @@ export interface ServerConfig {
 export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url', 'adapter'];
 export const serviceKeys = [
   ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
-  ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'upstream'],
+  ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'ignoreUdp', 'upstream'],
 ];
 
 const portsMax = 16;
@@ -154,6 +154,7 @@ function readService(
     stopSignal: found
       .maybe('stopSignal')
       ?.oneOf(signalNames.filter((each) => effectOf(each) === 'kill')),
+    ignoresUdp: found.maybe('ignoreUdp')?.oneOf(['true', 'false']) === 'true' || undefined,
     url: optional(found.maybe('url'), readArgument),
   };
 }

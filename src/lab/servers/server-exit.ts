@@ -53,6 +53,10 @@ export function outputOf(paths: NodePaths): readonly string[] {
 const errorPattern = /(error|exception|panic|fatal)\b[^(]*:|panicked|crashed|assertion/i;
 const noisePattern = /^[\s{}[\](),^~]*$|^Node\.js v\d/;
 
+export function namesError(line: string): boolean {
+  return errorPattern.test(line);
+}
+
 /**
  * The last lines that name an error, each with the line after it, and the last lines of all. Indented lines
  * are stack frames or fields of objects, which would push the message out of sight.
@@ -60,7 +64,7 @@ const noisePattern = /^[\s{}[\](),^~]*$|^Node\.js v\d/;
 export function errorLines(output: readonly string[]): readonly string[] {
   const lines = output.filter((line) => !noisePattern.test(line)).map((text, at) => ({ text, at }));
   const outer = lines.filter(({ text }) => !/^\s/.test(text));
-  const errors = outer.filter(({ text }) => errorPattern.test(text)).slice(-errorsShown);
+  const errors = outer.filter(({ text }) => namesError(text)).slice(-errorsShown);
   const last = (errors.length > 0 ? outer : lines).slice(-lastShown);
   const shown = new Set([...errors.flatMap(({ at }) => [at, at + 1]), ...last.map(({ at }) => at)]);
   return lines.filter(({ at }) => shown.has(at)).map(({ text }) => text);

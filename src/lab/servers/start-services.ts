@@ -9,8 +9,8 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
-import { hasAdapter, waitUntilFormed } from './adapters/roles.ts';
-import { nodesOfService, startOrder } from './layout.ts';
+import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';
+import { nodesOfService, serviceOf, startOrder } from './layout.ts';
 import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
 import { serversOf } from './sites.ts';
@@ -55,24 +55,33 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
   });
 }
 
+/** Any node may have won the first election, and the others may refuse writes. */
 async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: WaitLimit) {
-  const [first = ''] = adaptedNodes(cluster, adapter);
-  const connection = new AdapterConnection(adapter, cluster, first);
+  const adapted = adaptedNodes(cluster, adapter);
+  const service = serviceOf(cluster, adapted[0] ?? '');
+  const candidates = adapted.filter((node) => serviceOf(cluster, node) === service);
   const endsAt = monotonicMs() + limit.timeoutMs;
+  let [node, refusals] = ['', 0];
   let failure = null as DsysError | null;
   const ask = async (): Promise<true | null> => {
+    const [leader] = refusals === 0 ? [] : ((await askRoles(cluster))?.leaders ?? []);
+    node = leader ?? candidates[refusals % candidates.length] ?? '';
+    const connection = new AdapterConnection(adapter, cluster, node);
     const leftMs = Math.max(adapter.timeoutMs, Math.round(endsAt - monotonicMs()));
     const call = connection.call('setUp', [connection.endpoints], leftMs);
     failure = await call.then(
       () => null,
       (cause: DsysError) => cause,
     );
+    await connection.close();
+    if (failure?.details.hadNoEffect) refusals += 1;
+    // A node that has ended explains more.
+    if (failure !== null) await waitForServers(cluster, cluster.nodes, limit, 'listening');
     return failure?.outcome !== 'failed' || adapter.thread.bug !== null || null;
   };
   await waitUntil({ ...limit, everyMs: retryMs, ask });
-  await connection.close();
   assertNotInterrupted(limit);
-  if (failure !== null) throw adapterFailed(adapter, `setUp fails at ${first}: ${failure.message}`);
+  if (failure !== null) throw adapterFailed(adapter, `setUp fails at ${node}: ${failure.message}`);
 }
 
 function adapterFailed({ thread }: LoadedAdapter, what: string): DsysError {

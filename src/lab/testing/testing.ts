@@ -32,7 +32,12 @@ import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
 export type { FaultWarning } from '../../database/faults/warning.ts';
-export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
+export type {
+  Evidence,
+  FaultEvidence,
+  Omission,
+  Recovery,
+} from '../../verification/checkers/evidence.ts';
 export type { Balances, ListStep, Transfer } from '../../verification/workloads/operations.ts';
 export type {
   AdapterContext,

@@ -36,7 +36,12 @@ import { noteCall, replayRequest } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';
 
-export type { Evidence, FaultEvidence, Omission } from '../../verification/checkers/evidence.ts';
+export type {
+  Evidence,
+  FaultEvidence,
+  Omission,
+  Recovery,
+} from '../../verification/checkers/evidence.ts';
 export type {
   FaultName,
   Program,

@@ -109,7 +109,7 @@ class CommandReport {
     if (this.#isFinished) return output.finish(shown);
     this.#isFinished = true;
     const { failure, exitCode = 0 } = shown;
-    const text = failure === undefined ? await shown.text() : [];
+    const text = failure === undefined ? await shown.text({ verbose: true }) : [];
     const lines = text instanceof Uint8Array ? [] : text;
     if (this.#cases.length === 0 && (failure !== undefined || exitCode !== 0))
       await this.keep((title) => reportOfOutput(title, { failure, exitCode, lines }));

@@ -121,3 +121,8 @@ export function zoneOfLabel(text: string): string {
     hint: 'use zone=NAME, such as zone=a',
   });
 }
+
+/** For commands that give a verdict. */
+export const verboseFlag = {
+  verbose: Flags.boolean({ char: 'v', description: 'also count what the check has left out' }),
+};

@@ -3,6 +3,7 @@
 
 import type { FaultWarning } from '../../database/faults/warning.ts';
 import type { DsysError } from '../../foundation/errors.ts';
+import type { Detail } from '../../verification/checkers/evidence.ts';
 import { failureJson, failureText, warningText } from '../terminal/error-text.ts';
 import type { Phases } from '../terminal/phases.ts';
 
@@ -11,7 +12,9 @@ export interface CommandResult {
   /** `schema` is added when it is printed. */
   readonly json: Readonly<Record<string, unknown>>;
   /** Lines for stdout; bytes are written unchanged. */
-  readonly text: () => Promise<readonly string[] | Uint8Array> | readonly string[] | Uint8Array;
+  readonly text: (
+    detail: Detail,
+  ) => Promise<readonly string[] | Uint8Array> | readonly string[] | Uint8Array;
   /** Output with -q. */
   readonly names: readonly string[] | Uint8Array;
   /** Printed on stderr in every format, and added to the JSON value as `warnings`. */
@@ -41,17 +44,26 @@ export const verdictCodes = { valid: 0, invalid: 1, unknown: 2 } as const;
 /** Returned by commands that have already printed everything. */
 export const noOutput: CommandResult = { json: {}, text: () => [], names: [] };
 
-export function standardOutput(flags: { readonly json: boolean; readonly quiet: boolean }): Output {
+interface OutputFlags {
+  readonly json: boolean;
+  readonly quiet: boolean;
+  /** Only some commands have it. */
+  readonly verbose?: boolean;
+}
+
+export function standardOutput(flags: OutputFlags): Output {
   return new StandardOutput(flags);
 }
 
 class StandardOutput implements Output {
   readonly json: boolean;
   readonly quiet: boolean;
+  readonly #detail: Detail;
 
-  constructor(flags: { readonly json: boolean; readonly quiet: boolean }) {
+  constructor(flags: OutputFlags) {
     this.json = flags.json;
     this.quiet = flags.quiet;
+    this.#detail = { verbose: flags.verbose === true };
   }
 
   async phases(): Promise<Phases> {
@@ -78,7 +90,7 @@ class StandardOutput implements Output {
     const { warnings } = shown;
     if (this.json)
       writeLines([JSON.stringify({ schema: 1, ...shown.json, ...(warnings && { warnings }) })]);
-    else writeData(this.quiet ? shown.names : await shown.text());
+    else writeData(this.quiet ? shown.names : await shown.text(this.#detail));
     for (const warning of warnings ?? [])
       process.stderr.write(`warning: ${warningText(warning)}\n`);
   }

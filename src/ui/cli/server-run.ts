@@ -17,6 +17,7 @@ import { type NamedPlan, runWorkload, type WorkloadResult } from '../../lab/runs
 import { askRoles } from '../../lab/servers/adapters/roles.ts';
 import { keepLogs, withKeptLogs } from '../../lab/servers/kept-logs.ts';
 import { clusterUrl, type Endpoint, endpointOf } from '../../lab/servers/sites.ts';
+import type { Detail } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import type { HistoryResult } from '../../verification/checkers/result.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
@@ -112,23 +113,27 @@ export async function presentVerdict(
   const place = { run: run.name, directory: run.directory, history: run.history, html };
   return {
     json: { workload, ...resultJson(checked), outcomes, errors, faults, seed, ...place },
-    text: () => [
+    text: (detail) => [
       ...workloadLines(plan, result),
       `LOGS      ${run.directory}`,
       '',
-      ...verdictLines(checked, result),
+      ...verdictLines(checked, result, detail),
     ],
     names: [verdict],
     exitCode: verdictCodes[verdict],
   };
 }
 
-function verdictLines(checked: HistoryResult, { run }: WorkloadResult): readonly string[] {
+function verdictLines(
+  checked: HistoryResult,
+  { run }: WorkloadResult,
+  detail: Detail,
+): readonly string[] {
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   return [
     `${verdictText(checked.verdict)}  run ${run.name}`,
-    ...resultLines(checked).map(wrapped),
+    ...resultLines(checked, detail).map(wrapped),
     formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
     ...(checked.verdict === 'invalid'
       ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]

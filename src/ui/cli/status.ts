@@ -4,6 +4,7 @@ import { expectCapability } from '../../database/client/capabilities.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../foundation/invocation.ts';
 import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
 import type { ClusterReport } from '../../lab/cluster/status/report.ts';
+import { brief } from '../../verification/checkers/evidence.ts';
 import type { Palette } from '../terminal/text.ts';
 import { type CommandResult, noOutput, type Output } from './output.ts';
 
@@ -125,7 +126,7 @@ export async function watchStatus(
 /** Cuts the output to the height of the terminal. */
 function onScreen(shown: CommandResult): CommandResult {
   const text = async (): Promise<readonly string[]> => {
-    const lines = await shown.text();
+    const lines = await shown.text(brief);
     if (lines instanceof Uint8Array) return [];
     const room = Math.max(2, process.stdout.rows - 1);
     const [first = '', ...rest] = lines.length <= room ? lines : lines.slice(0, room - 1);

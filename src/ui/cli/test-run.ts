@@ -18,6 +18,7 @@ import { historyOf } from '../../lab/runs/history-file.ts';
 import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
 import type { Run } from '../../lab/runs/runs.ts';
 import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
+import type { Detail } from '../../verification/checkers/evidence.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
@@ -113,7 +114,7 @@ export function presentResult(
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
   const { median, max } = latencyMs;
   const until = result.isSpread ? ', until every read has an element' : '';
-  const text = () => [
+  const text = (detail: Detail) => [
     `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
     `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without a response`,
     ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
@@ -121,7 +122,7 @@ export function presentResult(
     ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),
     `LOGS      ${run.directory}`,
     '',
-    ...verdictLines(result),
+    ...verdictLines(result, detail),
     ...pageLines(html),
   ];
   return {
@@ -141,7 +142,7 @@ export function presentResult(
   };
 }
 
-function verdictLines({ checked, run }: TestResult): readonly string[] {
+function verdictLines({ checked, run }: TestResult, detail: Detail): readonly string[] {
   const { verdict, witness = [] } = checked;
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
@@ -153,7 +154,7 @@ function verdictLines({ checked, run }: TestResult): readonly string[] {
   ];
   return [
     `${verdictText(verdict)}  run ${run.name}`,
-    ...resultLines(checked).map(wrapped),
+    ...resultLines(checked, detail).map(wrapped),
     ...next.map(formatAdvice),
   ];
 }

@@ -13,7 +13,7 @@ import { checkText } from '../../verification/checkers/check.ts';
 import { countsText, faultName } from '../../verification/checkers/evidence.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import { parseFaultKinds, randomFaultKinds } from '../../verification/faults/random-faults.ts';
-import { workloadNames } from '../../verification/workloads/workloads.ts';
+import { settleMsDefault, workloadNames } from '../../verification/workloads/workloads.ts';
 import { terminalWidth } from '../terminal/columns.ts';
 import { count, oneLine } from '../terminal/text.ts';
 import { checkLimits } from './checking.ts';
@@ -49,6 +49,9 @@ export const workloadFlags = {
     helpValue: 'TEXT',
     parse: async (text) => parseLostText(text),
   }),
+  settle: timeFlag({
+    description: 'how long the nodes may take to recover, and then to converge (default 30s)',
+  }),
   seed: Flags.string({ description: 'seed for operations and faults' }),
 };
 
@@ -64,6 +67,7 @@ interface WorkloadFlags {
   readonly duration: number | undefined;
   readonly faults: string | undefined;
   readonly lose: string | undefined;
+  readonly settle: number | undefined;
   readonly seed: string | undefined;
 }
 
@@ -76,6 +80,7 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
     consistency: 'quorum',
     faults: parseFaultKinds(flags.faults),
     lose: flags.lose,
+    settleMs: flags.settle ?? settleMsDefault,
     seed: flags.seed ?? String(freshSeed()),
   };
 }
@@ -96,7 +101,7 @@ export async function fitted(
 }
 
 export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
-  const { operations, faults, settled, evidence, errors = [] } = result;
+  const { operations, faults, settled, errors = [] } = result;
   const { ok, fail, unknown } = operations;
   const level = settled === null ? '' : ` at ${plan.consistency}`;
   const errorLines = errors.map(({ message, outcome, count: times }, at) => {
@@ -107,7 +112,7 @@ export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[]
     `WORKLOAD  ${plan.workload}${level}, ${count(plan.clients, 'client')}, seed ${plan.seed}`,
     `RESULTS   ${ok} ok, ${fail} failed, ${unknown} unknown`,
     ...errorLines,
-    ...(evidence.faults?.requested.length === 0
+    ...(plan.faults.length === 0 && plan.lose === undefined
       ? []
       : [`FAULTS    ${countsText(faults) || 'none'}`]),
   ];

@@ -21,6 +21,8 @@ import { byKey, checkLinearizability } from './linearizability/linearizability.t
 import { multiRegister, mutex, register } from './linearizability/register.ts';
 import { checkMessageLogs } from './message-logs.ts';
 import { functionsOf, guarantees, modelNamed, type Workload, workloadOf } from './models.ts';
+import { checkFinalReads, readsEveryNode } from './replicas/final-reads.ts';
+import { checkReplicatedSet } from './replicas/replicated-set.ts';
 import {
   type Anomaly,
   type Budget,
@@ -29,7 +31,9 @@ import {
   resultOf,
   unknownResult,
   validResult,
+  within,
 } from './result.ts';
+import { checkSet, checkSetFull } from './set.ts';
 import { checkStore, needsStoreCheck, storeFunctions } from './store/store.ts';
 import { isolationNamed } from './transactions/anomalies.ts';
 import { checkTransactions } from './transactions/isolation.ts';
@@ -42,8 +46,6 @@ import {
   checkCounter,
   checkEchoes,
   checkLongFork,
-  checkSet,
-  checkSetFull,
   checkUniqueIds,
 } from './workload-checks.ts';
 
@@ -93,7 +95,7 @@ export function checkHistory(history: History, options: CheckOptions): HistoryRe
     findMalformed(operations) ??
     findInexact(operations, workload);
   if (wrong !== null) return wrong;
-  const result = checkKeys({ history, workload, isolation, options });
+  const result = checkAndBlame({ history, workload, isolation, options });
   const coverage = coverageOf(history, workload, result);
   const isTimed = !isTransactional(workload) || isolationNamed(isolation)?.timeMasks.length !== 1;
   return {
@@ -122,6 +124,8 @@ const isTransactional = (workload: Workload): boolean =>
 function promiseOf(workload: Workload, isolation: string, all: readonly Operation[]): string {
   if (workload === 'register' && all.some(({ f }) => f === 'txn'))
     return `${guarantees.register}, and transactions are strict serializable`;
+  if (workload === 'set' && readsEveryNode(all))
+    return 'every node keeps the acknowledged elements, and has all of them in the end';
   return isTransactional(workload)
     ? `${guarantees[workload]} satisfy ${isolation}`
     : guarantees[workload];
@@ -178,6 +182,48 @@ interface CheckCase {
   readonly workload: Workload;
   readonly isolation: string;
   readonly options: CheckOptions;
+}
+
+/** The second check only adds a hint, so it gets little time. */
+const blameQuestionsMax = 2000;
+
+/** Says so if a violation rests on an adapter's claim that some writes had no effect. */
+function checkAndBlame(whole: CheckCase): CheckerResult {
+  const { history, options } = whole;
+  const result = checkNodes(whole);
+  const claim = [...(result.witness ?? []), ...history.operations].find((each) => each.hadNoEffect);
+  if (result.verdict !== 'invalid' || claim === undefined) return result;
+  const operations = history.operations.map((each): Operation => {
+    const open = { client: null, outcome: 'unknown', return: null } as const;
+    return each.hadNoEffect ? { ...each, ...open, times: [each.times[0], null] } : each;
+  });
+  const lenient = { ...options, budget: within(options.budget, blameQuestionsMax) };
+  const { verdict } = checkNodes({
+    ...whole,
+    history: { ...history, operations },
+    options: lenient,
+  });
+  if (verdict !== 'valid') return result;
+  const blame =
+    "the adapter's hadNoEffect may be wrong: the history is valid if its failed writes can have had an " +
+    `effect, such as that on line ${claim.line} (${claim.error})`;
+  return { ...result, story: [...(result.story ?? []), blame] };
+}
+
+const onlyStale =
+  'the final reads are right; if stale reads are allowed, check it with --model converging-counter';
+
+/** Adds what the final reads at all nodes show, if the history has them. */
+function checkNodes(whole: CheckCase): CheckerResult {
+  const { workload } = whole;
+  const { operations } = whole.history;
+  if (!readsEveryNode(operations)) return checkKeys(whole);
+  if (workload === 'set') return checkReplicatedSet(operations);
+  const [result, finals] = [checkKeys(whole), checkFinalReads(workload, operations)];
+  if (result.verdict !== 'invalid') return finals.length > 0 ? resultOf(result, finals) : result;
+  if (workload === 'counter' && finals.length === 0 && operations.some(({ isFinal }) => isFinal))
+    return { ...result, story: [onlyStale] };
+  return { ...result, anomalies: [...(result.anomalies ?? []), ...finals.slice(0, 1)] };
 }
 
 /** Checks each key on its own, unless the checker does that itself. */

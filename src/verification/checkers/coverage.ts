@@ -74,7 +74,8 @@ function omitsResultOf(
       return (each) => {
         if (each.f !== 'read')
           return (each.return ?? Infinity) < (last?.call ?? -1) ? null : 'no read followed them';
-        return workload === 'set' && each !== last ? 'only the last read is checked' : null;
+        const isChecked = workload !== 'set' || each === last || each.incarnation !== undefined;
+        return isChecked ? null : 'only the last read is checked';
       };
     }
     default:

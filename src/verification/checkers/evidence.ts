@@ -16,6 +16,16 @@ export interface Evidence {
   readonly faults: FaultEvidence | null;
   /** Why the verdict may prove less than expected, in sentences. */
   readonly warnings: readonly string[];
+  /** Only for a workload on a live cluster. */
+  readonly recovery?: Recovery;
+}
+
+/** How a cluster has coped with a workload and its faults. */
+export interface Recovery {
+  /** From the end of the workload until all nodes agreed. null: they never did, or were not compared. */
+  readonly convergedMs: number | null;
+  /** The longest time of the workload in which no write succeeded. */
+  readonly longestOutageMs: number;
 }
 
 /** Operations whose results were not checked. */
@@ -34,7 +44,8 @@ export interface FaultEvidence {
 }
 
 /** What is known about a run besides its history. */
-export interface RunContext extends Partial<Pick<Evidence, 'run' | 'faults' | 'warnings'>> {
+export interface RunContext
+  extends Partial<Pick<Evidence, 'run' | 'faults' | 'warnings' | 'recovery'>> {
   /** Operations that are not in the history. */
   readonly omitted?: readonly Omission[];
   /** How many of them were answered. */
@@ -93,6 +104,7 @@ export function withContext(evidence: Evidence, context: RunContext): Evidence {
   const { run = evidence.run, faults = evidence.faults, omitted = [], answered = 0 } = context;
   const others = omitted.reduce((sum, { operations }) => sum + operations, 0);
   const warnings = [...evidence.warnings, ...(context.warnings ?? [])];
+  const { recovery = evidence.recovery } = context;
   return {
     run,
     operations: evidence.operations + others,
@@ -101,6 +113,7 @@ export function withContext(evidence: Evidence, context: RunContext): Evidence {
     omitted: mergeOmissions([...evidence.omitted, ...omitted]),
     faults,
     warnings: [...warnings, ...faultWarnings(context.faults ?? null)],
+    ...(recovery && { recovery }),
   };
 }
 
@@ -159,14 +172,6 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
     .join(', ');
 }
 
-/** For example `kill 2, split 1; none of pause, slow`. */
-function faultsText({ requested, effective }: FaultEvidence): string {
-  const hits = countsText(effective);
-  const missed = requested.filter((kind) => !(kind in effective)).map(faultName);
-  if (hits === '') return 'none';
-  return missed.length === 0 ? hits : `${hits}; none of ${missed.join(', ')}`;
-}
-
 const keysShownMax = 5;
 
 export function omissionText({ reason, operations, keys = [] }: Omission): string {
@@ -175,13 +180,43 @@ export function omissionText({ reason, operations, keys = [] }: Omission): strin
   return `${operations} (${reason}${keys.length === 0 ? '' : `: ${names.join(', ')}${more}`})`;
 }
 
+/** How much a report says. */
+export interface Detail {
+  /** With the count of everything that was left out. */
+  readonly verbose: boolean;
+}
+
+export const brief: Detail = { verbose: false };
+
 /** The lines below a verdict. */
-export function evidenceLines(evidence: Evidence): readonly string[] {
-  const { operations, answered, checked, omitted, faults, warnings } = evidence;
+export function evidenceLines(evidence: Evidence, { verbose } = brief): readonly string[] {
+  const { operations, checked, faults, recovery, warnings } = evidence;
+  const hits =
+    faults === null || faults.requested.length + Object.keys(faults.effective).length === 0
+      ? ''
+      : `; faults that took effect: ${countsText(faults.effective) || 'none'}`;
   return [
-    `checked: ${checked} of ${operations} operations; ${answered} were answered`,
-    ...omitted.map((each) => `left out: ${omissionText(each)}`),
-    ...(faults === null ? [] : [`faults that took effect: ${faultsText(faults)}`]),
+    `checked: ${checked} of ${operations} operations${hits}`,
+    ...(verbose ? accountingLines(evidence) : []),
+    ...(recovery === undefined ? [] : [recoveryText(recovery)]),
     ...warnings.map((warning) => `warning: ${warning}`),
   ];
+}
+
+function accountingLines({ answered, omitted, faults }: Evidence): readonly string[] {
+  const missed = faults?.requested.filter((kind) => !(kind in faults.effective)) ?? [];
+  return [
+    `answered: ${answered}`,
+    ...omitted.map((each) => `left out: ${omissionText(each)}`),
+    ...(missed.length === 0 ? [] : [`faults without effect: ${missed.map(faultName).join(', ')}`]),
+  ];
+}
+
+function recoveryText({ convergedMs, longestOutageMs }: Recovery): string {
+  const converged = convergedMs === null ? '' : `converged in ${secondsText(convergedMs)}; `;
+  return `${converged}longest time without a successful write: ${secondsText(longestOutageMs)}`;
+}
+
+export function secondsText(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`;
 }

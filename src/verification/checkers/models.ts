@@ -122,9 +122,11 @@ function readsLists(operations: readonly Operation[]): boolean {
   return operations.some(({ f, output }) => f === 'read' && isList(output));
 }
 
-/** Reads are marked as final if the others may return old values. */
+/** Other tools mark reads as final if the others may return old values. */
 function additive(operations: readonly Operation[]): Workload {
-  const isConverging = operations.some(({ f, isFinal }) => f === 'read' && isFinal === true);
+  const isConverging = operations.some(
+    ({ f, isFinal, incarnation }) => f === 'read' && isFinal === true && incarnation === undefined,
+  );
   if (readsLists(operations)) return isConverging ? 'converging-set' : 'set';
   return isConverging ? 'converging-counter' : 'counter';
 }

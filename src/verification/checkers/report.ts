@@ -1,17 +1,20 @@
 // Formats the result of a check as text and as JSON: the verdict, the reason, and the operations
 // that prove it.
 
-import { evidenceLines } from './evidence.ts';
+import { brief, evidenceLines } from './evidence.ts';
 import type { Operation } from './history/history.ts';
-import { isList, isMap, type Json, show } from './history/json.ts';
+import { canonical, isList, isMap, type Json, show } from './history/json.ts';
 import { showRequest } from './linearizability/etcd-inference.ts';
 import { showRegisterOperation } from './linearizability/register.ts';
 import type { HistoryResult } from './result.ts';
 
 /** The lines after the verdict. The first one gives the reason. */
-export function resultLines(result: HistoryResult): readonly string[] {
+export function resultLines(result: HistoryResult, detail = brief): readonly string[] {
   const { why, story = [], witness = [] } = result;
   const others = (result.anomalies ?? []).slice(1);
+  const skipped = (result.skipped ?? []).filter(
+    ({ isUnderstood }) => detail.verbose || !isUnderstood,
+  );
   const isTold = story.length > 0 && witness.every(({ f }) => f === 'txn');
   return [
     ...(why === undefined ? [] : [why]),
@@ -19,10 +22,10 @@ export function resultLines(result: HistoryResult): readonly string[] {
     ...story.map((line) => `  ${line}`),
     ...others.map((each) => `also: ${each.why}`),
     ...(result.promise === undefined ? [] : [`tested: ${result.promise}`]),
-    ...(result.skipped ?? []).map(
+    ...skipped.map(
       ({ what, count, line }) => `skipped ${what}: ${count}, the first on line ${line}`,
     ),
-    ...evidenceLines(result.evidence),
+    ...evidenceLines(result.evidence, detail),
   ];
 }
 
@@ -33,7 +36,7 @@ function operationLines(operations: readonly Operation[]): readonly string[] {
   const shown = operations.slice(0, shownMax).map((each) => ({
     line: `line ${each.line}`,
     who: each.client === null ? '' : `client ${each.client}${each.node ? ` at ${each.node}` : ''}`,
-    what: showOperation(each),
+    what: summarizeRead(each, operations) ?? showOperation(each),
     when: interval(each),
   }));
   const width = (column: 'line' | 'who' | 'what'): number =>
@@ -49,6 +52,35 @@ function operationLines(operations: readonly Operation[]): readonly string[] {
   const rest = operations.length - shown.length;
   return [...lines, ...(rest > 0 ? [`… and ${rest} more`] : [])].map((line) => `  ${line}`);
 }
+
+/**
+ * For example `read → 280 elements, without 3`, where 3 is what another operation of the witness has added.
+ * An excerpt of a long list would not show that. null: the read is short, or returns no list.
+ */
+export function summarizeRead(
+  { f, output }: Operation,
+  witness: readonly Operation[],
+): string | null {
+  if (f !== 'read' || !isList(output)) return null;
+  const elements = output.map(canonical);
+  const added = witness.filter((each) => addingFunctions.includes(each.f));
+  const times = added.map(
+    ({ input }) => elements.filter((each) => each === canonical(input)).length,
+  );
+  if (output.length <= elementsShownMax && times.every((count) => count === 1)) return null;
+  const facts = added.map(({ input }, at) => {
+    const [count = 0, element] = [times[at], show(input)];
+    return count < 2
+      ? `${count === 0 ? 'without' : 'with'} ${element}`
+      : `with ${element} ${count} times`;
+  });
+  return [`read → ${output.length} ${output.length === 1 ? 'element' : 'elements'}`, ...facts].join(
+    ', ',
+  );
+}
+
+const addingFunctions = ['add', 'append', 'write', 'broadcast'];
+const elementsShownMax = 8;
 
 function interval({ f, outcome, times: [call, end] }: Operation): string {
   if (end === null) return `[${call}, …) outcome unknown`;

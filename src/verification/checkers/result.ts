@@ -51,6 +51,8 @@ export interface RunFindings extends RunContext {
   readonly difference?: string | null;
   /** Why a history without a violation proves too little. */
   readonly doubt?: string | null;
+  /** Why not even a violation in the history can be believed. */
+  readonly distrust?: string;
 }
 
 interface Subject {
@@ -64,8 +66,12 @@ export function unknownResult(about: Subject, why: string): CheckerResult {
 
 /** The verdict on a run. `dsys check` and the command that made the run both get it here. */
 export function withFindings(result: HistoryResult, findings: RunFindings): HistoryResult {
-  const { difference = null, doubt = null } = findings;
+  const { difference = null, doubt = null, distrust } = findings;
   const evidence = withContext(result.evidence, findings);
+  if (distrust !== undefined) {
+    const { model, operations } = result;
+    return { ...unknownResult({ model, operations }, distrust), evidence };
+  }
   if (difference !== null) {
     const others = result.why === undefined ? [] : [result.why];
     const story = [...others, ...(result.story ?? [])];

@@ -1,120 +1,10 @@
-// Checks of particular workloads, each in one pass over the history: sets, counters, values that only have to
+// Checks of particular workloads, each in one pass over the history: counters, values that only have to
 // converge, bank accounts, long forks, comments, echoes and ids.
 
 import type { Operation } from './history/history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap, show } from './history/json.ts';
 import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
-
-// Checks a set to which elements are added. Model `set` checks only the last read. Model `set-full`
-// checks all reads: an element that was acknowledged or read once must not disappear for good.
-
-interface SetRead {
-  readonly read: Operation;
-  readonly elements: readonly string[];
-  readonly set: ReadonlySet<string>;
-}
-
-export function checkSet(operations: readonly Operation[]): CheckerResult {
-  const reads = readsOf(operations);
-  return check({ model: 'set', operations, reads: reads.slice(-1) });
-}
-
-export function checkSetFull(operations: readonly Operation[]): CheckerResult {
-  return check({ model: 'set-full', operations, reads: readsOf(operations) });
-}
-
-/** Checks one read on its own, as if it were the last one. */
-function checkSetRead(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
-  const reads = readsOf([read]);
-  if (reads.length === 0) {
-    const why = `the read on line ${read.line} returned ${show(read.output)}, which is no set`;
-    return [{ name: 'no-set', why, story: [], witness: [read] }];
-  }
-  return findAnomalies(adds, reads);
-}
-
-function check(options: {
-  readonly model: string;
-  readonly operations: readonly Operation[];
-  readonly reads: readonly SetRead[];
-}): CheckerResult {
-  const { model, operations, reads } = options;
-  const about = { model, operations: operations.length };
-  if (reads.length === 0)
-    return unknownResult(about, 'no read of the set completed, so there is nothing to check');
-  const adds = operations.filter(({ f }) => f === 'add');
-  const anomalies = findAnomalies(adds, reads);
-  return additiveResult(about, anomalies, { reads: reads.map(({ read }) => read), adds });
-}
-
-function findAnomalies(adds: readonly Operation[], reads: readonly SetRead[]): readonly Anomaly[] {
-  const lost = adds.flatMap((add) => findLost(add, reads));
-  return [
-    ...lost.map((each, at) => (at === 0 ? withLostCount(each, lost.length, adds) : each)),
-    ...reads.flatMap((read) => [...findUnexpected(read, adds), ...findDuplicate(read)]),
-  ];
-}
-
-function withLostCount(first: Anomaly, lost: number, adds: readonly Operation[]): Anomaly {
-  const acknowledged = adds.filter(({ outcome }) => outcome === 'ok').length;
-  const counts = `${lost} of ${Math.max(lost, acknowledged)} acknowledged elements are lost`;
-  return lost === 1 ? first : { ...first, why: `${counts}; for example, ${first.why}` };
-}
-
-function readsOf(operations: readonly Operation[]): readonly SetRead[] {
-  return operations
-    .filter(({ f, outcome, output }) => f === 'read' && outcome === 'ok' && isList(output))
-    .map((read) => {
-      const elements = isList(read.output) ? read.output.map(canonical) : [];
-      return { read, elements, set: new Set(elements) };
-    });
-}
-
-/**
- * Finds a read that lacks an element which was acknowledged or read before and never read again.
- */
-function findLost(add: Operation, reads: readonly SetRead[]): readonly Anomaly[] {
-  if (add.outcome === 'fail') return [];
-  const element = canonical(add.input);
-  const seen = reads.filter(({ set }) => set.has(element)).map(({ read }) => read);
-  const acknowledged = add.outcome === 'ok' && add.return !== null ? add.return : Infinity;
-  const known = Math.min(acknowledged, ...seen.map((read) => read.return ?? Infinity));
-  const lastSeen = Math.max(-1, ...seen.map((read) => read.call));
-  const missing = reads.find(
-    ({ read, set }) => !set.has(element) && read.call > known && read.call > lastSeen,
-  );
-  if (missing === undefined) return [];
-  const { isFinal, line, node } = missing.read;
-  const read = `${isFinal ? 'final ' : ''}read${node === undefined ? '' : ` at ${node}`}`;
-  // The final reads of other nodes may have it.
-  const others = isFinal || missing === reads.at(-1) ? '' : ' and all later reads';
-  const why = `${element}, added on line ${add.line}, is missing from the ${read} on line ${line}${others}`;
-  return [{ name: 'lost-element', why, story: [], witness: [add, missing.read] }];
-}
-
-function findUnexpected(
-  { read, elements }: SetRead,
-  adds: readonly Operation[],
-): readonly Anomaly[] {
-  const tried = new Set(
-    adds
-      .filter(({ call, outcome }) => outcome !== 'fail' && call < (read.return ?? Infinity))
-      .map(({ input }) => canonical(input)),
-  );
-  const unknownElement = elements.find((element) => !tried.has(element));
-  if (unknownElement === undefined) return [];
-  const why = `the read on line ${read.line} returned ${unknownElement}, which was never added`;
-  return [{ name: 'unexpected-element', why, story: [], witness: [read] }];
-}
-
-function findDuplicate({ read, elements, set }: SetRead): readonly Anomaly[] {
-  if (elements.length === set.size) return [];
-  const duplicate = elements.find((element, at) => elements.indexOf(element) !== at) ?? '';
-  const more = elements.length - set.size - 1;
-  const others = more === 0 ? '' : `, and ${more} more ${more === 1 ? 'duplicate' : 'duplicates'}`;
-  const why = `the read on line ${read.line} returned ${duplicate} twice${others}`;
-  return [{ name: 'duplicate-element', why, story: [], witness: [read] }];
-}
+import { additiveResult, checkSetRead } from './set.ts';
 
 // Checks a counter: the value of a read must lie between the lowest and the highest value that the
 // concurrent additions allow.
@@ -127,21 +17,6 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
   const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
   const anomalies = reads.flatMap((read) => checkBounds(read, adds));
   return additiveResult(about, anomalies, { reads, adds });
-}
-
-/** A set or counter that stays empty proves nothing, unless an addition was acknowledged before a read. */
-function additiveResult(
-  about: Pick<CheckerResult, 'model' | 'operations'>,
-  anomalies: readonly Anomaly[],
-  { reads, adds }: Readonly<Record<'reads' | 'adds', readonly Operation[]>>,
-): CheckerResult {
-  const lastCall = reads.at(-1)?.call ?? -1;
-  const isIdle =
-    reads.every(({ output }) => (isList(output) ? output.length : Number(output)) === 0) &&
-    !adds.some(({ outcome, return: end }) => outcome === 'ok' && end !== null && end < lastCall);
-  return anomalies.length === 0 && isIdle
-    ? unknownResult(about, 'nothing was added before a read, so there is nothing to check')
-    : resultOf(about, anomalies);
 }
 
 function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
@@ -165,16 +40,16 @@ function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anom
 // Jepsen and Maelstrom mark with `:final? true`.
 
 export function checkConvergingCounter(operations: readonly Operation[]): CheckerResult {
-  return checkFinalReads('converging-counter', operations, checkSum);
+  return checkConverged('converging-counter', operations, checkSum);
 }
 
 export function checkConvergingSet(operations: readonly Operation[]): CheckerResult {
-  return checkFinalReads('converging-set', operations, checkSetRead);
+  return checkConverged('converging-set', operations, checkSetRead);
 }
 
 type CheckRead = (read: Operation, adds: readonly Operation[]) => readonly Anomaly[];
 
-function checkFinalReads(
+function checkConverged(
   model: string,
   operations: readonly Operation[],
   check: CheckRead,
@@ -190,7 +65,7 @@ function checkFinalReads(
   return additiveResult(about, anomalies, { reads, adds });
 }
 
-function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+export function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
   const possible = adds.filter(
     ({ outcome, call }) => outcome !== 'fail' && call < (read.return ?? Infinity),
   );
@@ -200,7 +75,8 @@ function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly
   const open = possible.filter((add) => !isDone(add)).map(({ input }) => Number(input));
   if (typeof read.output === 'number' && isSum(read.output - certain, open)) return [];
   const others = open.length === 0 ? '' : `, and ${open.length} more may have taken effect`;
-  const found = `the final read on line ${read.line} returned ${show(read.output)}`;
+  const at = read.node === undefined ? '' : ` at ${read.node}`;
+  const found = `the final read${at} on line ${read.line} returned ${show(read.output)}`;
   const why = `${found}; the acknowledged additions add up to ${certain}${others}`;
   return [{ name: 'wrong-sum', why, story: [], witness: [read] }];
 }

@@ -13,7 +13,7 @@ export interface Recorded {
   /** The value written, [old, new] of a cas, the steps of a transaction. */
   readonly input: Json;
   /** A read at the end, when all nodes should agree. */
-  readonly isFinal?: boolean;
+  isFinal?: boolean;
   readonly call: number;
   /** null while it is open. If the outcome is unknown: when the client gave up. */
   return: number | null;
@@ -21,6 +21,10 @@ export interface Recorded {
   output: Json;
   /** The node that was asked, or that has responded. */
   node?: string;
+  /** These three are as in a history. */
+  incarnation?: number;
+  error?: string;
+  hadNoEffect?: true;
 }
 
 /** What is known when the client begins. */
@@ -29,14 +33,14 @@ export type Invocation = Pick<Recorded, 'client' | 'f' | 'key' | 'input' | 'isFi
 /** `More`: what else is recorded of each operation. */
 export class Recorder<More extends object = object> {
   readonly operations: (Recorded & More)[] = [];
-  readonly #now: () => number;
+  readonly now: () => number;
 
   constructor(now: () => number) {
-    this.#now = now;
+    this.now = now;
   }
 
   /** `call`: the time of the call, if it was before. */
-  begin(asked: Invocation & More, call = this.#now()): Recorded & More {
+  begin(asked: Invocation & More, call = this.now()): Recorded & More {
     const recorded = {
       call,
       ...asked,
@@ -49,14 +53,19 @@ export class Recorder<More extends object = object> {
   }
 
   succeed(recorded: Recorded, output: Json): void {
-    recorded.return = this.#now();
+    recorded.return = this.now();
     recorded.outcome = 'ok';
     recorded.output = output;
   }
 
   /** The outcome stays unknown. */
   giveUp(recorded: Recorded): void {
-    recorded.return = this.#now();
+    recorded.return = this.now();
+  }
+
+  /** It has succeeded, but its effect may have been undone. */
+  doubt(recorded: Recorded): void {
+    recorded.outcome = 'unknown';
   }
 
   /** As if the client had never asked. */
@@ -66,7 +75,7 @@ export class Recorder<More extends object = object> {
 
   /** The operation certainly had no effect. */
   fail(recorded: Recorded): void {
-    recorded.return = this.#now();
+    recorded.return = this.now();
     recorded.outcome = 'fail';
   }
 }

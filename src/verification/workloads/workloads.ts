@@ -4,13 +4,14 @@ import { assert } from '../../core/model/assert.ts';
 import { type Random, seededRandom } from '../../core/model/random.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { Json } from '../checkers/history/json.ts';
+import { isList, type Json } from '../checkers/history/json.ts';
 import type { HistoryFormat } from '../checkers/history/write-history.ts';
 import type { FaultCounts } from '../faults/inject-fault.ts';
 import { injectRandomFaults, type RandomFaultKind } from '../faults/random-faults.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../system-under-test.ts';
+import { writes } from './acknowledgments.ts';
 import type { ListStep, Operations, Register } from './operations.ts';
-import type { Invocation, Recorder } from './recorder.ts';
+import type { Invocation, Recorded, Recorder } from './recorder.ts';
 import { type Consistency, storeOperations } from './store-operations.ts';
 
 export interface BaseClientOptions {
@@ -21,6 +22,9 @@ export interface BaseClientOptions {
   readonly recorder: Recorder;
   /** The node of the operation that has just ended, if it is known. */
   readonly lastNode?: () => string | undefined;
+  /** The history gets the texts of errors, and every operation that has failed. */
+  readonly keepsErrors?: boolean;
+  readonly onEnd?: (operation: Recorded) => void;
 }
 
 /** A client of a workload. It executes one operation after the other, and records each. */
@@ -50,25 +54,43 @@ export class BaseClient {
     asked: Pick<Invocation, 'f' | 'input' | 'isFinal'> & { readonly key?: string },
     work: () => Promise<Output>,
   ): Promise<{ readonly output: Output } | null> {
-    const { recorder, clients, lastNode } = this.#options;
-    const recorded = recorder.begin({ key: null, ...asked, client: this.#process });
+    const { recorder, lastNode, onEnd } = this.#options;
+    let recorded = recorder.begin({ key: null, ...asked, client: this.#process });
     try {
       const output = await work();
       recorder.succeed(recorded, output);
       return { output };
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
-      if (cause.outcome === 'unknown') {
-        recorder.giveUp(recorded);
-        this.#process += clients;
-      } else if (asked.f !== 'cas' || cause.code === 'condition-failed') recorder.fail(recorded);
-      // A failed cas says that the comparison was false, so other failures of a cas are left out.
-      else recorder.forget(recorded);
+      recorded = this.#recordFailure(recorded, cause);
       return null;
     } finally {
       const node = lastNode?.();
       if (node !== undefined) recorded.node = node;
+      onEnd?.(recorded);
     }
+  }
+
+  /** Returns the operation that stands for this one in the history. */
+  #recordFailure(asked: Recorded, { code, outcome, message, details }: DsysError): Recorded {
+    const { recorder, clients, keepsErrors } = this.#options;
+    let recorded = asked;
+    // A failed cas says that the comparison was false. After any other error, it is just a failed write.
+    if (asked.f === 'cas' && outcome === 'failed' && code !== 'condition-failed') {
+      const { client, key, input, call } = asked;
+      recorder.forget(asked);
+      if (!keepsErrors) return asked;
+      const value = isList(input) ? (input[1] ?? null) : null;
+      recorded = recorder.begin({ client, f: 'write', key, input: value }, call);
+    }
+    if (outcome === 'failed') recorder.fail(recorded);
+    else {
+      recorder.giveUp(recorded);
+      this.#process += clients;
+    }
+    if (keepsErrors && code !== 'condition-failed') recorded.error = message;
+    if (details.hadNoEffect === true && writes(recorded)) recorded.hadNoEffect = true;
+    return recorded;
   }
 }
 
@@ -93,17 +115,25 @@ export interface Workload<Client = WorkloadClient> {
   readonly finish?: (client: Client) => Promise<unknown>;
 }
 
+/** A workload whose data can be compared between nodes. */
+export interface ReadableWorkload extends Workload {
+  /** Reads all that this many steps can have written. It stops at the first error. */
+  readonly readAll: (client: WorkloadClient, steps: number) => Promise<unknown>;
+  /** What that reads right after `setUp`. */
+  readonly initial?: Json;
+}
+
 export const workloadNames = ['register', 'append', 'bank', 'lock', 'counter', 'set'] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 /** These need neither transactions nor locks. */
 export const singleKeyWorkloads: readonly WorkloadName[] = ['register', 'counter', 'set'];
 
 /** `prefix` separates the keys of this run from all others. */
-export function workloadNamed(name: WorkloadName, prefix: string): Workload {
+export function workloadNamed(name: WorkloadName, prefix: string): ReadableWorkload {
   return kinds[name](prefix);
 }
 
-const kinds: Readonly<Record<WorkloadName, (prefix: string) => Workload>> = {
+const kinds: Readonly<Record<WorkloadName, (prefix: string) => ReadableWorkload>> = {
   register,
   append,
   bank,
@@ -120,8 +150,16 @@ function keyAt(number: number, random: Random): string {
   return `${Math.floor(number / (operationsPerKey * keysAtOnce))}.${random.below(keysAtOnce)}`;
 }
 
+/** The keys of this many steps, grouped by the time at which they were in use. */
+function keysOf(steps: number): readonly (readonly string[])[] {
+  const groups = Math.max(1, Math.ceil(steps / (operationsPerKey * keysAtOnce)));
+  return Array.from({ length: groups }, (_, group) =>
+    Array.from({ length: keysAtOnce }, (_, at) => `${group}.${at}`),
+  );
+}
+
 /** Reads, writes and compare-and-set of single keys. */
-function register(prefix: string): Workload {
+function register(prefix: string): ReadableWorkload {
   const step = async (client: WorkloadClient, number: number): Promise<void> => {
     const { read, write, cas } = client.operations.register;
     const key = `${prefix}${keyAt(number, client.random)}`;
@@ -134,7 +172,14 @@ function register(prefix: string): Workload {
       );
     else await compareAndSet(client, cas, key, value);
   };
-  return { format: 'intervals', model: 'register', step };
+  const readAll = async (client: WorkloadClient, steps: number): Promise<void> => {
+    for (const name of keysOf(steps).flat()) {
+      const key = `${prefix}${name}`;
+      const read = () => client.operations.register.read(key);
+      if ((await client.execute({ f: 'read', key, input: null }, read)) === null) return;
+    }
+  };
+  return { format: 'intervals', model: 'register', step, readAll };
 }
 
 async function compareAndSet(
@@ -157,29 +202,37 @@ async function giving<Output>(output: Output, work: Promise<unknown>): Promise<O
 const stepsMax = 4;
 
 /** Transactions that append to lists and read them. */
-function append(prefix: string): Workload {
+function append(prefix: string): ReadableWorkload {
   const withKey = (step: ListStep, key: string): ListStep =>
     step[0] === 'r' ? ['r', key, step[2]] : ['append', key, step[2]];
-  const step = async (client: WorkloadClient, number: number): Promise<void> => {
-    const { operations, random } = client;
+  const transact = (client: WorkloadClient, steps: readonly ListStep[]) =>
+    client.execute({ f: 'txn', input: steps }, async () => {
+      const sent = steps.map((each) => withKey(each, `${prefix}${each[1]}`));
+      const done = await client.operations.append.transact(sent);
+      return done.map((each) => withKey(each, each[1].slice(prefix.length)));
+    });
+  const step = (client: WorkloadClient, number: number): Promise<unknown> => {
+    const { random } = client;
     const steps = Array.from({ length: random.between(1, stepsMax) }, (_, at): ListStep => {
       const key = keyAt(number, random);
       return random.chance(0.5) ? ['r', key, null] : ['append', key, number * stepsMax + at];
     });
-    await client.execute({ f: 'txn', input: steps }, async () => {
-      const sent = steps.map((each) => withKey(each, `${prefix}${each[1]}`));
-      const done = await operations.append.transact(sent);
-      return done.map((each) => withKey(each, each[1].slice(prefix.length)));
-    });
+    return transact(client, steps);
   };
-  return { format: 'events', model: 'list-append', step };
+  const readAll = async (client: WorkloadClient, steps: number): Promise<void> => {
+    for (const keys of keysOf(steps)) {
+      const reads = keys.map((key): ListStep => ['r', key, null]);
+      if ((await transact(client, reads)) === null) return;
+    }
+  };
+  return { format: 'events', model: 'list-append', step, readAll };
 }
 
 const accounts = Array.from({ length: 20 }, (_, number) => String(number));
 const firstBalance = 100;
 
 /** Transfers between accounts, and reads of all accounts at one moment. */
-function bank(prefix: string): Workload {
+function bank(prefix: string): ReadableWorkload {
   const read = (client: WorkloadClient): Promise<unknown> =>
     client.execute({ f: 'read', input: null }, () => client.operations.bank.read(prefix, accounts));
   const balances = Object.fromEntries(accounts.map((account) => [account, firstBalance]));
@@ -196,11 +249,13 @@ function bank(prefix: string): Workload {
       return client.execute({ f: 'transfer', input: value }, transfer);
     },
     finish: read,
+    readAll: read,
+    initial: balances,
   };
 }
 
 /** Reads a counter, and adds to it in two steps, while holding a lock. */
-function lock(prefix: string): Workload {
+function lock(prefix: string): ReadableWorkload {
   const key = `${prefix}counter`;
   return {
     format: 'events',
@@ -214,10 +269,11 @@ function lock(prefix: string): Workload {
       );
     },
     finish: (client) => readNumber(client, key),
+    readAll: (client) => readNumber(client, key),
   };
 }
 
-function counter(prefix: string): Workload {
+function counter(prefix: string): ReadableWorkload {
   const key = `${prefix}counter`;
   return {
     format: 'events',
@@ -229,6 +285,7 @@ function counter(prefix: string): Workload {
       return client.execute({ f: 'add', input: value }, add);
     },
     finish: (client) => readNumber(client, key),
+    readAll: (client) => readNumber(client, key),
   };
 }
 
@@ -236,8 +293,10 @@ function readNumber(client: WorkloadClient, key: string): Promise<unknown> {
   return client.execute({ f: 'read', input: null }, () => client.operations.counter.read(key));
 }
 
-/** All elements are read at the end. */
-function set(prefix: string): Workload {
+/** Its steps only add, because a read takes longer with every element. */
+function set(prefix: string): ReadableWorkload {
+  const read = (client: WorkloadClient): Promise<unknown> =>
+    client.execute({ f: 'read', input: null }, () => client.operations.set.read(prefix));
   return {
     format: 'events',
     model: 'set',
@@ -245,10 +304,13 @@ function set(prefix: string): Workload {
       client.execute({ f: 'add', input: number }, () =>
         giving(number, client.operations.set.add(prefix, number)),
       ),
-    finish: (client) =>
-      client.execute({ f: 'read', input: null }, () => client.operations.set.read(prefix)),
+    finish: read,
+    readAll: read,
   };
 }
+
+/** Without faults and load, replicas are equal within a few seconds. */
+export const settleMsDefault = 30_000;
 
 export interface WorkloadPlan extends LoadPlan {
   readonly consistency: Consistency;
@@ -304,6 +366,8 @@ export async function playWorkload<Client extends BaseClient>(options: {
   readonly clients: readonly Client[];
   readonly plan: LoadPlan;
   readonly signal: AbortSignal;
+  /** Default: 0. */
+  readonly firstStep?: number;
 }): Promise<PlayedWorkload> {
   const { system, workload, clients, plan, signal } = options;
   const endMs = system.nowMs() + plan.timeMs;
@@ -312,7 +376,7 @@ export async function playWorkload<Client extends BaseClient>(options: {
   const random = seededRandom(`${plan.seed}/faults`);
   const { watchMs = 100 } = plan;
   const everyMs = (1000 * plan.clients) / plan.rate;
-  let number = 0;
+  let number = options.firstStep ?? 0;
   const serve = async (client: Client): Promise<void> => {
     // The clients start at different times, so that their operations are spread evenly.
     let dueMs = system.nowMs() + (everyMs * client.number) / plan.clients;

@@ -20,6 +20,7 @@ export default ({ settings }) => {
   };
   const put = (key, value) => ({ key: encode(key), value: encode(value) });
   return {
+    services: ['node'],
     open: ({ url }) => ({ url, closed: new AbortController() }),
     close: ({ closed }) => closed.abort(),
     async isLeader(client) {

@@ -25,10 +25,13 @@ export default ({ settings, require }) => {
     minHeartbeatFrequencyMS: 50,
   };
   return {
+    services: ['node'],
     open: ({ url }) => MongoClient.connect(url, options),
     close: (client) => client.close(),
     setUp(client, nodes) {
-      const members = nodes.map(({ address }, _id) => ({ _id, host: address }));
+      const members = nodes
+        .filter(({ service }) => service === 'node')
+        .map(({ address }, _id) => ({ _id, host: address }));
       return admin(client, { replSetInitiate: { _id: 'rs', members, settings: fastFailover } });
     },
     async isReady(client) {

@@ -35,6 +35,7 @@ export default ({ settings, require }) => {
     }
   };
   return {
+    services: ['primary', 'replica'],
     clients: settings.reads === 'primary' ? ['primary'] : ['primary', 'replica'],
     async open({ url }) {
       // The next query reports a broken connection.
@@ -87,7 +88,7 @@ export default ({ settings, require }) => {
         read: (client, key) =>
           first(
             client,
-            'select json_object_agg(account, balance) from dsys_accounts where key = $1',
+            `select coalesce(json_object_agg(account, balance), '{}') from dsys_accounts where key = $1`,
             key,
           ),
         // It reads and then writes, as applications do. At read committed, updates are lost.

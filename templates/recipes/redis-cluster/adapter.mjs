@@ -25,6 +25,7 @@ export default ({ settings, require }) => {
         return at(client, address).call(...command);
       });
   return {
+    services: ['node'],
     async open({ address }) {
       const client = { own: address, connections: new Map() };
       await at(client).ping();

@@ -43,8 +43,9 @@ test('every operation is either checked, or left out with a reason', () => {
     read,
     ['add', 7, 'ok'],
   ];
-  expect(resultLines(checked(calls, 'set')).slice(1)).toEqual([
-    'checked: 5 of 9 operations; 8 were answered',
+  expect(resultLines(checked(calls, 'set')).slice(1)).toEqual(['checked: 5 of 9 operations']);
+  expect(resultLines(checked(calls, 'set'), { verbose: true }).slice(2)).toEqual([
+    'answered: 8',
     'left out: 1 (only the last read is checked)',
     'left out: 1 (failed without effect)',
     'left out: 1 (may or may not have taken effect)',

@@ -107,7 +107,7 @@ function sorted(nodes: readonly (string | null)[]): readonly string[] {
 
 type Socket = OpenSocket<NodeId | typeof proxyName>;
 
-interface Bypass extends Link {
+export interface Bypass extends Link {
   readonly port: number;
   readonly ends: PortPair;
 }
@@ -115,6 +115,15 @@ interface Bypass extends Link {
 /** From here on, Linux and macOS choose the ports of sockets that only send, such as those of DNS. */
 const firstEphemeralPort = 32_768;
 const examplesMax = 3;
+const peerAddresses = '{peers}, {members} or {peer-address}';
+
+/** For connections between nodes that were found in another way. undefined: there are none. */
+export function warningAbout(
+  cluster: Cluster,
+  bypasses: readonly Bypass[],
+): FaultWarning | undefined {
+  return bypassWarnings({ cluster, faults: [] }, bypasses, peerAddresses)[0];
+}
 
 function socketWarnings(facts: Facts): readonly FaultWarning[] {
   const { cluster } = facts;
@@ -135,7 +144,7 @@ function socketWarnings(facts: Facts): readonly FaultWarning[] {
     later.some((link) => link.from === null && link.ends === ends),
   );
   return [
-    ...bypassWarnings(facts, ofNodes, '{peers}, {members} or {peer-address}'),
+    ...bypassWarnings(facts, ofNodes, peerAddresses),
     ...bypassWarnings(facts, ofClients, '{address}'),
     ...udpWarnings(facts, sockets),
     ...(problem === null ? [] : [uncheckedWarning(facts, problem)]),
@@ -182,6 +191,7 @@ function bypassWarnings(
 function udpWarnings(facts: Facts, sockets: readonly Socket[]): readonly FaultWarning[] {
   const { cluster } = facts;
   const bound = nodesOf(cluster).flatMap((node) => {
+    if (serviceOf(cluster, node)?.ignoresUdp) return [];
     const own = sockets.filter(({ owner, remote }) => owner === node && remote === 0);
     const isChosen = (port: number): boolean =>
       port < firstEphemeralPort ||
@@ -201,7 +211,7 @@ function udpWarnings(facts: Facts, sockets: readonly Socket[]): readonly FaultWa
         bound.flatMap(({ node }) => linksTo(cluster, node)),
       ),
       message: `the proxy forwards only TCP, but nodes listen for UDP: ${examples(places)}`,
-      hint: 'make the servers use TCP: datagrams to the proxy are lost, and all others escape the faults',
+      hint: 'make the servers use TCP, or set `ignoreUdp: true` if no data travels over UDP',
     },
   ];
 }

@@ -37,7 +37,7 @@ export interface ClientAdapter<Client> {
   open(node: AdapterNode, nodes: readonly AdapterNode[]): Awaitable<Client>;
   /** Also called while an operation still runs, after its timeout. */
   close?(client: Client): unknown;
-  /** Runs once, at the first node, after `setup`. It is repeated after errors that had no effect. */
+  /** Runs once, after `setup`. If the first node refuses it without effect, dsys tries the others. */
   setUp?(client: Client, nodes: readonly AdapterNode[]): unknown;
   /** Whether the node has joined its cluster. dsys waits for it after `setUp` and before final reads. */
   isReady?(client: Client): Awaitable<boolean>;
@@ -65,7 +65,7 @@ export interface AdapterWorkloads<Client> {
   };
   readonly set?: {
     add(client: Client, key: string, element: number): unknown;
-    /** Only called at the end, at a leader. */
+    /** Called at every node, during the run and after it. A follower may refuse it. */
     read(client: Client, key: string): Awaitable<readonly number[]>;
   };
   readonly counter?: {

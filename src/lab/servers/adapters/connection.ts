@@ -4,6 +4,7 @@
 import { DsysError } from '../../../foundation/errors.ts';
 import type { Operations } from '../../../verification/workloads/operations.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
+import { routesOf } from '../../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../layout.ts';
 import { endpointOf } from '../sites.ts';
 import type { AdapterNode } from './adapter.ts';
@@ -29,6 +30,17 @@ export function clientNodes(
   return adaptedNodes(cluster, { services: clients ?? services });
 }
 
+/** A driver may learn the other addresses of the cluster from a server. */
+function destinationsOf(cluster: Cluster): readonly string[] {
+  const endpoints = [false, true].flatMap((isDirect) =>
+    cluster.nodes.map((node) => endpointOf(cluster, node, { isDirect })),
+  );
+  return [
+    ...endpoints.flatMap(({ url, addresses }) => [url ?? '', ...Object.values(addresses)]),
+    ...routesOf(cluster).map(({ port }) => String(port)),
+  ];
+}
+
 /** A driver needs longer for its first connection, and a server for a new session. */
 const openMsMin = 2000;
 
@@ -37,6 +49,7 @@ export class AdapterConnection {
   readonly endpoints: readonly AdapterNode[];
   readonly #adapter: LoadedAdapter;
   readonly #endpoint: AdapterNode;
+  readonly #destinations: readonly string[];
   #client: number | null = null;
 
   /** `isDirect`: not through the proxy, so that it neither meets a fault nor uses one up. */
@@ -45,6 +58,7 @@ export class AdapterConnection {
     this.endpoints = cluster.nodes.map((each) => endpointOf(cluster, each));
     this.#adapter = adapter;
     this.#endpoint = endpointOf(cluster, node, { isDirect });
+    this.#destinations = destinationsOf(cluster);
   }
 
   /** Rejects with a DsysError that has the outcome. */
@@ -60,7 +74,7 @@ export class AdapterConnection {
     );
     if ('value' in outcome) return outcome.value as Result;
     if (!outcome.error.hadNoEffect) void this.close(false);
-    throw failure(outcome.error, outcome.error.hadNoEffect || name.endsWith('.read'));
+    throw failure(outcome.error, name.endsWith('.read'));
   }
 
   /** Never rejects. */
@@ -74,16 +88,22 @@ export class AdapterConnection {
     const { thread } = this.#adapter;
     const [client, node, nodes] = [thread.nextId(), this.#endpoint, this.endpoints];
     this.#client = client;
-    const outcome = await thread.request({ kind: 'open', client, node, nodes }, timeoutMs);
+    const destinations = this.#destinations;
+    const outcome = await thread.request(
+      { kind: 'open', client, node, nodes, destinations },
+      timeoutMs,
+    );
     if ('value' in outcome) return client;
     void this.close(false);
     throw failure({ ...outcome.error, message: `cannot connect: ${outcome.error.message}` }, true);
   }
 }
 
-function failure({ message }: AdapterError, hadNoEffect: boolean): DsysError {
+/** `isHarmless`: dsys itself knows that the call has changed nothing. */
+function failure({ message, hadNoEffect }: AdapterError, isHarmless: boolean): DsysError {
+  if (isHarmless) return new DsysError({ code: 'unavailable', message });
   return hadNoEffect
-    ? new DsysError({ code: 'unavailable', message })
+    ? new DsysError({ code: 'unavailable', message, details: { hadNoEffect } })
     : new DsysError({ code: 'outcome-unknown', outcome: 'unknown', message });
 }
 

@@ -16,6 +16,8 @@ export type AdapterRequest =
       readonly client: number;
       readonly node: AdapterNode;
       readonly nodes: readonly AdapterNode[];
+      /** The addresses and URLs to which it may connect. */
+      readonly destinations: readonly string[];
     }
   /** `name`: such as `isLeader` or `set.add`. */
   | {

@@ -10,6 +10,7 @@ import { shortened } from '../../../database/timeline/program-events.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
 import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
+import { Destinations } from './destinations.ts';
 import type { AdapterError, AdapterRequest, AdapterResponse, AdapterSource } from './messages.ts';
 
 type Functions = Readonly<Record<string, (...args: unknown[]) => unknown>>;
@@ -18,6 +19,18 @@ const { path, project, settings } = workerData as AdapterSource;
 const messageLengthMax = 300;
 const clients = new Map<number, Promise<unknown>>();
 let adapter: ClientAdapter<unknown> | undefined;
+
+const destinations = new Destinations();
+destinations.allow(Object.values(settings));
+destinations.enforce((destination) => {
+  const error = new ContractError(
+    `it connects to ${destination}, which is no address of this cluster; if it has opened a node of ` +
+      'another service, list its own in `services`',
+  );
+  // The driver may catch the error.
+  respond({ id: null, error: errorOf(error) });
+  return error;
+});
 
 // Stdout belongs to the result of the command.
 process.stdout.write = process.stderr.write.bind(process.stderr);
@@ -44,6 +57,7 @@ async function serve(request: AdapterRequest): Promise<unknown> {
     case 'describe':
       return describeAdapter(loaded);
     case 'open': {
+      destinations.allow(request.destinations);
       const opened = (async () => loaded.open(request.node, request.nodes))();
       clients.set(request.client, opened);
       return void (await opened);
@@ -129,10 +143,13 @@ function lineIn(frame: string): string | undefined {
   return /^:(\d+)/.exec(rest ?? '')?.[1];
 }
 
-/** Such as ` (adapter.mjs, line 12)`. */
+/** Such as ` (adapter.mjs, line 12)`. A driver can throw without the adapter on its stack. */
 function placeOf(cause: unknown): string {
-  const line = framesOf(cause).map(lineIn).find(Boolean);
-  return line === undefined ? '' : ` (${basename(path)}, line ${line})`;
+  const frames = framesOf(cause);
+  const line = frames.map(lineIn).find(Boolean);
+  if (line !== undefined) return ` (${basename(path)}, line ${line})`;
+  const [, file, number] = /.*\/node_modules\/(.+):(\d+):\d+/.exec(frames.join('\n')) ?? [];
+  return file === undefined ? '' : ` (${file}, line ${number})`;
 }
 
 function textOf(cause: unknown): string {

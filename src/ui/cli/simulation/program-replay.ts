@@ -91,11 +91,13 @@ export function presentProgramReplay(
   };
   return {
     json: { ...json, ...comparison },
-    text: () => [
+    text: (detail) => [
       ...storyLines(story, before.caller === null ? why : ''),
       '',
       `${verdictText(outcome)}  seed ${seed} ${verdictWords[verdict]}`,
-      ...[...evidenceLines(evidence), ...describe(comparison, run)].map((line) => wrapped(line, 4)),
+      ...[...evidenceLines(evidence, detail), ...describe(comparison, run)].map((line) =>
+        wrapped(line, 4),
+      ),
     ],
     names: [verdict],
     exitCode: verdictCodes[outcome],

@@ -18,7 +18,7 @@ import {
   saveReplay,
 } from '../../../simulation/search/replay-file.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
-import { evidenceLines } from '../../../verification/checkers/evidence.ts';
+import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
@@ -84,7 +84,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
   const { nodes, clients, latency, rate } = plan.test;
   const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
   const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
-  const text = () => [
+  const text = (detail: Detail) => [
     `WORKLOAD  ${wanted.workload}, ${count(nodes, 'node')}, simulated`,
     `FAULTS    ${wanted.faults.join(', ').replace('partition', 'split') || 'none'}`,
     `SEEDS     ${seeds} from ${wanted.seed}${open}, trace ${traceHash}`,
@@ -94,7 +94,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
       ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
-    ...evidenceLines(evidence).map((line) => wrapped(line, 4)),
+    ...evidenceLines(evidence, detail).map((line) => wrapped(line, 4)),
     ...[...next, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
   ];
   return {

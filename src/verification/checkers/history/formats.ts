@@ -11,7 +11,9 @@ import {
   type Operation,
   type Outcome,
   type ReplicaReport,
+  type ServerDetails,
   type Skipped,
+  serverDetailsOf,
   skippedLines,
 } from './history.ts';
 import { Interner, isList, isMap, type Json, type JsonMap, show } from './json.ts';
@@ -162,7 +164,7 @@ function operationOfInterval({ map, line }: Row, key: string | null, position: n
     return: null,
     line,
     times: [Number(map.call), map.return === null ? null : Number(map.return)],
-    ...(typeof map.node === 'string' && { node: map.node }),
+    ...serverDetailsOf(map),
     ...(typeof out?.version === 'number' && { version: out.version }),
     ...(isMap(map.expires) && { expires: map.expires as Readonly<Record<string, Expiry>> }),
   };
@@ -209,7 +211,7 @@ export function replicasOfRows(rows: readonly Row[]): readonly ReplicaReport[] |
 // and pairs them. The order of the events in the file is their order in time. Events of the nemesis
 // are skipped.
 
-interface Event {
+interface Event extends ServerDetails {
   readonly type: EventType;
   /** null if the file does not name the process. */
   readonly process: string | null;
@@ -220,7 +222,6 @@ interface Event {
   readonly index: number;
   readonly line: number;
   readonly isFinal: boolean;
-  readonly node?: string;
 }
 
 const eventTypes = ['invoke', 'ok', 'fail', 'info'] as const;
@@ -283,7 +284,7 @@ function eventOf({ map, line }: Row, position: number): Event | Malformed {
     index,
     line,
     isFinal: map['final?'] === true || map.final === true,
-    ...(typeof map.node === 'string' && { node: map.node }),
+    ...serverDetailsOf(map),
   };
 }
 
@@ -376,7 +377,8 @@ function operationOfEvents({ event, rank, end, endRank }: OpenOperation): Operat
     return: endRank,
     line: event.line,
     times: [rank, endRank],
-    ...(event.node !== undefined && { node: event.node }),
+    ...serverDetailsOf(event),
+    ...(end?.error !== undefined && serverDetailsOf(end)),
     ...(event.isFinal || end?.isFinal === true ? { isFinal: true } : {}),
   };
 }

@@ -14,7 +14,7 @@ export interface Operation {
   readonly id: number;
   /** Client, process or session. null if the file does not name it. */
   readonly client: string | null;
-  /** The node that the client has talked to. No checker uses it. */
+  /** The node that the client has talked to. */
   readonly node?: string;
   /** read, write, cas, append, delete, acquire, txn, add, transfer, … */
   readonly f: string;
@@ -36,10 +36,31 @@ export interface Operation {
   readonly times: readonly [call: number, end: number | null];
   /** Set for reads after the end of a test, when all replicas should have converged. */
   readonly isFinal?: boolean;
+  /** For a read of everything at `node`: a number that changes when the node restarts. */
+  readonly incarnation?: number;
+  /** Why it has not succeeded. */
+  readonly error?: string;
+  /** Set if it counts as failed only because a client adapter says so. */
+  readonly hadNoEffect?: true;
   /** The version of the value that was read or written. Only a hint for the order of the operations. */
   readonly version?: number;
   /** For each key whose value has a TTL. */
   readonly expires?: Readonly<Record<string, Expiry>>;
+}
+
+/** What a run on servers of the user adds to an operation. Both formats have these fields. */
+export type ServerDetails = Pick<Operation, 'node' | 'incarnation' | 'error' | 'hadNoEffect'>;
+
+export function serverDetailsOf(
+  fields: Readonly<Partial<Record<keyof ServerDetails, unknown>>>,
+): ServerDetails {
+  const { node, incarnation, error, hadNoEffect } = fields;
+  return {
+    ...(typeof node === 'string' && { node }),
+    ...(typeof incarnation === 'number' && { incarnation }),
+    ...(typeof error === 'string' && { error }),
+    ...(hadNoEffect === true && { hadNoEffect }),
+  };
 }
 
 /**

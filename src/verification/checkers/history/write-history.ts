@@ -1,7 +1,7 @@
 // Writes what clients were told as a file that `dsys check` and other checkers read, with the faults and
 // leaders of the cluster on the same time line. formats.ts reads the two formats.
 
-import type { Operation } from './history.ts';
+import { type Operation, type ServerDetails, serverDetailsOf } from './history.ts';
 import type { Json } from './json.ts';
 
 /** `intervals`: one line for each operation. `events`: one for its call and one for its return. */
@@ -20,7 +20,7 @@ export type WrittenOperation = Pick<
   | 'isFinal'
   | 'expires'
   | 'version'
-  | 'node'
+  | keyof ServerDetails
 > & { readonly client: number };
 
 /** What happened to the cluster. Checkers skip it. */
@@ -68,11 +68,10 @@ function intervalOf(operation: WrittenOperation): Line {
       ? null
       : { ok: outcome === 'ok', value: output, ...(version && { version }) };
   const asked = { client, f, ...key, ...inputOf(f, input), ...(expires && { expires }) };
-  return { time: call, fields: { ...asked, call, return: end, out, ...nodeOf(operation) } };
-}
-
-function nodeOf({ node }: WrittenOperation): { readonly [name: string]: Json } {
-  return node === undefined ? {} : { node };
+  return {
+    time: call,
+    fields: { ...asked, call, return: end, out, ...serverDetailsOf(operation) },
+  };
 }
 
 function inputOf(f: string, input: Json): { readonly [name: string]: Json } {
@@ -84,10 +83,13 @@ function inputOf(f: string, input: Json): { readonly [name: string]: Json } {
 
 function eventsOf(operation: WrittenOperation): readonly Line[] {
   const { client: process, f, input, call, return: end, outcome, output } = operation;
-  const fields = { time: call, type: 'invoke', process, f, value: input, ...nodeOf(operation) };
+  const { node, incarnation, error, hadNoEffect } = operation;
+  const where = serverDetailsOf({ node, incarnation });
+  const fields = { time: call, type: 'invoke', process, f, value: input, ...where };
   const begun = { time: call, fields: operation.isFinal ? { ...fields, final: true } : fields };
   if (end === null) return [begun];
   const type = outcome === 'unknown' ? 'info' : outcome;
   const value = outcome === 'ok' ? output : input;
-  return [begun, { time: end, fields: { time: end, type, process, f, value } }];
+  const why = serverDetailsOf({ error, hadNoEffect });
+  return [begun, { time: end, fields: { time: end, type, process, f, value, ...why } }];
 }

@@ -1,0 +1,40 @@
+// Finds connections between nodes that bypass the proxy and last only a moment, such as one for each request.
+// Listing the sockets takes longer than they live. But a connection to a paused node stays open, because its
+// caller waits for the response. So this pauses each node in turn, while the cluster has requests.
+
+import type { NodeId } from '../../../core/model/ids.ts';
+import type { Cluster } from '../cluster.ts';
+import { listSockets } from '../ports/port-occupant.ts';
+import { isRunning, nodesByPid, pauseNode, resumeNode } from '../processes/node-process.ts';
+import { namedPorts } from '../processes/proxy-process.ts';
+import type { Bypass } from './fault-warnings.ts';
+
+/** `sendRequests` resolves when the other nodes have had time to call the paused one. */
+export async function findShortBypasses(
+  cluster: Cluster,
+  sendRequests: () => Promise<void>,
+): Promise<readonly Bypass[]> {
+  const found: Bypass[] = [];
+  for (const { node } of cluster.file.members) {
+    if (!isRunning(cluster.paths, node) || namedPorts(cluster, node).length === 0) continue;
+    await pauseNode(cluster, node);
+    try {
+      await sendRequests();
+      found.push(...directCallsTo(cluster, node));
+    } finally {
+      await resumeNode(cluster, node);
+    }
+  }
+  return found;
+}
+
+/** The paused node has not accepted them, so only the sockets of their callers have an owner. */
+function directCallsTo(cluster: Cluster, to: NodeId): readonly Bypass[] {
+  const ports = namedPorts(cluster, to).map(({ own }) => own);
+  const { sockets } = listSockets(nodesByPid(cluster), ['tcp']);
+  return sockets.flatMap(({ owner: from, local, remote: port }): Bypass[] =>
+    from !== null && from !== to && ports.includes(port)
+      ? [{ from, to, port, ends: `${local}>${port}` }]
+      : [],
+  );
+}

@@ -1,0 +1,71 @@
+// The servers of the user during a workload. A node that cannot be started again is a result of the test and
+// no error of dsys, so it ends the workload instead of being thrown.
+
+import { DsysError } from '../../foundation/errors.ts';
+import type { ProcessAction } from '../../verification/system-under-test.ts';
+import type { Downtime } from '../../verification/workloads/acknowledgments.ts';
+import { crashedNodes } from '../cluster/status/probe.ts';
+import type { CrashReport } from '../cluster/status/report.ts';
+import { namesError } from '../servers/server-exit.ts';
+import { ServerSystem } from './server-system.ts';
+import type { ServerWork } from './server-work.ts';
+
+const startMsMin = 30_000;
+
+/** In one line, with the error from the log if there is one. */
+export function describeCrash({ message, lastLines }: CrashReport): string {
+  const error = lastLines.findLast(namesError);
+  return error === undefined ? message : `${message}: ${error.trim()}`;
+}
+
+export class WorkloadSystem extends ServerSystem {
+  /** Why an action on a node has failed; null: none has. */
+  failure: string | null = null;
+  /** Those that have ended. */
+  readonly downtimes: Downtime[] = [];
+  readonly #work: ServerWork;
+  readonly #stop = new AbortController();
+  readonly #killedAt = new Map<string, number>();
+  readonly #failedNodes = new Set<string>();
+
+  constructor(work: ServerWork) {
+    super(work.cluster, work.adapter);
+    this.#work = work;
+    this.actionTimeoutMs = Math.max(startMsMin, work.plan.settleMs);
+  }
+
+  /** Aborts at the failure. */
+  get signal(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  /** Those that have crashed, or could not be started. */
+  downNodes(): readonly string[] {
+    return [...this.#failedNodes, ...crashedNodes(this.cluster).map(({ name }) => name)];
+  }
+
+  override async act(action: ProcessAction, node: string): Promise<void> {
+    if (this.#failedNodes.has(node)) return;
+    const { recorder } = this.#work;
+    const from = this.#killedAt.get(node);
+    if (from !== undefined) this.downtimes.push({ node, from, until: recorder.now() });
+    this.#killedAt.delete(node);
+    try {
+      await super.act(action, node);
+      if (action === 'kill') this.#killedAt.set(node, recorder.now());
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      this.#failedNodes.add(node);
+      this.failure ??= this.#describe(action, node, cause);
+      this.#stop.abort();
+    }
+  }
+
+  #describe(action: ProcessAction, node: string, { message }: DsysError): string {
+    const crash = crashedNodes(this.cluster).find(({ name }) => name === node)?.crash;
+    const reason = crash ? describeCrash(crash) : message.split('\n')[0];
+    if (action === 'start') return `${node} did not start again after kill: ${reason}`;
+    if (action === 'restart') return `${node} did not start again after restart: ${reason}`;
+    return crash ? `${node} has crashed: ${reason}` : `cannot ${action} ${node}: ${reason}`;
+  }
+}

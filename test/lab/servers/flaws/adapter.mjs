@@ -1,0 +1,29 @@
+// The adapter of server.mjs. The setting `mistake` makes it wrong in the two usual ways.
+
+export default ({ settings: { mistake } }) => {
+  const post = async (url, request) => {
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(request) });
+    if (!response.ok) throw new Error(await response.json());
+    return response.json();
+  };
+  const call =
+    (f, ...defaults) =>
+    ({ url }, ...args) => {
+      const result = post(url, [f, ...args, ...defaults]);
+      return mistake === 'swallows' && f !== 'get' ? result.catch(() => null) : result;
+    };
+  return {
+    open: (node) => node,
+    isLeader: ({ name }) => name === 'node1',
+    failoverMs: 0,
+    hadNoEffect: ({ message }) =>
+      mistake === 'no-effect' || ['no leader', 'out of order'].includes(message),
+    workloads: {
+      register: { read: call('get', null), write: call('put') },
+      set: { add: call('push'), read: call('get', []) },
+      counter: { add: call('add'), read: call('get', 0) },
+      append: { transact: call('transact') },
+      bank: { create: call('put'), read: call('get', {}), transfer: call('transfer') },
+    },
+  };
+};

@@ -1,0 +1,9 @@
+settings:
+  flaw: [none, lost-on-followers, lost-in-split, duplicated, stale, never-recovers, late]
+  mistake: [none, swallows, no-effect]
+services:
+  node:
+    count: 3
+    command: node server.mjs {port}
+    url: http://{address}
+adapter: ./adapter.mjs

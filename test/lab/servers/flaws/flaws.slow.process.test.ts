@@ -1,0 +1,81 @@
+// Every workload against every flaw of server.mjs. A split triggers the flaws, and it comes first, last or
+// between two other faults. Each case takes one of these orders; with DSYS_TEST_ORDERS=all, it takes all.
+
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { Lab } from '../../../commands/lab.ts';
+
+const config = new URL('dsys.yaml', import.meta.url).pathname;
+const workloads = ['set', 'counter', 'bank', 'register', 'append'];
+const orders = ['split,clients,clients', 'clients,split,clients', 'clients,clients,split'];
+
+/** In the order of the workloads. A set and a bank allow stale reads, and the others do not. */
+const verdicts = {
+  none: ['valid', 'valid', 'valid', 'valid', 'valid'],
+  'lost-on-followers': ['invalid', 'invalid', 'invalid', 'invalid', 'invalid'],
+  'lost-in-split': ['invalid', 'invalid', 'invalid', 'invalid', 'invalid'],
+  duplicated: ['invalid', 'invalid', 'invalid', 'invalid', 'invalid'],
+  stale: ['valid', 'invalid', 'valid', 'invalid', 'invalid'],
+  'never-recovers': ['unknown', 'unknown', 'unknown', 'unknown', 'unknown'],
+  late: ['valid', 'invalid', 'valid', 'invalid', 'invalid'],
+};
+
+const cases = Object.entries(verdicts).flatMap(([flaw, row], down) =>
+  workloads.flatMap((workload, across) =>
+    orders
+      .filter((_, at) => process.env.DSYS_TEST_ORDERS === 'all' || at === (down + across) % 3)
+      .map((order) => [workload, flaw, order, row[across]]),
+  ),
+);
+
+async function run(line: string, finished = onTestFinished) {
+  const lab = await Lab.open();
+  finished(() => lab.close());
+  const time = line.includes('--time') ? '' : '--time 10s ';
+  const words = `${time}--rate 60 --timeout 200s ${line}`.split(' ');
+  const { json } = await lab.json(['run', '--config', config, ...words]);
+  return { lab, result: json.value };
+}
+
+describe.concurrent('with each flaw', () => {
+  test.for(cases)('%s, %s, %s: %s', async ([workload, flaw, order, verdict], context) => {
+    // Only a correct server must get all the time that it needs.
+    const settle = verdict === 'valid' ? '200s' : '6s';
+    const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
+    const { result } = await run(line, context.onTestFinished);
+    expect(result.verdict, result.why).toBe(verdict);
+    expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
+    if (verdict === 'valid') expect(result.evidence.recovery.convergedMs).toBeGreaterThan(0);
+  });
+});
+
+test.each([
+  ['counter', '--model converging-counter'],
+  ['append', '--isolation serializable'],
+])('%s that converges late is valid with %s, but not if it loses writes', async (name, flags) => {
+  for (const [flaw, verdict, settle] of [
+    ['late', 'valid', '200s'],
+    ['lost-on-followers', 'invalid', '1s'],
+  ]) {
+    const { lab } = await run(`--workload ${name} --set flaw=${flaw} --settle ${settle} --time 3s`);
+    expect((await lab.json(['check', ...flags.split(' ')])).json.at('verdict')).toBe(verdict);
+  }
+});
+
+test('an adapter that swallows errors is named, and not the server', async () => {
+  const { result } = await run('--workload set --set mistake=swallows --faults kill --settle 1s');
+  expect(result).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(
+      /^adapter.mjs has acknowledged \d+ writes at node\d while that was killed/,
+    ),
+  });
+});
+
+test.each(['set', 'counter', 'bank'])('%s names a hadNoEffect that is wrong', async (name) => {
+  const lost = { set: 'push', counter: 'add', bank: 'transfer' }[name];
+  const { result } = await run(
+    `--workload ${name} --set mistake=no-effect --lose ${lost} --settle 1s`,
+  );
+  expect(result.verdict).toBe('invalid');
+  expect(result.story.at(-1)).toMatch(/^the adapter's hadNoEffect may be wrong/);
+});

@@ -1,0 +1,135 @@
+// Histories in which a workload has read at every node, during the run and after it.
+
+import { describe, expect, test } from 'vitest';
+import { checkText } from '../../../../src/verification/checkers/check.ts';
+import { formatHistory } from '../../../../src/verification/checkers/history/write-history.ts';
+import { stepBudget } from '../../../../src/verification/checkers/result.ts';
+
+/** One operation after the other. */
+function check(operations, options = {}) {
+  const timed = operations.map((each, at) => ({
+    ...{ client: at, key: null, input: null, outcome: 'ok', call: 2 * at, return: 2 * at + 1 },
+    output: each.input ?? null,
+    ...each,
+  }));
+  return checkText(formatHistory('events', timed, []), { budget: stepBudget(1000), ...options });
+}
+
+const add = (input, outcome = 'ok', more = {}) => ({ f: 'add', input, outcome, ...more });
+const read = (node, output, incarnation = 1) => ({ f: 'read', node, output, incarnation });
+const final = (node, output, incarnation = 1) => ({
+  ...read(node, output, incarnation),
+  isFinal: true,
+});
+
+describe('a set', () => {
+  const ending = [final('a', [1, 2]), final('b', [2, 1])];
+
+  test('may have stale reads, which are counted', () => {
+    const result = check([add(1), read('a', [1]), read('b', []), add(2), ...ending]);
+    expect(result).toMatchObject({ verdict: 'valid', model: 'set', evidence: { checked: 6 } });
+    expect(result.evidence.warnings).toEqual([
+      'stale reads: 1 of 4 lacked an acknowledged element',
+    ]);
+  });
+
+  test('may lack elements for a while after a restart', () => {
+    const reads = [read('a', [1]), read('a', [], 2), final('a', [1], 2)];
+    expect(check([add(1), ...reads]).verdict).toBe('valid');
+  });
+
+  test('may roll back an element that was never acknowledged, with a warning', () => {
+    const result = check([add(1), add(2), add(3, 'unknown'), read('a', [1, 3]), ...ending]);
+    expect(result.verdict).toBe('valid');
+    expect(result.evidence.warnings.at(-1)).toMatch(/and then vanished: 1$/);
+  });
+
+  test.each([
+    ['vanished-element', [read('a', [1, 2]), read('a', [2]), ...ending], /vanished from a/],
+    ['lost-element', [final('a', [1, 2]), final('b', [])], /^2 of 2 .* are lost at b;/],
+    ['lost-element', [final('a', []), final('b', [])], /^2 of 2 .* are lost;/],
+    ['duplicate-element', [read('b', [1, 2, 2]), ...ending], /returned 2 twice$/],
+    ['unexpected-element', [read('c', [7]), ...ending], /never added/],
+    ['unexpected-element', [read('c', [7]), add(7, 'unknown'), ...ending], /added only later/],
+    ['divergence', [add(3, 'unknown'), final('a', [1, 2]), final('b', [1, 2, 3])], /one has 3$/],
+  ])('is invalid with %s', (name, rest, why) => {
+    const result = check([add(1), add(2), ...rest]);
+    expect(result).toMatchObject({ verdict: 'invalid', anomalies: [{ name }] });
+    expect(result.why).toMatch(why);
+  });
+
+  test('has the add of a duplicate in its witness', () => {
+    const { witness } = check([add(1), add(2), final('a', [2, 1, 2])]);
+    expect(witness.map(({ f, input }) => [f, input])).toEqual([
+      ['add', 2],
+      ['read', null],
+    ]);
+  });
+
+  test('is unknown without a final read, whatever the last read lacks', () => {
+    expect(check([add(1), read('a', [])]).verdict).toBe('unknown');
+    expect(check([add(1), read('a', [1])]).verdict).toBe('unknown');
+  });
+
+  test('names hadNoEffect only if that alone explains the violation', () => {
+    const failed = add(2, 'fail', { error: 'timeout', hadNoEffect: true });
+    const { why, story } = check([add(1), failed, ...ending]);
+    expect(why).toMatch(/returned 2, although its add on line 3 had failed: timeout$/);
+    expect(story).toEqual([expect.stringMatching(/hadNoEffect may be wrong.*line 3 \(timeout\)/)]);
+    expect(check([add(1), failed, final('a', [2])]).story).toEqual([]);
+  });
+});
+
+describe('a counter', () => {
+  test('that is only stale is invalid, and valid as one that converges', () => {
+    const operations = [add(2), read('b', 0), final('a', 2), final('b', 2)];
+    expect(check(operations)).toMatchObject({
+      verdict: 'invalid',
+      story: [expect.stringContaining('--model converging-counter')],
+    });
+    expect(check(operations, { model: 'converging-counter' }).verdict).toBe('valid');
+  });
+
+  test.each([
+    ['wrong-sum', [final('a', 4)]],
+    ['divergence', [final('a', 2), final('b', 7)]],
+  ])('is invalid with %s, although each read is within its bounds', (name, reads) => {
+    expect(check([add(2), add(5, 'unknown'), ...reads]).anomalies).toMatchObject([{ name }]);
+  });
+});
+
+describe('a bank', () => {
+  const transfer = (amount, outcome = 'ok') => ({
+    f: 'transfer',
+    input: { from: 'x', to: 'y', amount },
+    outcome,
+  });
+  const having = (x) => ({ x, y: 200 - x });
+
+  test.each([
+    ['has all transfers', [transfer(5), transfer(3)], 92, 'valid'],
+    ['has lost one', [transfer(5), transfer(3)], 95, 'invalid'],
+    ['has repeated one', [transfer(5), transfer(3)], 89, 'invalid'],
+    ['ignores them all', [transfer(5)], 100, 'invalid'],
+    ['has one with an unknown outcome', [transfer(5, 'unknown')], 95, 'valid'],
+    ['lacks one with an unknown outcome', [transfer(5, 'unknown')], 100, 'valid'],
+    ['has skipped one for lack of money', [transfer(70), transfer(40)], 30, 'valid'],
+  ])('that %s', (_, transfers, x, verdict) => {
+    expect(check([read('a', having(100)), ...transfers, final('a', having(x))]).verdict).toBe(
+      verdict,
+    );
+  });
+});
+
+test('a list must have every acknowledged append in the end, although serializable reads may be stale', () => {
+  const append = { f: 'txn', input: [['append', 'k', 1]] };
+  const listAt = (node, list) => ({
+    ...final(node, [['r', 'k', list]]),
+    f: 'txn',
+    input: [['r', 'k', null]],
+  });
+  const verdictWith = (list) =>
+    check([append, listAt('a', [1]), listAt('b', list)], { isolation: 'serializable' });
+  expect(verdictWith([1]).verdict).toBe('valid');
+  expect(verdictWith([]).anomalies).toMatchObject([{ name: 'lost-append' }]);
+});

@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import {
+  findAnsweredWhileDown,
+  longestOutageMs,
+} from '../../../src/verification/workloads/acknowledgments.ts';
+
+const at = (ms, f, more = {}) => ({
+  ...{ client: 0, key: null, input: null, output: null, outcome: 'ok', node: 'a', f },
+  ...{ call: 1000 * ms - 1, return: 1000 * ms, ...more },
+});
+
+test('reads and failed writes do not end an outage, and the end of the run does', () => {
+  const operations = [at(1, 'add'), at(4, 'read'), at(5, 'add', { outcome: 'fail' }), at(8, 'add')];
+  expect(longestOutageMs(operations, { from: 0, until: 9000 })).toBe(7);
+  expect(longestOutageMs(operations, { from: 0, until: 30_000 })).toBe(22);
+});
+
+test.each([
+  ['a write that overlaps the kill', [at(10, 'add')], null],
+  ['a write at another node', [at(15, 'add', { node: 'b' })], null],
+  ['a write', [at(15, 'add')], false],
+  ['a write and an empty read', [at(15, 'add'), at(16, 'read', { output: [] })], false],
+  ['a write and a read with data', [at(15, 'add'), at(16, 'read', { output: [1] })], true],
+])('a killed node has answered %s', (_, operations, isRedirected) => {
+  const found = findAnsweredWhileDown(operations, [{ node: 'a', from: 10_000, until: 20_000 }]);
+  expect(found?.isRedirected ?? null).toBe(isRedirected);
+});
