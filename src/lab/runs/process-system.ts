@@ -29,7 +29,8 @@ const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
 export class ProcessSystem implements SystemUnderTest {
   readonly consensus: ConsensusName;
   cluster: Cluster;
-  protected actionTimeoutMs = 60_000;
+  /** How long an action on a node may take. */
+  readonly actionTimeoutMs: number;
   /** Set once traffic has bypassed a fault: what that means, as a sentence. */
   bypass: string | null = null;
   /** The faults that are not over, by id. */
@@ -39,7 +40,8 @@ export class ProcessSystem implements SystemUnderTest {
   readonly #warnings = new Set<string>();
   readonly #undo = new Map<string, ProcessAction>();
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, actionTimeoutMs = 60_000) {
+    this.actionTimeoutMs = actionTimeoutMs;
     this.cluster = cluster;
     this.consensus = consensusOf(cluster);
   }

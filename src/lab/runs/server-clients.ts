@@ -95,7 +95,7 @@ export class ServerClients {
     const connection = new AdapterConnection(adapter, cluster, node);
     const call = <Result>(name: string, args: readonly unknown[]) =>
       connection.call<Result>(name, args, timeoutMs).catch((cause: DsysError) => {
-        if (this.#countsErrors) this.#count(cause);
+        if (this.#countsErrors) this.#count(cause.message, cause.outcome);
         throw cause;
       });
     let made: Recorded[] | null = null;
@@ -120,11 +120,12 @@ export class ServerClients {
     return { node, client, record, disconnect: () => connection.close() };
   }
 
-  #count({ message, outcome }: DsysError): void {
-    const pattern = `${outcome} ${message.replaceAll(numbers, 'N')}`;
+  /** `text` comes from the user's driver. */
+  #count(text: string, outcome: ClientError['outcome']): void {
+    const pattern = `${outcome} ${text.replaceAll(numbers, 'N')}`;
     const known = this.#errors.get(pattern);
     if (known === undefined && this.#errors.size >= errorsKeptMax) return;
-    const shown = known === undefined ? message : commonText(known.message, message);
+    const shown = known === undefined ? text : commonText(known.message, text);
     this.#errors.set(pattern, { message: shown, outcome, count: (known?.count ?? 0) + 1 });
   }
 }

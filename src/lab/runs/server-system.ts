@@ -20,8 +20,8 @@ export class ServerSystem extends ProcessSystem {
   readonly #loaded: LoadedAdapter | null;
   readonly #connections: AdapterConnection[] = [];
 
-  constructor(cluster: Cluster, loaded: LoadedAdapter | null) {
-    super(cluster);
+  constructor(cluster: Cluster, loaded: LoadedAdapter | null, actionTimeoutMs?: number) {
+    super(cluster, actionTimeoutMs);
     this.#loaded = loaded;
     if (loaded === null) return;
     this.adapter = {

@@ -7,7 +7,7 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import { missedAllFaults } from '../../verification/checkers/evidence.ts';
+import { faultName, missedAllFaults } from '../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import {
   findAnsweredWhileDown,
@@ -243,11 +243,21 @@ class ServerWorkload {
       warnings: [
         ...this.#system.warnings(),
         ...this.#warnings,
+        ...this.#untestedFaults(),
         ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
         ...(warning === undefined ? [] : [warning]),
       ],
       errors,
     };
+  }
+
+  /** If no fault at all took effect, that is a doubt instead. */
+  #untestedFaults(): readonly string[] {
+    const { effective } = this.#faults;
+    const requested = new Set(requestedFaults(this.#work.plan));
+    const missed = [...requested].filter((kind) => !(kind in effective)).map(faultName);
+    if (missed.length === 0 || missed.length === requested.size) return [];
+    return [`these faults never took effect, so they were not tested: ${missed.join(', ')}`];
   }
 
   #judgeAdapter(): { readonly distrust?: string; readonly warning?: string } {

@@ -29,9 +29,8 @@ export class WorkloadSystem extends ServerSystem {
   readonly #failedNodes = new Set<string>();
 
   constructor(work: ServerWork) {
-    super(work.cluster, work.adapter);
+    super(work.cluster, work.adapter, Math.max(startMsMin, work.plan.settleMs));
     this.#work = work;
-    this.actionTimeoutMs = Math.max(startMsMin, work.plan.settleMs);
   }
 
   /** Aborts at the failure. */

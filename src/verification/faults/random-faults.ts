@@ -82,9 +82,15 @@ export async function injectRandomFaults(options: {
       ? random.between(min, max)
       : random.between(0, Math.ceil(2 * intervalMs));
   const injected: InjectedEffect[] = [];
+  const tooShort = new Set<InjectedEffect>();
   for (const kind of system.adapter === undefined ? [] : kinds) {
     await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
-    if (!isOver()) injected.push(await failLeader(system, random, kind, isOver));
+    if (isOver()) break;
+    const { effect, lastedMs } = await failLeader(system, random, kind, isOver);
+    injected.push(effect);
+    // The end of the run has cut it short, so the servers may not even have noticed it.
+    if (lastedMs < afterFailoverMs[0] && kind !== 'kill' && kind !== 'restart')
+      tooShort.add(effect);
   }
   if (injected.length > 0) await sleepUntil(system, lengthMs(restMs), isOver);
   while (!isOver() && kinds.length > 0) {
@@ -103,7 +109,8 @@ export async function injectRandomFaults(options: {
     for (const { end } of started) await end();
     await sleepUntil(system, lengthMs(restMs), isOver);
   }
-  return countFaults(system, injected);
+  const tried = injected.filter((effect) => !tooShort.has(effect));
+  return { ...countFaults(system, injected), effective: countFaults(system, tried).effective };
 }
 
 const beforeFailoverMs = [1000, 1500] as const;
@@ -120,7 +127,7 @@ async function failLeader(
   random: Random,
   kind: RandomFaultKind,
   isOver: () => boolean,
-): Promise<InjectedEffect> {
+): Promise<{ readonly effect: InjectedEffect; readonly lastedMs: number }> {
   const { adapter, nodes } = system;
   const leaders = (await adapter?.leaders()) ?? [];
   const victims = [nodeId(pick(random, leaders.length > 0 ? leaders : nodes))];
@@ -135,14 +142,15 @@ async function failLeader(
   ) as ClusterEffect;
   const waitMs = outages.includes(kind) && leaders.length > 0 ? (adapter?.failoverMs ?? 0) : 0;
   const end = await injectFault(system, effect, waitMs + lastsMsMax);
-  const endMs = system.nowMs() + waitMs;
+  const beganMs = system.nowMs();
   const hasFailedOver = async () =>
     (await adapter?.leaders())?.some((node) => !leaders.includes(node));
-  while (!isOver() && system.nowMs() < endMs && !(await hasFailedOver()))
+  while (!isOver() && system.nowMs() < beganMs + waitMs && !(await hasFailedOver()))
     await system.sleep(pollMs);
   await sleepUntil(system, random.between(...afterFailoverMs), isOver);
+  const lastedMs = system.nowMs() - beganMs;
   await end();
-  return effect;
+  return { effect, lastedMs };
 }
 
 interface StartedFault {

@@ -7,13 +7,12 @@ import type {
   ReplicaReport,
 } from '../../../src/verification/checkers/history/history.ts';
 import type { Json } from '../../../src/verification/checkers/history/json.ts';
+import { checkSet, checkSetFull } from '../../../src/verification/checkers/set.ts';
 import {
   checkBank,
   checkComments,
   checkCounter,
   checkLongFork,
-  checkSet,
-  checkSetFull,
 } from '../../../src/verification/checkers/workload-checks.ts';
 import { operation } from './operations.ts';
 

@@ -1,10 +1,13 @@
+// What the times of acknowledgments say about a cluster and its adapter.
+
 import { expect, test } from 'vitest';
 import {
   findAnsweredWhileDown,
   longestOutageMs,
 } from '../../../src/verification/workloads/acknowledgments.ts';
+import type { Recorded } from '../../../src/verification/workloads/recorder.ts';
 
-const at = (ms, f, more = {}) => ({
+const at = (ms: number, f: string, more = {}): Recorded => ({
   ...{ client: 0, key: null, input: null, output: null, outcome: 'ok', node: 'a', f },
   ...{ call: 1000 * ms - 1, return: 1000 * ms, ...more },
 });

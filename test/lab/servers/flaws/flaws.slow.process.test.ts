@@ -1,7 +1,7 @@
 // Every workload against every flaw of server.mjs. A split triggers the flaws, and it comes first, last or
 // between two other faults. Each case takes one of these orders; with DSYS_TEST_ORDERS=all, it takes all.
 
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Lab } from '../../../commands/lab.ts';
 
 const config = new URL('dsys.yaml', import.meta.url).pathname;
@@ -30,11 +30,14 @@ const cases = Object.entries(verdicts).flatMap(([flaw, row], down) =>
 async function run(line: string, finished = onTestFinished) {
   const lab = await Lab.open();
   finished(() => lab.close());
-  const time = line.includes('--time') ? '' : '--time 10s ';
+  const time = line.includes('--time') ? '' : '--time 12s ';
   const words = `${time}--rate 60 --timeout 200s ${line}`.split(' ');
   const { json } = await lab.json(['run', '--config', config, ...words]);
-  return { lab, result: json.value };
+  return { lab, result: Object(json.value) };
 }
+
+// More runs at once would leave the servers too little processor time to notice a split.
+vi.setConfig({ maxConcurrency: 2 });
 
 describe.concurrent('with each flaw', () => {
   test.for(cases)('%s, %s, %s: %s', async ([workload, flaw, order, verdict], context) => {

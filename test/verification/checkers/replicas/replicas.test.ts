@@ -2,22 +2,36 @@
 
 import { describe, expect, test } from 'vitest';
 import { checkText } from '../../../../src/verification/checkers/check.ts';
+import type { Outcome } from '../../../../src/verification/checkers/history/history.ts';
+import type { Json } from '../../../../src/verification/checkers/history/json.ts';
 import { formatHistory } from '../../../../src/verification/checkers/history/write-history.ts';
-import { stepBudget } from '../../../../src/verification/checkers/result.ts';
+import { type HistoryResult, stepBudget } from '../../../../src/verification/checkers/result.ts';
+import type { Recorded } from '../../../../src/verification/workloads/recorder.ts';
 
 /** One operation after the other. */
-function check(operations, options = {}) {
+function check(operations: readonly Partial<Recorded>[], options = {}) {
   const timed = operations.map((each, at) => ({
     ...{ client: at, key: null, input: null, outcome: 'ok', call: 2 * at, return: 2 * at + 1 },
     output: each.input ?? null,
     ...each,
-  }));
-  return checkText(formatHistory('events', timed, []), { budget: stepBudget(1000), ...options });
+  })) as Recorded[];
+  const text = formatHistory('events', timed, []);
+  return checkText(text, { budget: stepBudget(1000), ...options }) as HistoryResult;
 }
 
-const add = (input, outcome = 'ok', more = {}) => ({ f: 'add', input, outcome, ...more });
-const read = (node, output, incarnation = 1) => ({ f: 'read', node, output, incarnation });
-const final = (node, output, incarnation = 1) => ({
+const add = (input: number, outcome: Outcome = 'ok', more = {}) => ({
+  f: 'add',
+  input,
+  outcome,
+  ...more,
+});
+const read = (node: string, output: Json, incarnation = 1) => ({
+  f: 'read',
+  node,
+  output,
+  incarnation,
+});
+const final = (node: string, output: Json, incarnation = 1) => ({
   ...read(node, output, incarnation),
   isFinal: true,
 });
@@ -60,7 +74,7 @@ describe('a set', () => {
 
   test('has the add of a duplicate in its witness', () => {
     const { witness } = check([add(1), add(2), final('a', [2, 1, 2])]);
-    expect(witness.map(({ f, input }) => [f, input])).toEqual([
+    expect(witness?.map(({ f, input }) => [f, input])).toEqual([
       ['add', 2],
       ['read', null],
     ]);
@@ -99,12 +113,12 @@ describe('a counter', () => {
 });
 
 describe('a bank', () => {
-  const transfer = (amount, outcome = 'ok') => ({
+  const transfer = (amount: number, outcome: Outcome = 'ok') => ({
     f: 'transfer',
     input: { from: 'x', to: 'y', amount },
     outcome,
   });
-  const having = (x) => ({ x, y: 200 - x });
+  const having = (x: number) => ({ x, y: 200 - x });
 
   test.each([
     ['has all transfers', [transfer(5), transfer(3)], 92, 'valid'],
@@ -123,12 +137,12 @@ describe('a bank', () => {
 
 test('a list must have every acknowledged append in the end, although serializable reads may be stale', () => {
   const append = { f: 'txn', input: [['append', 'k', 1]] };
-  const listAt = (node, list) => ({
+  const listAt = (node: string, list: number[]) => ({
     ...final(node, [['r', 'k', list]]),
     f: 'txn',
     input: [['r', 'k', null]],
   });
-  const verdictWith = (list) =>
+  const verdictWith = (list: number[]) =>
     check([append, listAt('a', [1]), listAt('b', list)], { isolation: 'serializable' });
   expect(verdictWith([1]).verdict).toBe('valid');
   expect(verdictWith([]).anomalies).toMatchObject([{ name: 'lost-append' }]);
