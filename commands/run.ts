@@ -8,6 +8,7 @@ import type { NodeReport } from '../src/lab/cluster/status/report.ts';
 import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
 import { assertPlayableOn, possibleFaults } from '../src/lab/runs/workload.ts';
 import type { ServerConfig } from '../src/lab/servers/config-file.ts';
+import { findFileOfAnotherTool } from '../src/lab/servers/other-formats.ts';
 import {
   configName,
   describeServers,
@@ -143,8 +144,7 @@ function sourceOf(
     return [key, value];
   });
   const isNamed = words.length > 0 || (recipe ?? config ?? upstreams) !== undefined;
-  if (!isNamed && !existsSync(configName))
-    throw usage('SERVER, --recipe, --config or --upstream is missing');
+  if (!isNamed && !existsSync(configName)) throw missingSource();
   const command = words.length > 0 ? words : undefined;
   return {
     command,
@@ -204,6 +204,15 @@ async function test(
     ),
   );
   return presentVerdict(plan, result, output);
+}
+
+function missingSource(): DsysError {
+  const error = usage('SERVER, --recipe, --config or --upstream is missing');
+  const file = findFileOfAnotherTool();
+  if (file === undefined) return error;
+  return error.with({
+    hint: advice`${dsys`run --config ${file}`} shows a dsys.yaml for that file`,
+  });
 }
 
 function usage(message: string): DsysError {

@@ -18,6 +18,7 @@ import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled, extendedPath } from './installation.ts';
 import { parseUpstream, serverNodes, startOrder } from './layout.ts';
+import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
 import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
 
 export interface ServerConfig {
@@ -40,7 +41,9 @@ const hint = 'docs/reference/configuration.md describes the file';
 /** `chosen`: values of its settings. Throws `config-invalid`, or `start-failed` if a program is missing. */
 export async function readServerConfig(file: string, chosen: Texts): Promise<ServerConfig> {
   const text = readGivenFile(file, 'a configuration file');
+  refuseProcfile(file, text);
   const root = await readYaml(text, file, { hint, proseKeys: ['install'] });
+  refuseComposeFile(file, root);
   if (root.value === null || root.maybe('services') === null) root.at('services').keys('services');
   root.expectKeys(fileKeys, 'a mapping with `services`');
   const settings = readSettings(root.maybe('settings'), chosen);

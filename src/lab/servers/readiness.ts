@@ -111,7 +111,9 @@ async function obstacleOf(
   const status = await statusOf(upstream ?? { host, port }, readyPath);
   if (status !== null && status >= 200 && status < 300) return null;
   const what = `GET ${readyPath} ${status === null ? 'gets no HTTP response' : `answers ${status}`}`;
-  return { node, what, hint: 'give --ready a path that answers 200' };
+  const overTls =
+    'GET uses plain HTTP; for TLS, give `ready` a command such as curl --insecure --fail';
+  return { node, what, hint: status === null ? overTls : 'give --ready a path that answers 200' };
 }
 
 async function commandObstacle(

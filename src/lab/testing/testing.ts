@@ -129,7 +129,11 @@ const checkOptions = optionsOf<StartOptions>({
 const name = 'test';
 const timeoutMsDefault = 60_000;
 
-/** Resolves when every partition has a leader, or every server is ready. */
+/** Resolves when every partition has a leader, or every server is ready. A recipe always has a `url`. */
+export function startCluster(
+  options: StartOptions & { readonly recipe: string },
+): Promise<TestCluster & { readonly url: string }>;
+export function startCluster(options?: StartOptions): Promise<TestCluster>;
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
   checkOptions(options, 'options', 'startCluster');
   const { timeoutMs = timeoutMsDefault, bug, redis, artifacts: kept, ...others } = options;

@@ -216,3 +216,34 @@ test.each([
     details: { line },
   });
 });
+
+describe('the file of another tool is refused with a dsys.yaml that', () => {
+  const suggestionIn = ({ hint }: { hint: string }) => hint.slice(hint.indexOf('services:'));
+
+  test('has an upstream for each container with a published port', async () => {
+    const compose = `version: '3'
+services:
+  db: { image: postgres, ports: ['127.0.0.1:5433:5432'] }
+  cache: { image: redis, ports: ['53:53/udp', { target: 6379, published: 6380 }] }
+  worker: { build: ., ports: [80] }
+`;
+    const suggestion = await read(compose).then(String, suggestionIn);
+    expect(suggestion).toMatch(
+      /db:\s+upstream: 127.0.0.1:5433\s+cache:\s+upstream: 127.0.0.1:6380$/,
+    );
+    expect(serverNodes(await read(suggestion))).toEqual(['db1', 'cache1']);
+  });
+
+  test('has a command for each line of a Procfile', async () => {
+    const file = join(directory, 'Procfile');
+    writeFileSync(
+      file,
+      '\uFEFFweb: node app.js -p $PORT\r\n# idle: no\r\njobs: node -e "a: 1"\r\n',
+    );
+    const { services } = await read(await readServerConfig(file, {}).then(String, suggestionIn));
+    expect(services.map(({ command }) => command)).toEqual([
+      ['node', 'app.js', '-p', '{port}'],
+      ['node', '-e', 'a: 1'],
+    ]);
+  });
+});

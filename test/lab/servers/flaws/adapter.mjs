@@ -1,6 +1,6 @@
 // The adapter of server.mjs. The setting `mistake` makes it wrong in the two usual ways.
 
-export default ({ settings: { mistake } }) => {
+export default ({ settings: { mistake, read } }) => {
   const post = async (url, request) => {
     const response = await fetch(url, { method: 'POST', body: JSON.stringify(request) });
     if (!response.ok) throw new Error(await response.json());
@@ -20,7 +20,7 @@ export default ({ settings: { mistake } }) => {
       mistake === 'no-effect' || ['no leader', 'out of order'].includes(message),
     workloads: {
       register: { read: call('get', null), write: call('put') },
-      set: { add: call('push'), read: call('get', []) },
+      set: { add: call('push'), read: call(read === 'consumes' ? 'take' : 'get', []) },
       counter: { add: call('add'), read: call('get', 0) },
       append: { transact: call('transact') },
       bank: { create: call('put'), read: call('get', {}), transfer: call('transfer') },

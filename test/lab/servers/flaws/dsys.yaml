@@ -1,6 +1,7 @@
 settings:
   flaw: [none, lost-on-followers, lost-in-split, duplicated, stale, never-recovers, late]
   mistake: [none, swallows, no-effect]
+  read: [keeps, consumes]
 services:
   node:
     count: 3

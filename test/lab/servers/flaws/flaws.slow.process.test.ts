@@ -82,3 +82,14 @@ test.each(['set', 'counter', 'bank'])('%s names a hadNoEffect that is wrong', as
   expect(result.verdict).toBe('invalid');
   expect(result.story.at(-1)).toMatch(/^the adapter's hadNoEffect may be wrong/);
 });
+
+test.each([
+  ['none', 'valid'],
+  ['lost-in-split', 'invalid'],
+])('a queue, whose read removes its elements, with the flaw %s is %s', async (flaw, verdict) => {
+  const { result } = await run(
+    `--workload set --set read=consumes --set flaw=${flaw} --faults split --time 6s`,
+  );
+  expect(result.verdict, result.why).toBe(verdict);
+  expect(result.evidence.warnings).toContainEqual(expect.stringContaining('as from a queue'));
+});

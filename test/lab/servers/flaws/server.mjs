@@ -19,6 +19,11 @@ const functions = {
   get: (key, otherwise) => data.get(key) ?? otherwise,
   put: (key, value) => void data.set(key, value),
   push: (key, element) => void data.set(key, [...listOf(key), element]),
+  take(key) {
+    const list = listOf(key);
+    data.delete(key);
+    return list;
+  },
   add: (key, delta) => void data.set(key, (data.get(key) ?? 0) + delta),
   transact: (steps) =>
     steps.map(([f, key, element]) => [
