@@ -100,8 +100,8 @@ describe('dsys run --workload', () => {
   test.each([
     ['throws', 'no write succeeded; the most frequent error: out of order'],
     ['hangs', /^no (write|operation) succeeded/],
-    ['hangs-later', /^no operation succeeded after the workload/],
-    ['no-reads', 'no read succeeded; the most frequent error: out of order'],
+    ['hangs-later', /^no node accepts writes after the workload/],
+    ['no-reads', /^db1 serves no reads .*: out of order/],
     [
       'typo',
       /^adapter.mjs has a bug: TypeError: url.post is not a function \(adapter.mjs, line \d+\)/,
