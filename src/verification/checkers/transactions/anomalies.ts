@@ -14,6 +14,8 @@ export interface Finding {
   /** One sentence. */
   readonly why: string;
   readonly transactions: readonly Transaction[];
+  /** The transaction depends on itself, which is circular information flow (G1c) too. */
+  readonly isFutureRead?: true;
 }
 
 /** The result of analysing a workload. */
@@ -35,10 +37,12 @@ export function nameOf({ operation }: Transaction): string {
  */
 export function checkListSteps(transaction: Transaction): readonly Finding[] {
   if (transaction.outcome !== 'ok') return [];
+  const future = findFutureRead(transaction, ({ value }) =>
+    isList(value) ? value.map(canonical) : [],
+  );
+  if (future !== null) return [future];
   const known = new Map<string, { readonly start: readonly Json[] | null; readonly own: Json[] }>();
-  for (const [at, step] of transaction.steps.entries()) {
-    const laterWrite = ownLaterWrite(transaction, at);
-    if (laterWrite !== null) return [earlyRead(transaction, step, laterWrite)];
+  for (const step of transaction.steps) {
     const state = known.get(step.key) ?? { start: null, own: [] };
     known.set(step.key, state);
     if (step.kind === 'write') {
@@ -59,10 +63,10 @@ export function checkListSteps(transaction: Transaction): readonly Finding[] {
 /** Tracks for each register the last value that the transaction read or wrote. */
 export function checkRegisterSteps(transaction: Transaction): readonly Finding[] {
   if (transaction.outcome !== 'ok') return [];
+  const future = findFutureRead(transaction, ({ text }) => [text]);
+  if (future !== null) return [future];
   const known = new Map<string, TransactionStep>();
-  for (const [at, step] of transaction.steps.entries()) {
-    const laterWrite = ownLaterWrite(transaction, at);
-    if (laterWrite !== null) return [earlyRead(transaction, step, laterWrite)];
+  for (const step of transaction.steps) {
     const before = known.get(step.key);
     known.set(step.key, step);
     if (step.kind === 'read' && before !== undefined && before.text !== step.text)
@@ -72,25 +76,27 @@ export function checkRegisterSteps(transaction: Transaction): readonly Finding[]
 }
 
 /**
- * If the read returned a value that the transaction itself wrote only later, returns that write.
+ * Finds a read of a value that the transaction itself wrote only later. `textsOf`: the values that a read
+ * has returned.
  */
-function ownLaterWrite({ steps }: Transaction, at: number): TransactionStep | null {
-  const read = steps[at];
-  if (read?.kind !== 'read') return null;
-  const seen = new Set([read.text, ...(isList(read.value) ? read.value.map(canonical) : [])]);
-  const isOwn = (step: TransactionStep): boolean =>
-    step.kind === 'write' && step.key === read.key && seen.has(step.text);
-  return steps.slice(at + 1).find(isOwn) ?? null;
-}
-
-function earlyRead(
+function findFutureRead(
   transaction: Transaction,
-  { key }: TransactionStep,
-  laterWrite: TransactionStep,
-): Finding {
-  const read = `${nameOf(transaction)} read ${show(laterWrite.value)} from key ${key}`;
-  const why = `${read} before writing it itself`;
-  return { phenomenon: 'internal', why, transactions: [transaction] };
+  textsOf: (read: TransactionStep) => readonly string[],
+): Finding | null {
+  const { steps } = transaction;
+  for (const [at, read] of steps.entries()) {
+    if (read.kind !== 'read') continue;
+    const later = steps
+      .slice(at + 1)
+      .filter(({ kind, key }) => kind === 'write' && key === read.key);
+    const seen = new Set(later.length === 0 ? [] : textsOf(read));
+    const write = later.find(({ text }) => seen.has(text));
+    if (write === undefined) continue;
+    const what = `${nameOf(transaction)} read ${show(write.value)} from key ${read.key}`;
+    const why = `${what} before writing it itself`;
+    return { phenomenon: 'internal', why, transactions: [transaction], isFutureRead: true };
+  }
+  return null;
 }
 
 function disagreement(
@@ -201,8 +207,8 @@ const shapes: Readonly<Record<Family, readonly CycleShape[]>> = {
   serializable: ['G0', 'G1c', 'G-single', 'G-nonadjacent', 'G2'],
 };
 
-export function forbids({ family }: Isolation, phenomenon: Phenomenon): boolean {
-  return phenomena[family].includes(phenomenon);
+export function forbids({ family }: Isolation, { phenomenon, isFutureRead }: Finding): boolean {
+  return isFutureRead ? shapes[family].includes('G1c') : phenomena[family].includes(phenomenon);
 }
 
 /** The most serious first. */

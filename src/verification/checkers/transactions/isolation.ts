@@ -61,7 +61,7 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
       : analyseRwRegister(transactions, options.isolation);
   if (analysis.kind === 'fault') return unknownResult(about, analysis.why);
   const seen = analysis.findings
-    .filter(({ phenomenon }) => forbids(options.isolation, phenomenon))
+    .filter((finding) => forbids(options.isolation, finding))
     .filter(({ phenomenon }) => !(options.allowUnwritten && phenomenon === 'unwritten-read'))
     .map(anomalyOf);
   const { found, gaveUp } = findCycles(options, analysis);

@@ -12,6 +12,7 @@ import {
   nameOf,
 } from './anomalies.ts';
 import { componentsOf, DependencyGraph, edges } from './dependency-graph.ts';
+import { addOverwrites } from './overwrites.ts';
 import {
   externalReads,
   finalWrites,
@@ -46,6 +47,11 @@ export function analyseRwRegister(
   ]);
   for (const [key, accesses] of accessesByKey(committed))
     findings.push(...addDependencies(graph, { key, accesses, writes, isolation }));
+  const isCommitted = new Set(committed);
+  addOverwrites(graph, ok, ({ key, text }) => {
+    const writer = writes.get(key)?.get(text)?.transaction;
+    return writer !== undefined && isCommitted.has(writer) ? writer : undefined;
+  });
   findings.push(...findLostUpdates(ok));
   return { kind: 'analysis', graph, findings, committed };
 }

@@ -5,7 +5,10 @@ import { describe, expect, it } from 'vitest';
 import type { Operation, Outcome } from '../../../../src/verification/checkers/history/history.ts';
 import type { Json } from '../../../../src/verification/checkers/history/json.ts';
 import { type CheckerResult, stepBudget } from '../../../../src/verification/checkers/result.ts';
-import { isolationNamed } from '../../../../src/verification/checkers/transactions/anomalies.ts';
+import {
+  isolationNamed,
+  isolations,
+} from '../../../../src/verification/checkers/transactions/anomalies.ts';
 import { checkTransactions } from '../../../../src/verification/checkers/transactions/isolation.ts';
 import type { WriteWord } from '../../../../src/verification/checkers/transactions/steps.ts';
 import { operation } from '../operations.ts';
@@ -247,6 +250,50 @@ describe('anomalies', () => {
         expect(check(word, operations, allowed).verdict).not.toBe('invalid');
     });
   }
+
+  it.each([
+    ['append', 'r x 5, a x 5'],
+    ['w', 'r x 5, w x 5'],
+    // Read committed allows the first disagreement, which must not hide the second.
+    ['append', 'r y, r y 1, r x 5, a x 5'],
+    ['w', 'r y, r y 1, r x 5, w x 5'],
+  ] as const)('read-committed forbids a read of a later own write: %s, %s', (word, text) => {
+    const operations = history(word, [text, word === 'w' ? 'w y 1' : 'a y 1', 'r x 5']);
+    expect(check(word, operations, 'read-committed')).toMatchObject({
+      verdict: 'invalid',
+      why: 'internal: the transaction on line 1 read 5 from key x before writing it itself',
+    });
+    expect(check(word, operations, 'read-uncommitted').verdict).toBe('valid');
+  });
+
+  it('a register may get an element of the list that it held', () => {
+    const operations = [
+      [['w', 'x', [1]]],
+      [
+        ['r', 'x', [1]],
+        ['w', 'x', 1],
+      ],
+    ].map((value, at) =>
+      operation(at, 9 + at, { f: 'txn', input: value, output: value, outcome: 'ok' }),
+    );
+    expect(check('w', operations, 'serializable').verdict).toBe('valid');
+  });
+
+  it.each([
+    ['each other in two registers', 'w y 1, r x 2, w x 1', 'w x 2, r y 1, w y 2'],
+    ['the intermediate values of each other', 'w x 1, r x 10, w x 2', 'r x 1, w x 10, w x 11'],
+    ['each other, and see it afterwards', 'w x 1, w y 1, r x 2', 'w x 2, w y 2, r y 1'],
+  ])('every level finds G0 in transactions that overwrite %s', (_, ...lines) => {
+    for (const { name } of isolations)
+      expect(names(check('w', history('w', lines), name)), name).toContain('G0');
+  });
+
+  it.each([
+    ['dirty reads', 'w x 1, w y 1, w x 2', 'r x 1, w x 3, r y 1, w y 3'],
+    ['a stale read after a write', 'w x 1, w y 1', 'r y 1, w y 2, w x 2, r x 1'],
+  ])('read-uncommitted allows %s if the writes have one order', (_, ...lines) => {
+    expect(check('w', history('w', lines), 'read-uncommitted').verdict).toBe('valid');
+  });
 
   it('explain each step of a cycle', () => {
     const { why, story } = check(
