@@ -64,19 +64,23 @@ export default class Check extends DsysCommand<typeof Check> {
   ];
 
   async execute({ flags, args, output }: Input<typeof Check>): Promise<CommandResult> {
-    return withArtifacts({ title: 'check', flags, output }, (output) =>
-      check(args.file ?? null, flags, output),
-    );
+    let name = args.file ?? 'the newest run';
+    // The same history may be checked against several models.
+    const subject = () => [name, flags.model, flags.isolation].filter(Boolean).join(' ');
+    return withArtifacts({ title: 'check', subject, flags, output }, async (output) => {
+      const startedAt = performance.now();
+      const found = await findHistory(args.file ?? null, flags.name);
+      name = found.run ?? args.file ?? found.name;
+      return check({ found, startedAt }, flags, output);
+    });
   }
 }
 
 async function check(
-  word: string | null,
+  { found, startedAt }: { readonly found: FoundHistory; readonly startedAt: number },
   flags: FlagsOf<typeof Check>,
   output: ReportingOutput,
 ): Promise<CommandResult> {
-  const startedAt = performance.now();
-  const found = await findHistory(word, flags.name);
   const history = found.run === null ? { ...summaryBeside(found.name), ...found } : found;
   const recorded = flags.model === undefined ? history : flags;
   const options = optionsOf(

@@ -79,6 +79,9 @@ test('test: a violation keeps a history that is invalid elsewhere too', async ()
   renameSync(run.artifacts, join(lab.home, 'down.loaded'));
   const checked = await dsys('check', join(lab.home, 'down.loaded/history.jsonl'));
   expect(checked).toMatchObject({ code: 1, model: 'echo', files: sorted(withHistory) });
+  expect(readFileSync(checked.junit, 'utf8')).toMatch(
+    /classname="dsys.check" name="check \S+down.loaded\/history.jsonl"/,
+  );
   expect((await lab.json(['ls', '--runs'])).json.value).toMatchObject({
     runs: [{ name: run.run, state: 'finished', verdict: 'invalid' }],
   });

@@ -28,6 +28,8 @@ export interface ReportingOutput extends Output {
 interface ReportOptions {
   /** Such as `test lin-kv`. */
   readonly title: string;
+  /** What the command works on, such as a file. It is added to the names of the test cases. */
+  readonly subject?: () => string;
   readonly flags: { readonly artifacts: string | undefined };
   readonly output: Output;
   /** Searched for secrets. */
@@ -134,11 +136,12 @@ class CommandReport {
 
   #writeJunit(cases: readonly TestCase[]): string | undefined {
     const startedAt = this.#startedAt;
+    const { title, subject } = this.#options;
     const suite = {
-      name: this.#options.title,
+      name: title,
       startedAt,
       elapsedMs: Date.now() - startedAt,
-      cases,
+      cases: cases.map((each) => (subject ? { ...each, name: `${each.name} ${subject()}` } : each)),
     };
     const { path, warnings } = writeJunit(this.#directory, suite, this.#configurations);
     warnings.forEach(warn);
