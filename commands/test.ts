@@ -6,6 +6,8 @@ import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.t
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/lab/cluster/faults/target.ts';
+import { type TurnKind, turnKinds } from '../src/lab/maelstrom/fault-turns.ts';
+import { invariantForms, parseInvariant } from '../src/lab/maelstrom/invariants.ts';
 import { distributions } from '../src/lab/maelstrom/network.ts';
 import type { OpenSettings } from '../src/lab/maelstrom/simulated/time-scales.ts';
 import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
@@ -49,6 +51,13 @@ const possible = randomFaultKinds.filter((kind) => !inside.includes(kind));
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
 const rateMax = 100_000;
+
+const turnsFlag = (requirement: string) =>
+  Flags.custom<readonly TurnKind[]>({
+    description: `first give each node these faults in turn (${turnKinds.join(', ')}); ${requirement}`,
+    helpValue: 'KINDS',
+    parse: async (text) => parseTurnKinds(text),
+  })();
 
 export default class Test extends DsysCommand<typeof Test> {
   static override summary = 'test your own nodes (Maelstrom protocol, any language)';
@@ -98,6 +107,15 @@ export default class Test extends DsysCommand<typeof Test> {
       helpValue: 'SHARE',
       parse: async (text) => availabilityOf(text),
     })(),
+    tolerate: turnsFlag('writes must succeed at the others'),
+    'recover-from': turnsFlag('writes must succeed afterwards'),
+    invariant: Flags.string({
+      description: `rule for the states that nodes publish: ${invariantForms}`,
+      helpValue: 'RULE',
+      multiple: true,
+      multipleNonGreedy: true,
+      parse: async (text) => parseInvariant(text),
+    }),
     latency: Flags.string({
       description: 'mean delay of messages between nodes (default: none)',
       helpValue: 'TIME',
@@ -120,7 +138,8 @@ export default class Test extends DsysCommand<typeof Test> {
     timeout: timeFlag({ description: 'timeout of a request (default: 1s plus 10 latencies)' }),
     'start-timeout': timeFlag({ description: 'timeout of the response to init (default 10s)' }),
     settle: timeFlag({
-      description: 'how long the nodes may take to agree at the end (default 10s)',
+      description:
+        'how long the nodes may take to agree at the end, or to serve in a turn (default 10s)',
     }),
     seed: Flags.string({ description: 'seed for operations, faults and delays' }),
     simulate: Flags.boolean({
@@ -141,6 +160,8 @@ export default class Test extends DsysCommand<typeof Test> {
   static override completions = {
     workload: workloads,
     faults: ['all', 'none', ...possible.map(faultName), ...diskFaultKinds],
+    tolerate: turnKinds,
+    'recover-from': turnKinds,
     nemesis: ['partition'],
   } as const;
   static override examples = [
@@ -148,6 +169,7 @@ export default class Test extends DsysCommand<typeof Test> {
     '<%= config.bin %> test echo -- python3 node.py',
     '<%= config.bin %> test broadcast --nodes 25 --latency 100ms -- ./broadcast',
     '<%= config.bin %> test lin-kv --faults kill,pause,split -- node raft.js',
+    "<%= config.bin %> test lin-kv --tolerate isolate --invariant 'one leader per term' -- ./raft",
     '<%= config.bin %> test lin-kv --simulate --seeds 200 -- node raft.js',
     '<%= config.bin %> test -w broadcast --bin ./broadcast --node-count 5 --time-limit 20 --rate 10',
   ];
@@ -224,6 +246,15 @@ function availabilityOf(text: string): number {
   throw usage(`${JSON.stringify(text)} is not a share`, 'use total, or a number such as 0.95');
 }
 
+function parseTurnKinds(text: string): readonly TurnKind[] {
+  return text.split(',').map((word) => {
+    const kind = turnKinds.find((each) => each === word.trim());
+    if (kind !== undefined) return kind;
+    const message = `${JSON.stringify(word)} is not a fault that nodes can get in turn`;
+    throw usage(message, `use some of ${turnKinds.join(', ')}`);
+  });
+}
+
 type Target = Pick<TestPlan, 'workload' | 'command'>;
 
 /** With --bin, the words are the arguments of the program. */
@@ -262,6 +293,8 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   const timeMs = flags.duration ?? flags['time-limit'] ?? defaults.timeMs;
   if ((rate * timeMs) / 1000 > operationsMax)
     throw usage('a test has at most a million operations', 'lower --rate or --duration');
+  if (flags.tolerate !== undefined && nodes === 1)
+    throw usage('--tolerate needs other nodes that serve', 'use more nodes, or --recover-from');
   return {
     ...{ ...target, nodes, rate, topology, timeMs },
     isolation: models === undefined ? flags.isolation : isolationOf(models),
@@ -276,6 +309,9 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
     settleMs: flags.settle ?? 10_000,
     seed: flags.seed ?? String(freshSeed()),
     ...(flags.availability !== undefined && { availability: flags.availability }),
+    ...(flags.tolerate && { tolerate: flags.tolerate }),
+    ...(flags['recover-from'] && { recoverFrom: flags['recover-from'] }),
+    ...(flags.invariant && { invariants: flags.invariant }),
     ...(flags['node-count'] !== undefined && { firstNode: 0 }),
     ...(isMaelstrom && {
       isMaelstrom,

@@ -69,23 +69,29 @@ const fieldLengthMax = 80;
 
 /** A line that begins with `dsys.state` and continues with a JSON object publishes that object. */
 export function eventOfLogLine(t: number, node: string, line: string): LogEvent | StateEvent {
-  const fields = line.startsWith(statePrefix) ? fieldsIn(line.slice(statePrefix.length)) : null;
+  const fields = readState(line, fieldsIn);
   if (fields !== null) return { t, kind: 'state', node, fields };
   return { t, kind: 'log', node, text: shortened(line.trimEnd(), lineLengthMax) };
 }
 
-function fieldsIn(json: string): PublishedState | null {
+/** Converts the object that the line publishes. null: it is an ordinary line, or `convert` has thrown. */
+export function readState<State>(line: string, convert: (state: object) => State): State | null {
+  if (!line.startsWith(statePrefix)) return null;
   try {
-    const value: unknown = JSON.parse(json);
+    const value: unknown = JSON.parse(line.slice(statePrefix.length));
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
-    const textOf = (each: unknown) =>
-      shortened(typeof each === 'string' ? each : JSON.stringify(each), fieldLengthMax);
-    return Object.entries(value)
-      .slice(0, fieldsMax)
-      .map(([name, each]) => [textOf(name), textOf(each)]);
+    return convert(value);
   } catch {
     return null;
   }
+}
+
+function fieldsIn(state: object): PublishedState {
+  const textOf = (each: unknown) =>
+    shortened(typeof each === 'string' ? each : JSON.stringify(each), fieldLengthMax);
+  return Object.entries(state)
+    .slice(0, fieldsMax)
+    .map(([name, each]) => [textOf(name), textOf(each)]);
 }
 
 export function fieldOf(fields: PublishedState | null, name: string): string | null {

@@ -2,7 +2,12 @@
 
 import { shortened } from '../../database/timeline/program-events.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { canonical, type Json, type JsonMap } from '../../verification/checkers/history/json.ts';
+import {
+  canonical,
+  isList,
+  type Json,
+  type JsonMap,
+} from '../../verification/checkers/history/json.ts';
 import { BaseClient, type BaseClientOptions } from '../../verification/workloads/workloads.ts';
 import { type ProgramSystem, wrongType } from './program-system.ts';
 import { certainErrors, errors } from './protocol.ts';
@@ -36,6 +41,8 @@ export class ProgramClient extends BaseClient {
   readonly node: string;
   /** Its requests, the responses to them, and how many of those were no error. */
   readonly counts = { requests: 0, responses: 0, successes: 0 };
+  /** When the latest write that has succeeded began. */
+  lastWriteMs = Number.NEGATIVE_INFINITY;
   readonly #options: ProgramClientOptions;
 
   constructor(options: ProgramClientOptions) {
@@ -55,6 +62,7 @@ export class ProgramClient extends BaseClient {
       count.lastError = message;
       throw new DsysError({ code: 'unavailable', message, outcome });
     };
+    const beganMs = system.nowMs();
     const reply = await system.request(`c${this.process}`, this.node, body, timeoutMs);
     if (reply === 'refused') return fail(`${this.node} was down`, 'failed');
     if (reply === 'silent')
@@ -70,6 +78,7 @@ export class ProgramClient extends BaseClient {
     this.counts.successes += 1;
     if (type === 'error' && body.type === 'read') return null;
     if (type === 'error') throw new DsysError({ code: 'condition-failed', message: String(text) });
+    if (!isRead(body)) this.lastWriteMs = beganMs;
     const extra = Object.keys(answer).filter(
       (name) => !envelope.includes(name) && name !== field?.name,
     );
@@ -88,6 +97,12 @@ export class ProgramClient extends BaseClient {
     }
     return fail('the response was not understood', 'unknown');
   }
+}
+
+/** A node can serve these from an old copy, so their success does not show that the cluster works. */
+export function isRead({ type, txn }: JsonMap): boolean {
+  if (isList(txn)) return txn.every((step) => isList(step) && step[0] === 'r');
+  return type === 'read' || type === 'poll' || type === 'list_committed_offsets';
 }
 
 /** For a register, two errors say what its value is. */

@@ -3,6 +3,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
+import type { Stack } from '../../database/timeline/program-events.ts';
 import { clearInterval, setImmediate, setInterval } from '../../foundation/real-time.ts';
 import { gated, type Reaper } from '../cluster/processes/child-process.ts';
 import { signalIfAlive } from '../cluster/processes/processes.ts';
@@ -17,8 +18,8 @@ export interface ProgramLaunch {
 
 export interface ProcessListener {
   readonly onLine: (line: string) => void;
-  /** A line of its standard error. */
-  readonly onLog: (line: string) => void;
+  /** A line of its standard error. `stackOf`: where a simulated program has printed it. */
+  readonly onLog: (line: string, stackOf?: () => Stack) => void;
   /** Not after `kill`. For example `exit code 1`. */
   readonly onEnd: (how: string) => void;
 }

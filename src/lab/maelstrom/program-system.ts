@@ -48,6 +48,8 @@ interface ProgramSystemOptions {
   readonly timeline: TimelineWriter | null;
   readonly signal: AbortSignal;
   readonly isMaelstrom?: boolean;
+  /** Gets each line that a node logs. */
+  readonly onLog?: (t: number, node: string, line: string) => void;
 }
 
 /** `refused`: the request has not reached the node. `silent`: there was no response in time. */
@@ -182,7 +184,11 @@ export class ProgramSystem implements SystemUnderTest {
     if (this.#processes.has(node) || this.signal.aborted) return;
     const started = host.start(node, {
       onLine: (line) => this.#onLine(node, line),
-      onLog: (line) => this.#options.timeline?.addLogLine(this.nowMs(), node, line),
+      onLog: (line, stackOf) => {
+        const t = this.nowMs();
+        this.#options.timeline?.addLogLine(t, node, line, stackOf);
+        this.#options.onLog?.(t, node, line);
+      },
       onEnd: (how) => {
         this.#report(node, 'crashed');
         this.blame(ended(node, how, this.nodes));

@@ -11,10 +11,12 @@ import { join } from 'node:path';
 import { seededRandom } from '../../core/model/random.ts';
 import { rounded } from '../../database/timeline/event.ts';
 import { percentile } from '../../database/timeline/operations.ts';
-import { shortened } from '../../database/timeline/program-events.ts';
+import { readState, shortened } from '../../database/timeline/program-events.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
 import { checkText } from '../../verification/checkers/check.ts';
+import { sumCounts } from '../../verification/checkers/evidence.ts';
+import type { JsonMap } from '../../verification/checkers/history/json.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
 import {
   type HistoryResult,
@@ -22,6 +24,7 @@ import {
   withFindings,
 } from '../../verification/checkers/result.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
+import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { DiskEffect } from '../../verification/faults/planned-fault.ts';
 import type { RandomFaultKind } from '../../verification/faults/random-faults.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
@@ -35,6 +38,9 @@ import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.t
 import { saveVerdict } from '../runs/checked-timeline.ts';
 import { invalidHistory, timelineFile } from '../runs/run-timeline.ts';
 import { createRun, programTests, type Run, saveHistory, saveSummary } from '../runs/runs.ts';
+import type { CheckFindings } from './failed-check.ts';
+import { FaultTurns, type TurnPlan, turnKindsOf } from './fault-turns.ts';
+import { Invariants } from './invariants.ts';
 import type { Latency } from './network.ts';
 import { ProgramClient, type RequestStats } from './program-client.ts';
 import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
@@ -52,7 +58,7 @@ import {
 /** Only simulated nodes get the faults of disks. */
 export type TestFaultKind = RandomFaultKind | DiskEffect['how'];
 
-export interface TestPlan extends Omit<LoadPlan, 'faults'> {
+export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
   readonly faults: readonly TestFaultKind[];
   readonly workload: MaelstromWorkloadName;
   readonly command: readonly string[];
@@ -61,6 +67,8 @@ export interface TestPlan extends Omit<LoadPlan, 'faults'> {
   readonly firstNode?: number;
   /** The share of requests that must succeed. */
   readonly availability?: number;
+  /** Rules about the states that the nodes publish. */
+  readonly invariants?: readonly string[];
   readonly shape?: NonNullable<WorkloadContext['shape']>;
   /** Services and responses are treated as in Maelstrom, where it differs. */
   readonly isMaelstrom?: boolean;
@@ -80,7 +88,7 @@ export interface CheckedRun {
   /** Set if the program has broken the protocol. */
   readonly protocolViolation: ProgramSystem['protocolViolation'];
   /** What the history does not show. */
-  readonly findings: RunFindings;
+  readonly findings: RunFindings & CheckFindings;
   /** True if nodes did not serve requests after the faults had ended. */
   readonly isUnresponsive: boolean;
   /** While the workload ran. `failed`: with an error, or without a response. */
@@ -105,6 +113,8 @@ interface TestContext {
   readonly signal: AbortSignal;
   /** Injects the faults of the plan while the workload runs. Default: at random. */
   readonly nemesis?: () => Promise<FaultCounts>;
+  /** When the fault of a turn (`--tolerate`, `--recover-from`) starts or ends. */
+  readonly onFault?: (event: NemesisEvent) => void;
   /** Before the checker runs, which can take long. */
   readonly onCheck?: () => void;
 }
@@ -115,6 +125,8 @@ const checkBytesMax = 400_000_000;
 const recoveryMs = 1000;
 /** Between the requests to a node that has not recovered yet. */
 const retryMs = 100;
+/** During the turns, so that a node which is able to serve a write soon gets one. */
+const ratePerNodeMin = 10;
 
 interface TestRunOptions {
   readonly signal: AbortSignal;
@@ -157,7 +169,7 @@ export function testResult(checkedRun: Omit<CheckedRun, 'history'>, run: Run): T
 export function recordTestRun({ isolation }: TestPlan, run: Run, checkedRun: CheckedRun): void {
   const { history, checked, findings, model, endMs } = checkedRun;
   saveHistory(run, history);
-  saveVerdict(run, { text: history, endMs }, checked);
+  saveVerdict(run, { text: history, endMs: findings.failedCheck?.atMs ?? endMs }, checked);
   saveSummary(run, { model, isolation, ...findings });
 }
 
@@ -168,6 +180,9 @@ export class TestRun {
   readonly #definition: MaelstromWorkload;
   readonly #recorder = new Recorder(() => this.#nextMicros());
   readonly #tally: RequestStats = new Map();
+  readonly #invariants: Invariants;
+  /** The nodes whose latest state has the role `leader`, the one that took it up last at the end. */
+  readonly #leaders = new Set<string>();
   #micros = 0;
 
   constructor(plan: TestPlan, context: TestContext) {
@@ -186,7 +201,14 @@ export class TestRun {
       const neighbors = neighborsOf({ ...plan, nodes });
       context.timeline?.add({ t: 0, kind: 'topology', shape, neighbors });
     }
-    this.system = new ProgramSystem({ ...plan, ...context, nodes, greetings, random });
+    this.#invariants = new Invariants(plan.invariants ?? []);
+    const onLog = (t: number, node: string, line: string) => this.#onLog(t, node, line);
+    this.system = new ProgramSystem({ ...plan, ...context, nodes, greetings, random, onLog });
+  }
+
+  /** True if the test depends on the states that the nodes publish. */
+  get readsStates(): boolean {
+    return this.#plan.invariants !== undefined || turnKindsOf(this.#plan).length > 0;
   }
 
   async play(progress: WaitProgress): Promise<CheckedRun> {
@@ -200,19 +222,35 @@ export class TestRun {
     const { protocolViolation } = this.system;
     const { model, format } = this.#definition;
     const history = formatHistory(format, this.#recorder.operations, []);
-    const { findings: found, ...figures } = facts;
+    const { findings: found, outage, ...figures } = facts;
     const result = this.#check(history);
-    const shortfall = result.verdict === 'invalid' ? null : (found.difference ?? null);
+    const isExplained = result.verdict === 'invalid' || protocolViolation !== null;
+    const failedCheck = isExplained ? null : (this.#invariants.failure ?? outage);
+    const shortfall = isExplained ? null : (failedCheck?.why ?? found.difference);
     const difference =
       protocolViolation === null
         ? shortfall
         : `${protocolViolation.node} ${protocolViolation.what}`;
-    const findings = { ...found, difference };
+    const doubt = found.doubt ?? this.#invariants.doubt;
+    const ofChecks: CheckFindings = failedCheck
+      ? { failedCheck }
+      : shortfall
+        ? { isUnavailable: true }
+        : {};
+    const findings = { ...found, difference, doubt, ...ofChecks };
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
     const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
     const checked = withFindings(kept, findings);
     return { ...figures, history, model, checked, protocolViolation, findings, endMs };
+  }
+
+  #onLog(t: number, node: string, line: string): void {
+    const fields = this.readsStates ? readState(line, (state) => state as JsonMap) : null;
+    if (fields === null) return;
+    if (fields.role === 'leader') this.#leaders.add(node);
+    else this.#leaders.delete(node);
+    this.#invariants.observe({ t, node, fields });
   }
 
   /** In simulated time, many things happen in the same instant. The history keeps their order. */
@@ -225,16 +263,17 @@ export class TestRun {
     const [plan, system, workload] = [this.#plan, this.system, this.#definition];
     progress.begin('starting the nodes');
     await system.act('start', 'all');
-    progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const all = this.#connect();
-    const clients = all.slice(0, plan.clients);
-    const { nemesis } = this.#context;
-    const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
-    const load = { ...plan, faults: nemesis === undefined ? atRandom : [] };
-    const [played, faults = played.faults] = await Promise.all([
-      playWorkload({ system, workload, clients, plan: load, signal: system.signal }),
-      nemesis?.(),
-    ]);
+    const kinds = turnKindsOf(plan);
+    const turns = kinds.length === 0 ? null : await this.#runTurns(all, progress);
+    const outage = turns?.outage ?? null;
+    const rest = outage === null ? await this.#runLoad(all, turns?.steps ?? 0, progress) : null;
+    const phases = [turns, rest].filter((phase) => phase !== null);
+    const faults = {
+      injected: sumCounts(phases.map((phase) => phase.faults.injected)),
+      effective: sumCounts(phases.map((phase) => phase.faults.effective)),
+    };
+    const steps = phases.reduce((sum, phase) => sum + phase.steps, 0);
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
@@ -245,9 +284,9 @@ export class TestRun {
     progress.begin('waiting until the nodes agree');
     const durations = durationsOf(this.#recorder.operations);
     const ofNodes = all.slice(0, plan.nodes);
-    const silence = await (workload.finish === undefined
-      ? this.#probe(ofNodes, played.steps)
-      : this.#settle(ofNodes));
+    // After an outage, another wait for a success would only delay the verdict.
+    const probe = () => (outage === null ? this.#probe(ofNodes, steps) : null);
+    const silence = await (workload.finish === undefined ? probe() : this.#settle(ofNodes));
     const times = [...(workload.latencies?.() ?? durations)];
     const sorted = times.map((ms) => Math.round(ms * 10) / 10).sort((a, b) => a - b);
     const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
@@ -259,10 +298,46 @@ export class TestRun {
         silence ??
         (operations === 0 ? 'the workload ended before its first request' : null),
       warnings: this.#extraFieldWarnings(),
-      faults: { requested: plan.faults, effective: faults.effective },
+      faults: { requested: [...new Set([...kinds, ...plan.faults])], effective: faults.effective },
     };
     const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
-    return { ...figures, findings, isUnresponsive: silence !== null };
+    return { ...figures, findings, outage, isUnresponsive: silence !== null };
+  }
+
+  /** The workload runs until each node has had its faults. */
+  async #runTurns(clients: readonly ProgramClient[], progress: WaitProgress) {
+    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
+    progress.begin(`${turnKindsOf(plan).join(', ')}: each node in turn`);
+    const { onFault } = this.#context;
+    const leaders = () => [...this.#leaders];
+    const turns = new FaultTurns({ plan, system, clients, leaders, onFault });
+    const over = new AbortController();
+    const rate = Math.max(plan.rate, ratePerNodeMin * plan.nodes);
+    const load = { ...plan, rate, clients: clients.length, faults: [], timeMs: Infinity };
+    const [{ steps }] = await Promise.all([
+      playWorkload({ system, workload, clients, plan: load, signal: over.signal }),
+      turns.run().finally(() => over.abort()),
+    ]);
+    return { steps, faults: turns.counts, outage: turns.failure };
+  }
+
+  /** The workload runs for its duration. Its steps go on from `firstStep`, so that values stay unique. */
+  async #runLoad(all: readonly ProgramClient[], firstStep: number, progress: WaitProgress) {
+    const [plan, system, { step }] = [this.#plan, this.system, this.#definition];
+    progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
+    const clients = all.slice(0, plan.clients);
+    const workload: MaelstromWorkload = {
+      ...this.#definition,
+      step: (client, number) => step(client, firstStep + number),
+    };
+    const { nemesis } = this.#context;
+    const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
+    const load = { ...plan, faults: nemesis === undefined ? atRandom : [] };
+    const [played, faults = played.faults] = await Promise.all([
+      playWorkload({ system, workload, clients, plan: load, signal: system.signal }),
+      nemesis?.(),
+    ]);
+    return { steps: played.steps, faults };
   }
 
   #extraFieldWarnings(): readonly string[] {

@@ -12,6 +12,7 @@ import { clientLane, type DiagramStep } from '../../database/timeline/explain/st
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
+import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import { isClient } from '../maelstrom/protocol.ts';
 import { checkedTimeline, writtenBy } from './checked-timeline.ts';
 import { findAnyRun, historyOf } from './history-file.ts';
@@ -28,6 +29,8 @@ export async function explainRun(
   const run = findRun(programTests(), name) ?? (await findAnyRun(name, clusterName));
   if (run?.name !== name) return null;
   const { operations, events } = checkedTimeline(historyOf(run));
+  const failedTest = line === undefined ? explainFailedTest(run, { operations, events }) : null;
+  if (failedTest !== null) return failedTest;
   const verdict = events.findLast((event) => event.kind === 'verdict');
   if (line === undefined && verdict?.verdict === 'invalid')
     return explainViolation(verdict, events);

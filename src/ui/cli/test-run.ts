@@ -4,6 +4,7 @@ import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { type FileLine, Tail } from '../../lab/cluster/processes/tail.ts';
 import { pause } from '../../lab/cluster/wait-until.ts';
+import { turnKindsOf } from '../../lab/maelstrom/fault-turns.ts';
 import { nodeNames } from '../../lab/maelstrom/program-system.ts';
 import {
   failureOf,
@@ -114,10 +115,12 @@ export function presentResult(
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
   const { median, max } = latencyMs;
   const until = result.isSpread ? ', until every read has an element' : '';
+  const hasFaults = plan.faults.length + turnKindsOf(plan).length > 0;
   const text = (detail: Detail) => [
     `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
     `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without a response`,
-    ...(plan.faults.length === 0 ? [] : [`FAULTS    ${countsText(faults) || 'none'}`]),
+    ...(hasFaults ? [`FAULTS    ${countsText(faults) || 'none'}`] : []),
+    ...checkLines(plan),
     `MESSAGES  ${messages} between nodes, ${messagesPerOperation} per operation`,
     ...(median === null ? [] : [`LATENCY   median ${median} ms, at most ${max} ms${until}`]),
     `LOGS      ${run.directory}`,
@@ -142,15 +145,30 @@ export function presentResult(
   };
 }
 
+/** What the test requires besides the model of its workload. */
+export function checkLines({
+  tolerate,
+  recoverFrom,
+  invariants = [],
+}: TestPlan): readonly string[] {
+  const checks = [
+    ...(tolerate === undefined ? [] : [`tolerates ${tolerate.join(', ')}`]),
+    ...(recoverFrom === undefined ? [] : [`recovers from ${recoverFrom.join(', ')}`]),
+    ...invariants.map(oneLine),
+  ];
+  return checks.length === 0 ? [] : [`CHECKS    ${checks.join('; ')}`];
+}
+
 function verdictLines({ checked, run }: TestResult, detail: Detail): readonly string[] {
   const { verdict, witness = [] } = checked;
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   // A write that was lost tells more than the read that misses it.
   const line = (witness.findLast((each) => writtenBy(each) !== null) ?? witness.at(-1))?.line;
+  const subject = line === undefined ? run.name : `${run.name}:${line}`;
   const next = [
     advice`  every message  ${dsys`ui ${run.name} --open`}`,
-    ...(line === undefined ? [] : [advice`  the cause      ${dsys`explain ${run.name}:${line}`}`]),
+    ...(verdict === 'valid' ? [] : [advice`  the cause      ${dsys`explain ${subject}`}`]),
   ];
   return [
     `${verdictText(verdict)}  run ${run.name}`,

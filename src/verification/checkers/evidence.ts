@@ -69,7 +69,7 @@ export const omissionReasons = {
 } as const;
 
 /** Adds up the counts of each kind. */
-function sumCounts(
+export function sumCounts(
   all: readonly Readonly<Record<string, number>>[],
 ): Readonly<Record<string, number>> {
   const sums: Record<string, number> = {};

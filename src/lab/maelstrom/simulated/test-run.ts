@@ -100,6 +100,7 @@ export class SimulatedTestRun implements ProgramHost {
       timeline,
       signal: this.#refused.signal,
       nemesis: () => this.#playFaults(),
+      onFault: (event) => this.#record('', event),
       onCheck: () => context.onTurn(null),
     });
     const { system } = this.#test;
@@ -133,11 +134,13 @@ export class SimulatedTestRun implements ProgramHost {
     const steps = [...this.#steps.filter(({ t }) => t <= provedMs), ...proof].sort(
       (a, b) => a.t - b.t,
     );
+    const { failedCheck } = checkedRun.findings;
+    const ofCheck = failedCheck?.kind === 'invariant' ? failedCheck.invariant : failedCheck?.kind;
     const observations = this.#observer.summary(this.monotonicMs(), this.#insideCuts.moments);
     return {
       ...{ verdict, why, checkedRun, provedMs, evidence, observations },
       isUnresponsive: checkedRun.isUnresponsive,
-      symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? verdict,
+      symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? ofCheck ?? verdict,
       story: counterexampleOf(steps),
       trace: [...this.#trace, verdict].join('\n'),
     };
@@ -173,13 +176,11 @@ export class SimulatedTestRun implements ProgramHost {
     }
   }
 
-  start(node: string, { onLine, onEnd }: ProcessListener): NodeProcess {
+  start(node: string, { onLine, onLog, onEnd }: ProcessListener): NodeProcess {
     const state = this.#stateOf(node);
     const { command, env } = commandOf(node, this.#plan.test, state.disk.directory);
     const stdoutLines = new LineSplitter(onLine);
-    const stderrLines = new LineSplitter((line) =>
-      this.#timeline?.addLogLine(this.monotonicMs(), node, line, usersStackHere),
-    );
+    const stderrLines = new LineSplitter((line) => onLog(line, usersStackHere));
     const script = new ScriptProcess({
       scheduler: this.#scheduler,
       random: seededRandom(`${this.#plan.seed}/${node}/${++state.starts}`),
@@ -204,7 +205,7 @@ export class SimulatedTestRun implements ProgramHost {
       onStderr: (text) => {
         state.log =
           (state.log.length > 2 * logLengthMax ? state.log.slice(-logLengthMax) : state.log) + text;
-        if (this.#timeline !== null) stderrLines.add(text);
+        if (this.#timeline !== null || this.#test.readsStates) stderrLines.add(text);
       },
       onExit: (code) => {
         if (this.#diskFaults.onExit(node)) this.#record(node, { kind: 'exit', code });
@@ -279,11 +280,24 @@ export class SimulatedTestRun implements ProgramHost {
     return false;
   }
 
-  /** The operations that contradict each other, or the protocol violation. */
-  #proofOf({ checked, protocolViolation, history }: CheckedRun): readonly Step[] {
+  /** The operations that contradict each other, the protocol violation, or the check that has failed. */
+  #proofOf({
+    checked,
+    protocolViolation,
+    history,
+    findings: { failedCheck },
+  }: CheckedRun): readonly Step[] {
     if (protocolViolation !== null) {
       const { atMs, node, what } = protocolViolation;
       return [{ t: atMs, who: node, event: { kind: 'failure', message: what } }];
+    }
+    if (failedCheck !== undefined) {
+      const message =
+        failedCheck.kind === 'outage'
+          ? 'no write has succeeded'
+          : `violates "${failedCheck.invariant}"`;
+      const who = failedCheck.kind === 'outage' ? '' : (failedCheck.states.at(-1)?.node ?? '');
+      return [{ t: failedCheck.atMs, who, event: { kind: 'failure', message } }];
     }
     const lines = checked.witness === undefined ? [] : history.split('\n');
     const steps = (checked.witness ?? []).map((operation): Step => {

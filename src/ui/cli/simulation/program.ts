@@ -25,7 +25,7 @@ import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
 import type { CommandResult } from '../output.ts';
-import { presentResult, reportOfTestRun } from '../test-run.ts';
+import { checkLines, presentResult, reportOfTestRun } from '../test-run.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 
@@ -77,16 +77,17 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     verdict === 'invalid'
       ? [{ seed: plan.seed, story, replay: saveReplay(formatProgramReplay(found, null), 'json') }]
       : [];
-  const next = failures.flatMap(({ replay }) => [
-    advice`  repeat it      ${dsys`replay ${replay}`}`,
-    advice`  the cause      ${dsys`explain ${run.name}`}`,
-  ]);
+  const next = [
+    ...failures.map(({ replay }) => advice`  repeat it      ${dsys`replay ${replay}`}`),
+    ...(verdict === 'valid' ? [] : [advice`  the cause      ${dsys`explain ${run.name}`}`]),
+  ];
   const { nodes, clients, latency, rate } = plan.test;
   const pace = `${count(clients, 'client')}, ${rate} operations per second, latency ${latency.meanMs} ms`;
   const open = undecided > 0 ? `, ${undecided} without a verdict` : '';
   const text = (detail: Detail) => [
     `WORKLOAD  ${wanted.workload}, ${count(nodes, 'node')}, simulated`,
     `FAULTS    ${wanted.faults.join(', ').replace('partition', 'split') || 'none'}`,
+    ...checkLines(wanted),
     `SEEDS     ${seeds} from ${wanted.seed}${open}, trace ${traceHash}`,
     `LOGS      ${run.directory}`,
     '',

@@ -1,0 +1,39 @@
+// A check of `dsys test` that has failed although the history may be valid. It is saved with the run, so that
+// `dsys explain` can show the requests or the states behind it. Times are on the clock of the timeline.
+
+/** Identifies a state that a node has published. */
+export interface Publication {
+  readonly t: number;
+  readonly node: string;
+}
+
+interface Failure {
+  /** One sentence. */
+  readonly why: string;
+  /** When the violation became certain. */
+  readonly atMs: number;
+}
+
+export interface BrokenInvariant extends Failure {
+  readonly kind: 'invariant';
+  readonly invariant: string;
+  /** The states that break it, the earlier one first. */
+  readonly states: readonly Publication[];
+}
+
+/** No write that began after `fromMs` has succeeded. */
+export interface Outage extends Failure {
+  readonly kind: 'outage';
+  readonly fromMs: number;
+  /** The node that had the fault, and was not expected to serve; null: no fault was active. */
+  readonly excused: string | null;
+}
+
+export type FailedCheck = BrokenInvariant | Outage;
+
+/** Set in the summary of a run if it is the reason for the verdict. */
+export interface CheckFindings {
+  readonly failedCheck?: FailedCheck;
+  /** Too few requests have succeeded for `--availability`. */
+  readonly isUnavailable?: true;
+}

@@ -1,0 +1,125 @@
+// `dsys test --tolerate`, `--recover-from` and `--invariant`, and what `dsys explain` says about runs that
+// fail them or are stuck.
+
+import { cpSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { parseEvents } from '../../src/database/timeline/event.ts';
+import { Lab } from './lab.ts';
+
+const lab = await Lab.open();
+afterAll(() => lab.close());
+
+const program = join(lab.home, 'checks-node.mjs');
+cpSync(new URL('checks-node.mjs', import.meta.url), program);
+cpSync(new URL('../../templates/programs/node.mjs', import.meta.url), join(lab.home, 'node.mjs'));
+
+const simulated = '--simulate --seed 1 --faults none';
+const oneLeader = "--invariant 'one leader per term'";
+
+async function test(flags: string, variant: string) {
+  const line = `dsys test ${flags} --nodes 3 --time 1s --json -- node "${program}" ${variant}`;
+  const { code, stdout } = await lab.shell(line);
+  return { code, ...JSON.parse(stdout) };
+}
+
+const explain = async (run: string) => (await lab.succeed(['explain', run])).stdout;
+
+describe.each([
+  { name: 'real', mode: '' },
+  { name: 'simulated', mode: simulated },
+])('with $name nodes', ({ mode }) => {
+  it('each node gets each fault, the leader first', async () => {
+    const flags = `unique-ids --tolerate isolate,kill --recover-from pause ${oneLeader} ${mode}`;
+    const { code, faults, directory } = await test(flags, 'n3-leads');
+    expect({ code, faults }).toEqual({ code: 0, faults: { isolate: 3, kill: 3, pause: 3 } });
+    const isolated = parseEvents(readFileSync(join(directory, 'timeline.jsonl'), 'utf8'))
+      .filter((event) => event.kind === 'fault')
+      .filter(({ phase }) => phase === 'start');
+    expect(isolated.map(({ nodes }) => nodes)).toEqual([['n3'], ['n1'], ['n2']]);
+  });
+
+  it('--tolerate fails a program that depends on one node', async () => {
+    const { code, why, run } = await test(`unique-ids --tolerate isolate ${mode}`, 'only-n1');
+    expect([code, why]).toEqual([
+      1,
+      'no write succeeded at another node for 10 s while n1 was cut off',
+    ]);
+    expect(await explain(run)).toMatch(
+      /first refused request: .* to n[23], .*"code":11.*\nFaults at that time: isolate n1/,
+    );
+    expect((await lab.json(['check', run])).json.value).toMatchObject({ verdict: 'invalid', why });
+  });
+
+  it('--invariant fails two leaders, and the explanation has both states', async () => {
+    const { code, why, run } = await test(`unique-ids ${oneLeader} ${mode}`, 'all-lead');
+    const [, first, second] = /: (n\d) and (n\d) were both leader with term 1$/.exec(why) ?? [];
+    expect(code).toBe(1);
+    const explanation = await explain(run);
+    for (const node of [first, second])
+      expect(explanation).toContain(`${node} published leader, term 1.`);
+  });
+
+  it('--invariant has no verdict on a program that publishes nothing', async () => {
+    expect(await test(`unique-ids ${oneLeader} ${mode}`, 'alone')).toMatchObject({
+      code: 2,
+      why: expect.stringContaining('was not tested'),
+    });
+  });
+
+  it('a stuck node is explained by its first unanswered request, its state and its messages', async () => {
+    const { code, run } = await test(`unique-ids --settle 3s ${mode}`, 'n2-hangs');
+    expect(code).toBe(2);
+    const explanation = await explain(run);
+    expect(explanation).toMatch(
+      /first unanswered request: .* generate to n2, and no response came/,
+    );
+    expect(explanation).toContain('n2: waitsFor 7');
+    expect(explanation).toMatch(/n2 keeps sending to n1 \(\d+ times\): fetch {"index":7}/);
+    expect(explanation).toMatch(/n1 keeps sending to n2 \(\d+ times\): fetch_ok {"found":false}/);
+  });
+});
+
+it.each([
+  ['unique-ids --recover-from isolate', 'needs-all', 0, undefined],
+  ['unique-ids --tolerate isolate', 'needs-all', 1, 'while n1 was cut off'],
+  ['unique-ids --tolerate pause', 'needs-all', 1, 'while n1 was paused'],
+  ['unique-ids --tolerate kill', 'needs-all', 1, 'while n1 was killed'],
+  ['unique-ids --recover-from isolate', 'never-recovers', 1, 'had been cut off in turn'],
+  ['unique-ids --tolerate kill', 'idle', 1, 'before the first fault'],
+  ['unique-ids --recover-from kill', 'idle', 1, 'before the first fault'],
+  ['g-counter --tolerate isolate', 'only-reads', 1, 'before the first fault'],
+])('%s with %s exits with %d', async (flags, variant, code, why) => {
+  const result = await test(`${flags} ${simulated}`, variant);
+  expect([result.code, result.why]).toEqual([code, why && expect.stringContaining(why)]);
+});
+
+it.each([
+  ['--tolerate isolate', 'only-n1', 'alone'],
+  [oneLeader, 'all-lead', 'n3-leads'],
+])('a replay repeats the failure of %s, and passes a fixed program', async (flags, bad, good) => {
+  const { failures } = await test(`unique-ids ${flags} ${simulated}`, bad);
+  const replay = async (...command: string[]) =>
+    JSON.parse((await lab.run(['replay', failures[0].replay, '--json', ...command])).stdout);
+  expect(await replay()).toMatchObject({ verdict: 'fails-as-before', isSameRun: true });
+  expect((await replay('--', 'node', program, good)).failure).toBeNull();
+});
+
+it('a missed availability is explained by a request that failed, and the counts of each node', async () => {
+  const { code, run } = await test(`unique-ids --availability 0.99 ${simulated}`, 'only-n1');
+  expect(code).toBe(1);
+  const explanation = await explain(run);
+  expect(explanation).toMatch(/first refused request: .* to n[23], /);
+  expect(explanation).toMatch(
+    /n1 served (\d+) of \1 requests.*\nn2 served 0 of (\d+) requests, refused \2,/,
+  );
+});
+
+it.each([
+  ['--tolerate split', 'is not a fault that nodes can get in turn'],
+  ['--tolerate kill --nodes 1', 'needs other nodes'],
+  ['--invariant leader', 'is not an invariant'],
+])('%s is refused', async (flags, message) => {
+  const { code, stderr } = await lab.shell(`dsys test echo ${flags} -- true`);
+  expect([code, stderr]).toEqual([64, expect.stringContaining(message)]);
+});
