@@ -20,16 +20,17 @@ it('the page has six stages and two final checks', () => {
 });
 
 describe.each(stages)('stage $number', (stage) => {
-  const { number, flags, bug } = stage;
+  const { number, checks, bug } = stage;
 
   it('fails with the previous solution, and passes with its own', () => course.expectStage(stage));
 
   it('is not passed by a program that refuses or ignores all requests', async () => {
     // In simulated time, because dsys waits long for such programs.
-    for (const program of ['node node.mjs', 'node idle.mjs']) {
-      const { verdict } = await course.test(`${flags} --simulate --seeds 1`, program);
-      expect(['invalid', 'unknown']).toContain(verdict);
-    }
+    for (const program of ['node node.mjs', 'node idle.mjs'])
+      for (const flags of checks) {
+        const { verdict } = await course.test(`${flags} --simulate --seeds 1`, program);
+        expect(['invalid', 'unknown']).toContain(verdict);
+      }
   });
 
   it(`has the bug ${bug.name}, whose command passes with the solution`, async () => {

@@ -21,12 +21,24 @@ function commandsIn(section: string) {
 export const stages = sections
   .filter((section) => /^\d\. /.test(section))
   .map((section) => {
-    const [check, bug, ...more] = commandsIn(section);
-    if (check === undefined || bug === undefined || more.length > 0)
-      throw new Error(`expected a check and a bug in: ${section.split('\n')[0]}`);
+    const checks = commandsIn(section);
+    const bug = checks.pop();
+    if (checks.length === 0 || bug === undefined)
+      throw new Error(`expected checks and a bug in: ${section.split('\n')[0]}`);
     const name = bug.program.split(' ').at(-1) ?? '';
-    return { number: Number(section[0]), flags: check.flags, bug: { ...bug, name } };
+    return {
+      number: Number(section[0]),
+      checks: checks.map(({ flags }) => flags),
+      bug: { ...bug, name },
+    };
   });
+
+type Stage = (typeof stages)[number];
+
+interface TestResult {
+  readonly verdict: string;
+  readonly why?: string;
+}
 
 export const lastCommands = commandsIn(
   sections.find((section) => section.startsWith('Looking for rare bugs')) ?? '',
@@ -66,17 +78,27 @@ export class Course {
   }
 
   /** A program that crashes has no verdict, so it counts neither as a pass nor as the expected failure. */
-  async test(flags: string, program: string): Promise<{ verdict: string; why?: string }> {
+  async test(flags: string, program: string): Promise<TestResult> {
     const { stdout } = await this.shell(`dsys test ${flags} --json -- ${program}`);
     const { verdict, why, error } = JSON.parse(stdout);
     return error === undefined ? { verdict, why } : { verdict: 'error', why: error.message };
   }
 
-  async expectStage({ number, flags }: (typeof stages)[number]): Promise<void> {
+  /** The result of the first command of the stage that does not pass, or else of the last. */
+  async testStage({ checks }: Stage, program: string, more = ''): Promise<TestResult> {
+    let result: TestResult = { verdict: 'not run' };
+    for (const flags of checks) {
+      result = await this.test(`${flags} ${more}`, program);
+      if (result.verdict !== 'valid') break;
+    }
+    return result;
+  }
+
+  async expectStage(stage: Stage): Promise<void> {
     const results = await Promise.all([
-      // Otherwise dsys waits ten more seconds for a program that cannot serve the workload at all.
-      this.test(`${flags} --settle 1s`, this.solution(number - 1)),
-      this.test(flags, this.solution(number)),
+      // Otherwise dsys waits ten seconds for a program that cannot serve the workload at all.
+      this.test(`${stage.checks.at(-1)} --settle 3s`, this.solution(stage.number - 1)),
+      this.testStage(stage, this.solution(stage.number)),
     ]);
     expect(results, JSON.stringify(results)).toMatchObject([
       { verdict: 'invalid' },

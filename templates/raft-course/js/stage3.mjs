@@ -23,7 +23,8 @@ export class Replication extends Election {
   state() {
     const terms = this.log.slice(Math.max(1, this.log.length - 8)).map((entry) => entry.term);
     const log = (this.lastIndex > terms.length ? '… ' : '') + terms.join(' ');
-    return { ...super.state(), commit: this.commitIndex, last: this.lastIndex, log };
+    const data = Object.fromEntries(this.values);
+    return { ...super.state(), commit: this.commitIndex, last: this.lastIndex, log, data };
   }
 
   /** Replaces the log from this index on. */

@@ -26,7 +26,8 @@ class Replication(Election):
     def state(self):
         terms = [str(entry["term"]) for entry in self.log[max(1, len(self.log) - 8) :]]
         log = ("… " if self.last_index > len(terms) else "") + " ".join(terms)
-        return {**super().state(), "commit": self.commit_index, "last": self.last_index, "log": log}
+        progress = {"commit": self.commit_index, "last": self.last_index, "log": log}
+        return {**super().state(), **progress, "data": self.values}
 
     def write_log(self, index, entries):
         """Replaces the log from this index on."""
