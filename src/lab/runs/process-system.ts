@@ -12,8 +12,9 @@ import {
   type SystemUnderTest,
 } from '../../verification/system-under-test.ts';
 import { type Cluster, consensusOf, kindOf } from '../cluster/cluster.ts';
-import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
+import { directClients, faultWarnings } from '../cluster/faults/fault-warnings.ts';
 import { endFaults, startFaults } from '../cluster/faults/faults.ts';
+import type { PortPair } from '../cluster/ports/port-occupant.ts';
 import { actOnNodes } from '../cluster/processes/node-actions.ts';
 import { pause } from '../cluster/wait-until.ts';
 
@@ -37,6 +38,11 @@ export class ProcessSystem implements SystemUnderTest {
   readonly #faults = new Map<string, LiveEffect>();
   /** Faults that had met no traffic, or that some had bypassed, when they were last looked at. */
   readonly #missed = new WeakSet<LiveEffect>();
+  /**
+   * As of the start of the latest fault of clients. The probes of this process connect directly too, and stay
+   * open while it lists sockets, so only a connection that outlasts the fault is a bypass.
+   */
+  #direct: readonly PortPair[] | undefined;
   readonly #warnings = new Set<string>();
   readonly #undo = new Map<string, ProcessAction>();
 
@@ -81,6 +87,7 @@ export class ProcessSystem implements SystemUnderTest {
     const played = isForAll ? { ...effect, first: null } : effect;
     const { started } = await startFaults(this.cluster, [played], forMs);
     for (const { id } of started) this.#faults.set(id, effect);
+    if (this.cluster.file.servers && !needsLink(effect)) this.#direct = directClients(this.cluster);
     return async () => {
       for (const { id } of started) await this.#end(id);
     };
@@ -98,7 +105,7 @@ export class ProcessSystem implements SystemUnderTest {
   /** Most warnings end with their fault, so this is also called before each end. */
   #review(): void {
     for (const effect of this.#faults.values()) this.#missed.delete(effect);
-    for (const { kind, faults, message, hint } of faultWarnings(this.cluster)) {
+    for (const { kind, faults, message, hint } of faultWarnings(this.cluster, [], this.#direct)) {
       const effects = faults
         .flatMap((id) => this.#faults.get(id) ?? [])
         .filter((effect) => kind !== 'udp' || needsLink(effect));

@@ -24,17 +24,19 @@ import { faultsIfReadable, lostBy } from './faults.ts';
 
 /**
  * The state of the cluster now. Call it before faults end, too: most warnings end with them. `started`:
- * faults that have had no time yet to match any bytes.
+ * faults that have had no time yet to match any bytes. `earlier`: if given, a client bypasses the proxy only
+ * with one of these connections.
  */
 export function faultWarnings(
   cluster: Cluster,
   started: readonly ActiveFault[] = [],
+  earlier?: readonly PortPair[],
 ): readonly FaultWarning[] {
   const faults = faultsIfReadable(cluster);
   const state = readProxyState(cluster.paths);
   const facts = { cluster, faults };
   return [
-    ...(cluster.file.servers ? [...socketWarnings(facts), ...pauseWarnings(cluster)] : []),
+    ...(cluster.file.servers ? [...socketWarnings(facts, earlier), ...pauseWarnings(cluster)] : []),
     ...faults.flatMap((fault) => {
       const idle = idleWarnings(cluster, fault, state);
       const isNew = started.some(({ id }) => id === fault.id);
@@ -125,12 +127,22 @@ export function warningAbout(
   return bypassWarnings({ cluster, faults: [] }, bypasses, peerAddresses)[0];
 }
 
-function socketWarnings(facts: Facts): readonly FaultWarning[] {
-  const { cluster } = facts;
+/** The connections that clients have opened to the nodes' own ports. */
+export function directClients(cluster: Cluster): readonly PortPair[] {
+  const { sockets } = listSockets(ownersIn(cluster), ['tcp']);
+  return bypassesIn(cluster, sockets).flatMap(({ from, ends }) => (from === null ? [ends] : []));
+}
+
+function ownersIn(cluster: Cluster): ReadonlyMap<number, NonNullable<Socket['owner']>> {
   const owners = new Map<number, NonNullable<Socket['owner']>>(nodesByPid(cluster));
+  const proxy = owners.size === 0 ? null : liveProcess(cluster.paths, proxyName);
+  return proxy === null ? owners : owners.set(proxy.pid, proxyName);
+}
+
+function socketWarnings(facts: Facts, earlier?: readonly PortPair[]): readonly FaultWarning[] {
+  const { cluster } = facts;
+  const owners = ownersIn(cluster);
   if (owners.size === 0) return [];
-  const proxy = liveProcess(cluster.paths, proxyName);
-  if (proxy !== null) owners.set(proxy.pid, proxyName);
   const { sockets, problem } = listSockets(owners, ['tcp', 'udp']);
   const bypasses = bypassesIn(cluster, sockets);
   const ofNodes = bypasses.filter(({ from }) => from !== null);
@@ -138,11 +150,8 @@ function socketWarnings(facts: Facts): readonly FaultWarning[] {
     (link) => link.from === null && faultsOn(facts, [link]).length > 0,
   );
   // Readiness checks of dsys connect directly as well, but only for a moment.
-  const later =
-    suspected.length === 0 ? [] : bypassesIn(cluster, listSockets(owners, ['tcp']).sockets);
-  const ofClients = suspected.filter(({ ends }) =>
-    later.some((link) => link.from === null && link.ends === ends),
-  );
+  const lasting = suspected.length === 0 ? [] : (earlier ?? directClients(cluster));
+  const ofClients = suspected.filter(({ ends }) => lasting.includes(ends));
   return [
     ...bypassWarnings(facts, ofNodes, peerAddresses),
     ...bypassWarnings(facts, ofClients, '{address}'),

@@ -11,6 +11,8 @@ const data = new Map();
 const log = [];
 /** The latest writes that this follower has acknowledged. */
 let forwarded = [];
+/** Those that it sends again after a split. */
+const repeated = [];
 let isCut = false;
 let wasCut = false;
 
@@ -90,8 +92,9 @@ createServer(async (request, response) => {
 for (let hasJoined = false; !isLeader; ) {
   await new Promise((resolve) => setTimeout(resolve, flaw === 'late' ? 3000 : 50));
   const entries = await ask(['log', log.length], 500).catch(() => null);
-  if (flaw === 'duplicated' && isCut && entries !== null)
-    for (const request of forwarded.splice(0)) await ask(request, 400).catch(() => null);
+  if (flaw === 'duplicated' && isCut) repeated.push(...forwarded.splice(0));
+  // One at a time, because a register shows an old value only until its next write.
+  if (entries !== null && repeated.length > 0) await ask(repeated.shift(), 400).catch(() => null);
   hasJoined ||= entries !== null;
   isCut = hasJoined && entries === null;
   wasCut ||= isCut;
