@@ -9,6 +9,7 @@ import { ClusterEvents } from '../src/lab/cluster/status/timelines.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
+import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Events extends DsysCommand<typeof Events> {
   static override summary = 'show the event history';
@@ -53,7 +54,7 @@ class EventPrinter {
 
   constructor(cluster: Cluster) {
     const { nodes, file } = cluster;
-    this.#events = new ClusterEvents({ epochMs: 0, nodes });
+    this.#events = new ClusterEvents({ epochMs: 0, nodes, hasServers: file.servers !== undefined });
     const { partitions } = file.settings;
     const facts = { source: 'live', cluster: file.name, epochMs: 0, partitions } as const;
     this.#clusterState.apply({ t: 0, kind: 'opening', ...facts, consensus: consensusOf(cluster) });
@@ -72,7 +73,7 @@ class EventPrinter {
     return events.flatMap((event) => {
       const sentence = sentenceOf(event, this.#clusterState);
       this.#clusterState.apply(event);
-      return sentence === null ? [] : [`${new Date(event.t).toISOString()}  ${sentence}`];
+      return sentence === null ? [] : [`${new Date(event.t).toISOString()}  ${oneLine(sentence)}`];
     });
   }
 }

@@ -17,6 +17,7 @@ import {
   isImpliedByCondition,
   messageText,
   operationText,
+  withReason,
 } from './format-event.ts';
 import { clusterLane, type StepEvent, stateText } from './program-events.ts';
 
@@ -74,7 +75,7 @@ export class Diagram {
         if (condition === 'up') this.#outages.delete(node);
         else if (!isWell) this.#outages.set(node, event);
         if (text === null || (event.isInitial && isWell)) return null;
-        return inLane(node, isWell ? 'recovery' : 'fault', text);
+        return inLane(node, isWell ? 'recovery' : 'fault', withReason(text, event));
       }
       case 'fault':
         return isImpliedByCondition(event) ? null : ofFault(event);

@@ -55,6 +55,8 @@ export type NodeCondition =
 export interface ConditionEvent extends AtNode {
   readonly kind: 'condition';
   readonly condition: NodeCondition;
+  /** How a server has crashed, for example `exit code 1: Error: no such table`. */
+  readonly why?: string;
 }
 
 export type Role = 'leader' | 'follower' | 'candidate' | 'learner' | 'none';
@@ -152,7 +154,7 @@ export interface OperationEvent extends Moment {
   /** How long it took. It began at `t - ms`. */
   readonly ms: number;
   readonly outcome: 'ok' | 'failed' | 'unknown';
-  /** The reason of a refusal. */
+  /** The reason of a refusal, or the error that the client got. */
   readonly why: string | null;
   /** The log index of the version that it wrote or read. */
   readonly index: number | null;
@@ -160,6 +162,8 @@ export interface OperationEvent extends Moment {
   readonly value?: string | null;
   /** As a checker prints it, without its key: `cas 1 to 2`. */
   readonly text?: string;
+  /** The same with its JSON, if `text` is only a summary. */
+  readonly fullText?: string;
 }
 
 /** How many operations ended in the last `ms`, at one node or (null) in the whole cluster. */
@@ -231,6 +235,15 @@ export interface VerdictEvent extends Moment {
   readonly evidence: readonly string[];
   /** The operations that contradict each other. */
   readonly witness: readonly WitnessOperation[];
+  /** Operations that show when the data went wrong. They may repeat those of the witness. */
+  readonly clues?: readonly Clue[];
+}
+
+export interface Clue extends WitnessOperation {
+  /** The write that was lost or repeated, the last right read, the first wrong one, or a later one. */
+  readonly role: 'write' | 'right' | 'wrong' | 'result';
+  /** What it shows, as a sentence; may be empty. */
+  readonly remark: string;
 }
 
 export interface WitnessOperation extends OperationEvent {

@@ -142,16 +142,23 @@ function single(text: string): Statement {
   return { topic: text, state: text, item: '', compose: () => text };
 }
 
-function ofCondition({ node, condition }: ConditionEvent, before: ClusterState): Statement | null {
+function ofCondition(event: ConditionEvent, before: ClusterState): Statement | null {
+  const { node, condition, why } = event;
   const previous = before.nodes.get(node)?.condition;
   if (previous === condition) return null;
   const words = condition === 'up' ? upWords(previous) : conditionWords[condition];
   if (words === undefined) return null;
+  if (why !== undefined) return single(withReason(`${node} ${words[0]}`, event));
   const compose = (nodes: readonly string[]): string => {
     const [one, many] = words;
     return `${listOf(nodes)} ${nodes.length === 1 ? one : many}`;
   };
   return { topic: `condition ${words[0]}`, state: 'condition', item: node, compose };
+}
+
+/** For example `crashed with exit code 1`. */
+export function withReason(text: string, { why }: ConditionEvent): string {
+  return why === undefined ? text : `${text} with ${why}`;
 }
 
 /** For example `was killed`. null: not worth telling. */

@@ -20,6 +20,7 @@ export function verdictEvent(t: number, facts: VerdictFacts): VerdictEvent {
     story: story.slice(-itemsMax).map(short),
     evidence: evidence.slice(0, itemsMax).map(short),
     witness: witness.slice(-itemsMax),
+    ...(facts.clues?.length && { clues: facts.clues }),
   };
 }
 
@@ -33,6 +34,12 @@ export function withVerdict(
 
 export function startOf({ t, ms }: OperationEvent): number {
   return Math.round((t - ms) * 1000) / 1000;
+}
+
+/** The witness and the clues, in the order of their calls. */
+export function operationsOf({ witness, clues = [] }: VerdictEvent): readonly WitnessOperation[] {
+  const others = witness.filter(({ line }) => clues.every((clue) => clue.line !== line));
+  return [...clues, ...others].sort((a, b) => startOf(a) - startOf(b));
 }
 
 /** The operation that has made the contradiction visible. */

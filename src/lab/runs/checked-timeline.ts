@@ -2,13 +2,19 @@
 
 import { appendFileSync } from 'node:fs';
 import {
+  type Clue,
   formatEvents,
   type TimelineEvent,
   type VerdictEvent,
   type WitnessOperation,
 } from '../../database/timeline/event.ts';
 import { shortened } from '../../database/timeline/program-events.ts';
-import { lastOf, verdictEvent, withVerdict } from '../../database/timeline/verdict.ts';
+import {
+  lastOf,
+  operationsOf,
+  verdictEvent,
+  withVerdict,
+} from '../../database/timeline/verdict.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { evidenceLines } from '../../verification/checkers/evidence.ts';
@@ -16,6 +22,8 @@ import type { Operation } from '../../verification/checkers/history/history.ts';
 import { isList, isMap, type Json } from '../../verification/checkers/history/json.ts';
 import { summarizeRead } from '../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import { amountClues } from './clues/amounts.ts';
+import { duplicateClues, lossClues } from './clues/elements.ts';
 import type { FoundHistory } from './history-file.ts';
 import {
   invalidHistory,
@@ -80,8 +88,39 @@ function replaceVerdict(
   result: HistoryResult,
 ): readonly TimelineEvent[] {
   const others = events.filter(({ kind }) => kind !== 'verdict');
-  const verdict = verdictOf(result, operations, others.at(-1)?.t ?? 0);
-  return [...others, verdict].sort((a, b) => a.t - b.t);
+  // Recorded messages tell more about a write than the reads after it.
+  const clues = events.some(({ kind }) => kind === 'message') ? [] : cluesOf(result, operations);
+  const verdict = verdictOf(result, operations, others.at(-1)?.t ?? 0, clues);
+  const told = operationsOf(verdict);
+  return [...others.map((event) => withTextOf(told, event)), verdict].sort((a, b) => a.t - b.t);
+}
+
+/** An operation of the violation has the same text in the diagram as in the explanation. */
+function withTextOf(told: readonly WitnessOperation[], event: TimelineEvent): TimelineEvent {
+  if (event.kind !== 'operation') return event;
+  const { text } = told.find(({ t, client }) => t === event.t && client === event.client) ?? {};
+  if (text === undefined || text === event.text) return event;
+  return { ...event, text, fullText: event.fullText ?? event.text ?? text };
+}
+
+function cluesOf(result: HistoryResult, operations: readonly Operation[]): readonly Clue[] {
+  const { model, anomalies: [anomaly] = [] } = result;
+  const witness = witnessIn(operations, result);
+  const isAboutElements = /set|append/.test(model) || witness.every(({ f }) => f === 'txn');
+  const elementClues = anomaly?.name.startsWith('duplicate-') ? duplicateClues : lossClues;
+  const find = /counter|bank/.test(model) ? amountClues : isAboutElements ? elementClues : null;
+  return (find?.(witness, operations) ?? []).map(({ operation, text, ...clue }) => ({
+    ...witnessOf(operation, []),
+    ...clue,
+    text: shortened(text, valueLengthMax),
+    // A transaction writes several values, and the text names the one that matters.
+    ...(clue.role === 'write' && operation.f === 'txn' && { written: '' }),
+  }));
+}
+
+function witnessIn(operations: readonly Operation[], result: HistoryResult): readonly Operation[] {
+  const ids = new Set(result.witness?.map(({ id }) => id));
+  return operations.filter(({ id }) => ids.has(id));
 }
 
 /** `operations`: with their times, which the checkers replace by ranks. */
@@ -89,10 +128,10 @@ function verdictOf(
   result: HistoryResult,
   operations: readonly Operation[],
   endMs: number,
+  clues: readonly Clue[] = [],
 ): VerdictEvent {
   const { verdict, why = '', story = [], anomalies = [], evidence } = result;
-  const ids = new Set(result.witness?.map(({ id }) => id));
-  const proof = operations.filter(({ id }) => ids.has(id));
+  const proof = witnessIn(operations, result);
   const witness = proof.map((operation) => witnessOf(operation, proof));
   return verdictEvent(lastOf(witness)?.t ?? endMs, {
     verdict,
@@ -100,6 +139,7 @@ function verdictOf(
     story: [...story, ...anomalies.slice(1).map((each) => `also: ${each.why}`)],
     evidence: evidenceLines(evidence),
     witness,
+    clues,
   });
 }
 

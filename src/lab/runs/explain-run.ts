@@ -4,11 +4,12 @@
 import { clusterStateAt } from '../../database/timeline/cluster-state.ts';
 import { diagramOf, type Row } from '../../database/timeline/diagram.ts';
 import type { TimelineEvent, VerdictEvent } from '../../database/timeline/event.ts';
-import { causeOf } from '../../database/timeline/explain/cause.ts';
+import { causeOf, hasCause } from '../../database/timeline/explain/cause.ts';
 import type { Explanation } from '../../database/timeline/explain/explain.ts';
 import { explainRequest } from '../../database/timeline/explain/request.ts';
 import { explainSpread } from '../../database/timeline/explain/spread.ts';
 import { clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
+import type { RecordedRun } from '../../database/timeline/explain/witness.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
@@ -32,7 +33,7 @@ export async function explainRun(
   const failedTest = line === undefined ? explainFailedTest(run, { operations, events }) : null;
   if (failedTest !== null) return failedTest;
   const verdict = events.findLast((event) => event.kind === 'verdict');
-  if (line === undefined && verdict?.verdict === 'invalid')
+  if (line === undefined && verdict !== undefined && hasCause(verdict, recordedRun(events)))
     return explainViolation(verdict, events);
   const operation = operations.findLast((each) => each.line <= Number(line));
   const reason = line === undefined ? `${name} has no violation; ` : '';
@@ -52,14 +53,16 @@ export async function explainRun(
   );
 }
 
+function recordedRun(events: readonly TimelineEvent[]): RecordedRun {
+  const stateAt = (t: number) => clusterStateAt(events, t);
+  return { rows: diagramOf(events).rows, stateAt, groupOf: groupOfKey };
+}
+
 function explainViolation(verdict: VerdictEvent, events: readonly TimelineEvent[]): Explanation {
-  const { findings, rows } = causeOf(verdict, {
-    rows: diagramOf(events).rows,
-    stateAt: (t) => clusterStateAt(events, t),
-    groupOf: groupOfKey,
-  });
+  const { findings, rows } = causeOf(verdict, recordedRun(events));
   const told = findings.map(({ t, text }) => `At ${(t / 1000).toFixed(3)} s: ${text}`);
-  return { sentences: [`Violation: ${verdict.why}`, ...told], steps: rows.map(stepOf), began: 0 };
+  const title = verdict.verdict === 'invalid' ? 'Violation' : 'No verdict';
+  return { sentences: [`${title}: ${verdict.why}`, ...told], steps: rows.map(stepOf), began: 0 };
 }
 
 function explainLine(operation: Operation, events: readonly TimelineEvent[]): Explanation {

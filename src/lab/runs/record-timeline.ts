@@ -6,6 +6,7 @@ import { formatEvents, type TimelineEvent } from '../../database/timeline/event.
 import { ReplicaSampler } from '../../database/timeline/replica-sampler.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { followTimeline, initialEvents, monotonicMs } from '../cluster/status/timelines.ts';
+import { recordCrashes } from '../servers/crash-events.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
@@ -27,7 +28,9 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
   // The values of keys that were used earlier do not belong in the run.
   const sampler = new ReplicaSampler(began);
   let isFirst = true;
-  for await (const events of followTimeline(cluster, signal, { sampler })) {
+  let isLast = false;
+  const options = { sampler, isPaced: true };
+  for await (const events of followTimeline(cluster, new AbortController().signal, options)) {
     const news = isFirst ? fromMoment(began, events) : events;
     isFirst = false;
     const kept = news.filter(({ kind }) => !leftOut.includes(kind));
@@ -37,6 +40,10 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
       return { ...event, t, epochMs: event.epochMs + began };
     });
     if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
+    // A round that has begun before the end can lack the last events, and a crash is often among them.
+    if (isLast || (signal.aborted && cluster.file.servers === undefined)) return;
+    isLast = signal.aborted;
+    if (cluster.file.servers !== undefined) recordCrashes(cluster);
   }
 }
 

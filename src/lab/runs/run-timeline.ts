@@ -24,6 +24,7 @@ import { showOperation } from '../../verification/checkers/report.ts';
 import { Tail, wholeLine } from '../cluster/processes/tail.ts';
 import { ClusterEvents } from '../cluster/status/timelines.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { summarizeOperation } from './operation-summary.ts';
 import { type Run, readSummary } from './runs.ts';
 
 /** In the directory of a run. Its times are those of the history. */
@@ -85,6 +86,10 @@ export function recordedTimeline(input: TimelineInput): RecordedTimeline {
   const opening = cluster.find((event) => event.kind === 'opening');
   const events = [...cluster, ...operations.map(operationEventOf)]
     .filter((event) => event !== opening)
+    // The first status of servers arrives a moment after the first operations.
+    .map((event) =>
+      'isInitial' in event && opening?.partitions === 0 ? { ...event, t: 0 } : event,
+    )
     .sort((a, b) => a.t - b.t);
   const isUntimed = !isOwn && operations.length > 0 && operations.every(isRanked);
   const start: TimelineEvent = {
@@ -150,6 +155,10 @@ const keyLengthMax = 2000;
 export function operationEventOf(operation: Operation): OperationEvent & { readonly text: string } {
   const { client, f, request = f, key, node = null, outcome, times } = operation;
   const [call, end] = times;
+  // The result of a transaction repeats its steps.
+  const shown = f === 'txn' && outcome === 'ok' ? { ...operation, input: null } : operation;
+  const text = shortened(showOperation(shown), textLengthMax);
+  const summary = summarizeOperation(operation);
   return {
     t: (end ?? call) / 1000,
     kind: 'operation',
@@ -160,13 +169,9 @@ export function operationEventOf(operation: Operation): OperationEvent & { reado
     level: null,
     ms: end === null ? 0 : (end - call) / 1000,
     outcome: outcome === 'fail' ? 'failed' : outcome,
-    why: null,
+    why: operation.error === undefined ? null : shortened(operation.error, textLengthMax),
     index: null,
-    // The result of a transaction repeats its steps.
-    text: shortened(
-      showOperation(f === 'txn' && outcome === 'ok' ? { ...operation, input: null } : operation),
-      textLengthMax,
-    ),
+    ...(summary === null ? { text } : { text: shortened(summary, textLengthMax), fullText: text }),
   };
 }
 

@@ -17,6 +17,7 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { NodeReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { recordCrash } from './crash-events.ts';
 import { keepLogs } from './kept-logs.ts';
 import { waitForExitStatus } from './server-exit.ts';
 
@@ -71,15 +72,17 @@ export async function watchServers(
     const crashed = crashedNodes(cluster);
     timesSeen = new Map(crashed.map(({ name }) => [name, (timesSeen.get(name) ?? 0) + 1]));
     for (const { name } of crashed)
-      if (timesSeen.get(name) === 2 && onCrash !== null) await report(cluster, name, onCrash);
+      if (timesSeen.get(name) === 2) await report(cluster, name, onCrash);
     await pause(pollMs);
   }
 }
 
-async function report(cluster: Cluster, name: string, onCrash: OnCrash): Promise<void> {
+async function report(cluster: Cluster, name: string, onCrash: OnCrash | null): Promise<void> {
   await waitForExitStatus(nodePaths(cluster.paths, name));
   const crash = crashedNodes(cluster).find((node) => node.name === name)?.crash;
   if (!crash) return;
+  recordCrash(cluster, name, crash);
+  if (onCrash === null) return;
   const logs = keepLogs(cluster);
   onCrash({
     name,

@@ -135,7 +135,7 @@ function verdictLines(
     `${verdictText(checked.verdict)}  run ${run.name}`,
     ...resultLines(checked, detail).map(wrapped),
     formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
-    ...(checked.verdict === 'invalid'
+    ...(checked.verdict !== 'valid'
       ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]
       : []),
   ];

@@ -72,7 +72,7 @@ export function summarizeRead(
     const [count = 0, element] = [times[at], show(input)];
     return count < 2
       ? `${count === 0 ? 'without' : 'with'} ${element}`
-      : `with ${element} ${count} times`;
+      : `with ${element} ${count === 2 ? 'twice' : `${count} times`}`;
   });
   return [`read → ${output.length} ${output.length === 1 ? 'element' : 'elements'}`, ...facts].join(
     ', ',

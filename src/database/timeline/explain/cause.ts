@@ -3,35 +3,42 @@
 //
 //   verdict ─► witness.ts ─► spread.ts ─► outages.ts ─► leadership.ts ─► findings, and their rows
 //              operations    the value    faults        leaders
+//
+// A run without recorded messages is explained by violation.ts or, if it has no verdict, by undecided.ts.
 
 import type { Row } from '../diagram.ts';
 import type { VerdictEvent, WitnessOperation } from '../event.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
 import { explainCrash } from './crash.ts';
-import { type Finding, findingAt } from './findings.ts';
+import { type Cause, findingAt, inOrder, noFault } from './findings.ts';
 import { decidingMessageOf, leaderFindings } from './leadership.ts';
-import { type Outage, outagesIn, outageText, relevantOutages } from './outages.ts';
+import { outagesIn, outageText, relevantOutages } from './outages.ts';
 import { explainSpread } from './spread.ts';
 import { allLanes } from './steps.ts';
-import { explainOperation, type RecordedRun, rowsOfOperation } from './witness.ts';
-
-export interface Cause {
-  /** In order of time. */
-  readonly findings: readonly Finding[];
-  /** The part of the diagram that shows them. */
-  readonly rows: readonly Row[];
-  /** Those of the rows that belong to the operation or the step that has failed. */
-  readonly failing: ReadonlySet<Row>;
-  /** The faults among the findings, unless they are steps of a program. */
-  readonly outages: readonly Outage[];
-}
+import { causeOfUndecided } from './undecided.ts';
+import { causeInOperations } from './violation.ts';
+import { explainOperation, groupOf, type RecordedRun, rowsOfOperation } from './witness.ts';
 
 /** A broken protocol or invariant has no operations, so it is shown with the rows just before it. */
 const endingRows = 12;
 
+/** True if `causeOf` has something to say. */
+export function hasCause({ verdict, t }: VerdictEvent, run: RecordedRun): boolean {
+  if (verdict !== 'unknown') return verdict === 'invalid';
+  return hasOnlyOperations(run) && run.stateAt(t).nodes.size > 0;
+}
+
 export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
-  const isOfPrograms = run.stateAt(verdict.t).opening?.programs !== undefined;
-  return isOfPrograms ? causeInSteps(run.rows) : causeInCluster(verdict, run);
+  if (run.stateAt(verdict.t).opening?.programs !== undefined) return causeInSteps(run.rows);
+  if (!hasOnlyOperations(run)) return causeInCluster(verdict, run);
+  if (verdict.verdict === 'unknown') return causeOfUndecided(verdict, run);
+  return (verdict.witness.length > 0 ? causeInOperations : causeInCluster)(verdict, run);
+}
+
+/** True for a workload or a history file, of which dsys has seen the operations but no messages. */
+function hasOnlyOperations({ rows }: RecordedRun): boolean {
+  const has = (kind: string): boolean => rows.some(({ event }) => event.kind === kind);
+  return has('operation') && !has('message');
 }
 
 /** The search of `simulate` has already left out every fault that the failure does not need. */
@@ -52,19 +59,12 @@ function causeInSteps(all: readonly Row[]): Cause {
   };
 }
 
-function noFault(t: number): Finding {
-  return { row: null, t, text: 'No fault was recorded before the failure.', tone: 'plain' };
-}
-
 function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
   const past = run.rows.filter((row) => row.t <= t);
   const { nodes, opening, isForeign } = run.stateAt(t);
   const [last, write] = [lastOf(witness), missedWriteOf(witness)];
   const first = write ?? witness.find((each) => each !== last) ?? last;
-  const [key] = last?.keys ?? [];
-  const { partitions = 0, consensus } = opening ?? {};
-  const group =
-    key !== undefined && partitions > 0 && consensus !== 'pbft' ? run.groupOf(key, partitions) : 0;
+  const group = groupOf(last, run);
   const told = [...new Set([first, last])].flatMap((each) =>
     each === undefined
       ? []
@@ -117,7 +117,7 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
       ? findings.flatMap(({ row, tone }) => (tone === 'failure' && row ? [row] : []))
       : rowsOfOperation(last, run.rows),
   );
-  return { ...inOrder(findings, rows, run), failing, outages };
+  return { ...inOrder(findings, rows, run.rows), failing, outages };
 }
 
 function spreadFindings(
@@ -140,17 +140,4 @@ function spreadFindings(
     ...summary.map((text) => ({ row: null, t, text, tone: 'plain' }) as const),
   ];
   return { findings, rows };
-}
-
-function inOrder(
-  findings: readonly Finding[],
-  rows: readonly Row[],
-  run: RecordedRun,
-): Pick<Cause, 'findings' | 'rows'> {
-  const positions = new Map<Row | null, number>(rows.map((row) => [row, run.rows.indexOf(row)]));
-  const positionOf = (row: Row | null): number => positions.get(row) ?? -1;
-  return {
-    findings: findings.toSorted((a, b) => a.t - b.t || positionOf(a.row) - positionOf(b.row)),
-    rows: [...new Set(rows)].sort((a, b) => a.t - b.t || positionOf(a) - positionOf(b)),
-  };
 }

@@ -25,8 +25,7 @@ export function explainCrash(
   const since = own.slice(sent + 1);
   const received = since.find(({ to }) => to === node);
   const logs = since.filter(({ kind }) => kind === 'log').slice(-rowsMax);
-  const error =
-    logs.findLast(({ text }) => errorLine.test(text)) ?? logs.findLast(({ text }) => text !== '');
+  const error = lastErrorIn(logs);
   const findings = [
     ...(received
       ? [findingAt(received, `After its last message, ${node} was sent ${received.text}`, 'plain')]
@@ -35,4 +34,11 @@ export function explainCrash(
     findingAt(crash, `${node} crashed.`, 'failure'),
   ];
   return { findings, rows: logs };
+}
+
+/** The last line that names an error, or else the last one that is not empty. */
+export function lastErrorIn(logs: readonly Row[]): Row | undefined {
+  return (
+    logs.findLast(({ text }) => errorLine.test(text)) ?? logs.findLast(({ text }) => text !== '')
+  );
 }

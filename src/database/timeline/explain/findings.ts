@@ -1,6 +1,18 @@
-// One sentence about what has led to a violation, with the row of the diagram that shows it.
+// Sentences about what has led to a violation, each with the row of the diagram that shows it.
 
 import type { Row } from '../diagram.ts';
+import type { Outage } from './outages.ts';
+
+export interface Cause {
+  /** In order of time. */
+  readonly findings: readonly Finding[];
+  /** The part of the diagram that shows them. */
+  readonly rows: readonly Row[];
+  /** Those of the rows that belong to the operation or the step that has failed. */
+  readonly failing: ReadonlySet<Row>;
+  /** The faults among the findings, unless they are steps of a program. */
+  readonly outages: readonly Outage[];
+}
 
 export interface Finding {
   /** null: it sums up several rows. */
@@ -12,4 +24,26 @@ export interface Finding {
 
 export function findingAt(row: Row, text: string, tone: Finding['tone']): Finding {
   return { row, t: row.t, text, tone };
+}
+
+export function summaryAt(t: number, text: string): Finding {
+  return { row: null, t, text, tone: 'plain' };
+}
+
+export function noFault(t: number): Finding {
+  return summaryAt(t, 'No fault was recorded before the failure.');
+}
+
+/** Sorts by time, and then by the position among `all` rows. */
+export function inOrder(
+  findings: readonly Finding[],
+  rows: readonly Row[],
+  all: readonly Row[],
+): Pick<Cause, 'findings' | 'rows'> {
+  const positions = new Map<Row | null, number>(rows.map((row) => [row, all.indexOf(row)]));
+  const positionOf = (row: Row | null): number => positions.get(row) ?? -1;
+  return {
+    findings: findings.toSorted((a, b) => a.t - b.t || positionOf(a.row) - positionOf(b.row)),
+    rows: [...new Set(rows)].sort((a, b) => a.t - b.t || positionOf(a) - positionOf(b)),
+  };
 }

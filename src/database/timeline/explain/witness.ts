@@ -17,6 +17,14 @@ export interface RecordedRun {
   groupOf(key: string, partitions: number): number;
 }
 
+/** The Raft group whose leaders concern the operation. */
+export function groupOf(operation: WitnessOperation | undefined, run: RecordedRun): number {
+  const [key] = operation?.keys ?? [];
+  const { partitions = 0, consensus } = run.stateAt(operation?.t ?? 0).opening ?? {};
+  const isPartitioned = key !== undefined && partitions > 0 && consensus !== 'pbft';
+  return isPartitioned ? run.groupOf(key, partitions) : 0;
+}
+
 /** Its request and its response, or else one row for the whole operation. */
 export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
   const { client, t, outcome, written, returned } = operation;
@@ -69,7 +77,7 @@ export function explainOperation(
   ];
   const sentence = ({ who, cutOffFrom }: Situation, verb: string): string => {
     const when = cutOffFrom.length === 0 ? '' : ` while it was cut off from ${namesOf(cutOffFrom)}`;
-    return `${who} ${verb} ${what}${when}.`;
+    return `${who} ${verb} ${what}${when !== '' && what.includes(', ') ? ',' : ''}${when}.`;
   };
   const verb = outcome === 'unknown' ? 'received' : written === null ? 'answered' : 'acknowledged';
   const hasChanged = written !== null && before.who !== after.who;

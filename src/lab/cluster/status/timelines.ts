@@ -414,8 +414,8 @@ export class ClusterEvents {
   nodes: readonly string[];
   /** The events that end faults have only their ids. */
   readonly #faults = new Map<string, KnownFault>();
-  /** Servers of the user are started by another command. */
-  readonly #startCommand: string;
+  /** Servers of the user are started by another command, and report nothing themselves. */
+  readonly #hasServers: boolean;
 
   constructor(options: {
     readonly epochMs: number;
@@ -424,7 +424,7 @@ export class ClusterEvents {
   }) {
     this.epochMs = options.epochMs;
     this.nodes = options.nodes;
-    this.#startCommand = options.hasServers ? 'run' : 'up';
+    this.#hasServers = options.hasServers ?? false;
   }
 
   /** Together with the faults that have expired before. */
@@ -448,21 +448,33 @@ export class ClusterEvents {
       return [
         { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
       ];
-    const isStart = kind === 'up' || kind === 'resume';
-    const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
-    if (node === null)
-      return [
-        { t, kind: 'note', node, text: `dsys ${isStart ? this.#startCommand : kind}` },
-        ...stopped.map((each) => conditionOf(t, each, 'stopped')),
-      ];
+    if (node === null) return this.#ofCluster(t, event);
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);
-    const text = `dsys ${command} ${node}`;
-    const note = { t, kind: 'note', node: null, text } as const;
-    const condition = conditions[kind];
-    return condition === undefined || !isNode(node)
-      ? [note]
-      : [note, conditionOf(t, node, condition)];
+    // The event is written when the command has ended, and a server is down from its beginning.
+    const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
+    const from = this.#hasServers && kind !== 'resume' ? began : t;
+    const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;
+    if (!isNode(node)) return [note];
+    const condition = this.#hasServers && kind === 'restart' ? 'stopped' : conditions[kind];
+    const isStart = this.#hasServers && (kind === 'start' || kind === 'restart');
+    return [
+      note,
+      ...(condition === undefined ? [] : [conditionOf(from, node, condition)]),
+      ...(isStart ? [conditionOf(t, node, 'up')] : []),
+    ];
+  }
+
+  #ofCluster(t: number, { kind, detail }: ClusterEvent): TimelineEvent[] {
+    const isStart = kind === 'up' || kind === 'resume';
+    const command = !isStart ? kind : this.#hasServers ? 'run' : 'up';
+    const started = isStart && this.#hasServers ? this.nodes : [];
+    const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
+    return [
+      { t, kind: 'note', node: null, text: `dsys ${command}` },
+      ...started.map((each) => conditionOf(t, each, 'up')),
+      ...stopped.map((each) => conditionOf(t, each, 'stopped')),
+    ];
   }
 
   #start(t: number, { id, expires, ...effect }: ClusterEvent['detail']): TimelineEvent {
@@ -500,7 +512,7 @@ const commands: Readonly<Record<string, string>> = {
   replaced: 'replace',
 };
 
-/** What a node wrote into the file itself. */
+/** What a node wrote into the file itself, or what dsys has noticed about it. */
 function reported({ kind, detail }: ClusterEvent, t: number, node: string): TimelineEvent[] {
   const belief = beliefs[kind];
   if (belief !== undefined)
@@ -510,6 +522,8 @@ function reported({ kind, detail }: ClusterEvent, t: number, node: string): Time
       return [conditionOf(t, node, 'up')];
     case 'node-stopping':
       return [conditionOf(t, node, 'stopped')];
+    case 'crash':
+      return [{ t, kind: 'condition', node, condition: 'crashed', why: String(detail.why) }];
     case 'left':
       return [conditionOf(t, node, 'removed')];
     case 'leader-elected':

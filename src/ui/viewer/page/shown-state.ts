@@ -9,7 +9,8 @@ import type {
   TimelineEvent,
   VerdictEvent,
 } from '../../../database/timeline/event.ts';
-import { type Cause, causeOf } from '../../../database/timeline/explain/cause.ts';
+import { causeOf, hasCause } from '../../../database/timeline/explain/cause.ts';
+import type { Cause } from '../../../database/timeline/explain/findings.ts';
 import { EventFormatter, type EventLine } from '../../../database/timeline/format-event.ts';
 import type { Passage, TitlePassage } from '../../../database/timeline/passage.ts';
 import { Bands } from './bands.ts';
@@ -50,7 +51,7 @@ export class State {
   /** The user's code, by its place. */
   readonly sources = new Map<string, string>();
   verdict: VerdictEvent | null = null;
-  /** Of a violation, once the timeline is complete. */
+  /** Of a violation or an undecided run, once the timeline is complete. */
   cause: Cause | null = null;
   connection: Connection = 'connecting';
   /** Changes with every batch of events. */
@@ -101,9 +102,10 @@ export class State {
     this.connection = 'complete';
     this.version += 1;
     if (!this.hasNodes || eventStore.latest.opening?.programs !== undefined) this.show('sequence');
-    if (verdict?.verdict !== 'invalid') return;
     const stateAt = (t: number) => eventStore.clusterStateAt(t);
-    this.cause = causeOf(verdict, { rows: diagram.rows, stateAt, groupOf: partitionOfKey });
+    const run = { rows: diagram.rows, stateAt, groupOf: partitionOfKey };
+    if (verdict === null || !hasCause(verdict, run)) return;
+    this.cause = causeOf(verdict, run);
     this.showsCauseOnly = true;
     if (this.story === null) this.show('sequence');
     this.#goTo([...this.cause.failing].at(-1) ?? null, verdict.t);

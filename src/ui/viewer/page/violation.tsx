@@ -3,10 +3,10 @@
 // bars overlap exactly if their operations did.
 
 import type { VerdictEvent } from '../../../database/timeline/event.ts';
-import type { Cause } from '../../../database/timeline/explain/cause.ts';
+import type { Cause } from '../../../database/timeline/explain/findings.ts';
 import { outageName } from '../../../database/timeline/explain/outages.ts';
 import { operationText } from '../../../database/timeline/format-event.ts';
-import { lastOf, startOf } from '../../../database/timeline/verdict.ts';
+import { lastOf, operationsOf, startOf } from '../../../database/timeline/verdict.ts';
 import { timeText, visible } from './descriptions.ts';
 import { type Interval, placeIntervals } from './intervals.ts';
 import type { State } from './shown-state.ts';
@@ -62,7 +62,8 @@ export function Violation(props: {
 }
 
 /** An operation without a response may take effect at any later time. */
-function operationBars({ witness }: VerdictEvent): readonly Bar[] {
+function operationBars(verdict: VerdictEvent): readonly Bar[] {
+  const witness = operationsOf(verdict);
   const last = lastOf(witness);
   const hasKeys = new Set(witness.flatMap(({ keys }) => keys)).size > 1;
   return witness

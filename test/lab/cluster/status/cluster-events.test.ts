@@ -20,6 +20,27 @@ describe('events of a cluster in its timeline', () => {
     ]);
   });
 
+  it('tell when servers are down, although they report nothing themselves', () => {
+    const events = new ClusterEvents({ epochMs: 1_000_000, nodes, hasServers: true });
+    const why = 'exit code 1: Error: boom';
+    const all = [
+      { at: at(1), kind: 'up', node: null, detail: {} },
+      { at: at(15), kind: 'kill', node: 'node1', detail: { since: 1_000_010 } },
+      { at: at(20), kind: 'crash', node: 'node2', detail: { why } },
+      { at: at(35), kind: 'start', node: 'node1', detail: { since: 1_000_030 } },
+      { at: at(45), kind: 'restart', node: 'node1', detail: { since: 1_000_040 } },
+    ].flatMap((event) => events.translate(event));
+    expect(all.filter((event) => event.kind === 'condition')).toMatchObject([
+      { t: 1, node: 'node1', condition: 'up' },
+      { t: 1, node: 'node2', condition: 'up' },
+      { t: 10, node: 'node1', condition: 'killed' },
+      { t: 20, node: 'node2', condition: 'crashed', why },
+      { t: 35, node: 'node1', condition: 'up' },
+      { t: 40, node: 'node1', condition: 'stopped' },
+      { t: 45, node: 'node1', condition: 'up' },
+    ]);
+  });
+
   it('do not make a node of the Redis gateway', () => {
     const gateway = 'redis.gateway';
     const events = newEvents();

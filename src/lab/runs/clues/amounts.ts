@@ -1,0 +1,180 @@
+// Finds the two reads between which a counter or the balances of a bank went wrong. A number does not tell
+// which write it lacks or has twice, so each read is compared with the sums that the writes allow.
+
+import type { Operation } from '../../../verification/checkers/history/history.ts';
+import { isMap } from '../../../verification/checkers/history/json.ts';
+import { type FoundClue, placeOf, precedes } from './clues.ts';
+
+/** By account. A counter has one, whose name is empty. */
+type Amounts = ReadonlyMap<string, number>;
+
+/** What the writes allow for an account, at the time of one read. */
+interface Bounds {
+  readonly account: string;
+  readonly least: number;
+  readonly most: number;
+}
+
+interface Reading {
+  readonly operation: Operation;
+  /** Those of the first account that is outside of them; null: the read is right. */
+  readonly broken: Bounds | null;
+  /** True if no acknowledged write overlaps it. Such a write can hide an error of the same size. */
+  readonly isQuiet: boolean;
+}
+
+/** A transfer does nothing if the balance is too low, and a stale snapshot can make it look so. */
+const reserve = 20;
+
+export function amountClues(
+  witness: readonly Operation[],
+  history: readonly Operation[],
+): readonly FoundClue[] {
+  const shown = witness.at(-1);
+  if (shown === undefined) return [];
+  const readings = readingsUntil(shown, history);
+  // A read that was only stale is followed by right ones.
+  const since = readings.findLastIndex(
+    ({ operation, broken, isQuiet }) => operation !== shown && isQuiet && broken === null,
+  );
+  const wrong = readings.slice(since + 1).find(({ broken }) => broken !== null) ?? readings.at(-1);
+  if (wrong === undefined) return [];
+  const right = readings.findLast(
+    ({ operation, broken }) => broken === null && precedes(operation, wrong.operation),
+  );
+  const { broken } = wrong;
+  const last = readings.at(-1) ?? wrong;
+  const place = placeOf(shown);
+  const clue = (role: FoundClue['role'], reading: Reading, remark: string): FoundClue => ({
+    role,
+    operation: reading.operation,
+    text: readText(reading.operation, (reading.broken ?? broken)?.account),
+    remark,
+  });
+  const allowed = broken === null ? '' : `: the writes until then allow ${boundsText(broken)}`;
+  return [
+    ...(right
+      ? [clue('right', right, `It is the last read${place} that the writes explain.`)]
+      : []),
+    clue('wrong', wrong, `It is the ${right ? 'next' : 'first wrong'} read${place}${allowed}.`),
+    ...(last === wrong ? [] : [clue('result', last, '')]),
+  ];
+}
+
+function boundsText({ least, most }: Bounds): string {
+  return least === most ? `only ${least}` : `${least} to ${most}`;
+}
+
+function readText(read: Operation, account: string | undefined): string {
+  const amounts = amountsIn(read);
+  if (amounts.has('')) return `read → ${amounts.get('')}`;
+  if (account !== undefined) return `read → ${amounts.get(account)} in account ${account}`;
+  return `read → ${[...amounts.values()].reduce((sum, each) => sum + each, 0)} in all accounts`;
+}
+
+/** The reads of the node and the key of `last`, in the order of their responses. */
+function readingsUntil(last: Operation, history: readonly Operation[]): readonly Reading[] {
+  const operations = history.filter(({ key, outcome }) => key === last.key && outcome !== 'fail');
+  const isRead = ({ f, outcome }: Operation): boolean => f === 'read' && outcome === 'ok';
+  const first = isMap(last.output) ? operations.find(isRead) : undefined;
+  const sums = new Sums(first === undefined ? new Map([['', 0]]) : amountsIn(first));
+  const events = operations
+    .filter((each) => each.f !== 'read' || (isRead(each) && each.node === last.node))
+    .flatMap((operation) => [
+      { operation, at: operation.call, isEnd: false },
+      ...(operation.outcome === 'ok'
+        ? [{ operation, at: operation.return ?? 0, isEnd: true }]
+        : []),
+    ]);
+  const readings: Reading[] = [];
+  for (const { operation, isEnd } of events.sort((a, b) => a.at - b.at)) {
+    if (!isEnd) sums.begin(operation);
+    else if (operation.f !== 'read') sums.acknowledge(operation);
+    else readings.push(sums.compare(operation));
+    if (isEnd && operation === last) break;
+  }
+  return readings;
+}
+
+/** Of the writes that have begun, or of those that are certain. */
+class Totals {
+  readonly gains = new Map<string, number>();
+  readonly losses = new Map<string, number>();
+  /** How many acknowledged writes are among them. */
+  writes = 0;
+
+  add(changes: Amounts): void {
+    for (const [account, change] of changes) {
+      const sums = change > 0 ? this.gains : this.losses;
+      sums.set(account, (sums.get(account) ?? 0) + Math.abs(change));
+    }
+  }
+
+  copy(): Totals {
+    const copy = new Totals();
+    copy.add(this.gains);
+    copy.add(new Map([...this.losses].map(([account, loss]) => [account, -loss])));
+    copy.writes = this.writes;
+    return copy;
+  }
+}
+
+/** Takes the calls and responses of a history in their order. */
+class Sums {
+  readonly #initial: Amounts;
+  readonly #begun = new Totals();
+  readonly #certain = new Totals();
+  /** For each open read, what was certain when it began. */
+  readonly #snapshots = new Map<Operation, Totals>();
+
+  constructor(initial: Amounts) {
+    this.#initial = initial;
+  }
+
+  begin(operation: Operation): void {
+    if (operation.f === 'read') {
+      this.#snapshots.set(operation, this.#certain.copy());
+      return;
+    }
+    this.#begun.add(changesBy(operation));
+    if (operation.outcome === 'ok') this.#begun.writes += 1;
+  }
+
+  acknowledge(write: Operation): void {
+    const { f, input } = write;
+    const source = f === 'transfer' && isMap(input) ? String(input.from) : null;
+    if (source === null || this.#boundsOf(source, this.#certain).least >= reserve)
+      this.#certain.add(changesBy(write));
+    this.#certain.writes += 1;
+  }
+
+  compare(operation: Operation): Reading {
+    const certain = this.#snapshots.get(operation) ?? this.#certain;
+    this.#snapshots.delete(operation);
+    const broken = [...amountsIn(operation)].flatMap(([account, amount]) => {
+      const bounds = this.#boundsOf(account, certain);
+      return amount >= bounds.least && amount <= bounds.most ? [] : [bounds];
+    });
+    return { operation, broken: broken[0] ?? null, isQuiet: certain.writes === this.#begun.writes };
+  }
+
+  #boundsOf(account: string, certain: Totals): Bounds {
+    const of = (amounts: Amounts): number => amounts.get(account) ?? 0;
+    return {
+      account,
+      least: of(this.#initial) + of(certain.gains) - of(this.#begun.losses),
+      most: of(this.#initial) + of(this.#begun.gains) - of(certain.losses),
+    };
+  }
+}
+
+function amountsIn({ output }: Operation): Amounts {
+  const entries = isMap(output) ? Object.entries(output) : [['', output] as const];
+  return new Map(entries.map(([account, amount]) => [account, Number(amount)]));
+}
+
+function changesBy({ input }: Operation): Amounts {
+  if (!isMap(input)) return new Map([['', Number(input)]]);
+  const [from, to, amount] = [String(input.from), String(input.to), Number(input.amount)];
+  return from === to ? new Map() : new Map<string, number>().set(from, -amount).set(to, amount);
+}

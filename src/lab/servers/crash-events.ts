@@ -1,0 +1,32 @@
+// Adds the crashes of servers to the event history of their cluster. A server does not write there itself,
+// so the commands that watch it do, once for each process.
+
+import { shortened } from '../../database/timeline/program-events.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { readEvents, recordEvent } from '../cluster/events.ts';
+import { readPidRecord } from '../cluster/processes/processes.ts';
+import { crashedNodes } from '../cluster/status/probe.ts';
+import type { CrashReport } from '../cluster/status/report.ts';
+import { namesError } from './server-exit.ts';
+
+const errorLengthMax = 200;
+
+/** A node that is just being started also looks like a crashed one, but it has no exit code. */
+export function recordCrashes(cluster: Cluster): void {
+  for (const { name, crash } of crashedNodes(cluster))
+    if (crash !== null && crash.exitCode !== null) recordCrash(cluster, name, crash);
+}
+
+export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport): void {
+  const pid = readPidRecord(nodePaths(paths, node))?.pid ?? null;
+  const isKnown = readEvents(paths).some(
+    (event) => event.kind === 'crash' && event.node === node && event.detail.pid === pid,
+  );
+  if (isKnown) return;
+  const { exitCode, signal = null, lastLines } = crash;
+  const status = signal ?? (exitCode === null ? 'an unknown status' : `exit code ${exitCode}`);
+  const error = lastLines.findLast(namesError)?.trim();
+  const why = error === undefined ? status : `${status}: ${shortened(error, errorLengthMax)}`;
+  recordEvent(paths, { kind: 'crash', node, detail: { pid, exitCode, signal, why } });
+}
