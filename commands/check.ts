@@ -9,6 +9,7 @@ import { reportOfHistory } from '../src/lab/runs/failure-reports.ts';
 import { type FoundHistory, findHistory } from '../src/lab/runs/history-file.ts';
 import { invalidHistory } from '../src/lab/runs/run-timeline.ts';
 import { saveLastVerdict } from '../src/lab/runs/runs.ts';
+import { withWitnessTimes } from '../src/lab/runs/witness-times.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
@@ -90,7 +91,8 @@ async function check(
   const result = checkText(history.text, options);
   if ('kind' in result) throw invalidHistory(history.name, result);
   const seconds = (performance.now() - startedAt) / 1000;
-  const checkedRun = withFindings(result, history);
+  const timed = history.run === null ? result : withWitnessTimes(result, history.text);
+  const checkedRun = withFindings(timed, history);
   const { model, isolation } = options;
   const isAsRecorded = model === history.model && isolation === history.isolation;
   if (history.directory !== null && isAsRecorded)

@@ -30,7 +30,7 @@ it('shows a test while it runs', async () => {
   const { page, errors } = await openPage(browser, JSON.parse(String(line)).url);
   await page.getByText('All 2 nodes are up.', { exact: true }).waitFor();
   await page.getByRole('button', { name: 'Sequence' }).click();
-  await page.getByText('echo_ok {"echo":"hello').first().waitFor();
+  await page.getByText('echo_ok echo "hello').first().waitFor();
   expect(errors).toEqual([]);
   const exited = new Promise((resolve) => running.once('exit', resolve));
   running.kill('SIGINT');

@@ -19,6 +19,7 @@ import {
   operationText,
   withReason,
 } from './format-event.ts';
+import { summarizeMessage } from './message-summary.ts';
 import { clusterLane, type StepEvent, stateText } from './program-events.ts';
 
 export type RowKind = 'message' | 'client' | 'fault' | 'recovery' | 'state' | 'log' | 'failure';
@@ -127,6 +128,11 @@ export function diagramOf(events: readonly TimelineEvent[]): Diagram {
     clusterState.apply(event);
   }
   return diagram;
+}
+
+/** What the diagram shows of a row. Log lines and states stay as they are. */
+export function labelOf({ to, text }: Row): string {
+  return to === null ? text : summarizeMessage(text);
 }
 
 /** For example `split n1 | n2 n3`, or `n2 was killed`. */

@@ -15,7 +15,7 @@ import { readState, shortened } from '../../database/timeline/program-events.ts'
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
 import { checkText } from '../../verification/checkers/check.ts';
-import { sumCounts } from '../../verification/checkers/evidence.ts';
+import { omissionReasons, sumCounts } from '../../verification/checkers/evidence.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
 import {
@@ -38,6 +38,7 @@ import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.t
 import { saveVerdict } from '../runs/checked-timeline.ts';
 import { invalidHistory, timelineFile } from '../runs/run-timeline.ts';
 import { createRun, programTests, type Run, saveHistory, saveSummary } from '../runs/runs.ts';
+import { withWitnessTimes } from '../runs/witness-times.ts';
 import type { CheckFindings } from './failed-check.ts';
 import { FaultTurns, type TurnPlan, turnKindsOf } from './fault-turns.ts';
 import { Invariants } from './invariants.ts';
@@ -241,7 +242,7 @@ export class TestRun {
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
     const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
-    const checked = withFindings(kept, findings);
+    const checked = withFindings(withWitnessTimes(kept, history), findings);
     return { ...figures, history, model, checked, protocolViolation, findings, endMs };
   }
 
@@ -277,6 +278,8 @@ export class TestRun {
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
+    // A cas that was refused says nothing about its key, so the history leaves it out.
+    const refused = Math.max(0, operations - this.#recorder.operations.length);
     const lastError = counts.find((each) => each.lastError !== '')?.lastError ?? '';
     const { messages } = system;
     const unanswered = [...this.#tally].find(([, { answered }]) => answered === 0);
@@ -297,6 +300,8 @@ export class TestRun {
         never ??
         silence ??
         (operations === 0 ? 'the workload ended before its first request' : null),
+      omitted: [{ reason: omissionReasons.failed, operations: refused }],
+      answered: refused,
       warnings: this.#extraFieldWarnings(),
       faults: { requested: [...new Set([...kinds, ...plan.faults])], effective: faults.effective },
     };

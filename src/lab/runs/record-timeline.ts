@@ -6,7 +6,7 @@ import { formatEvents, type TimelineEvent } from '../../database/timeline/event.
 import { ReplicaSampler } from '../../database/timeline/replica-sampler.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { followTimeline, initialEvents, monotonicMs } from '../cluster/status/timelines.ts';
-import { recordCrashes } from '../servers/crash-events.ts';
+import { recordCrashes } from '../servers/server-events.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 

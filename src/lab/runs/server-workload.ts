@@ -24,6 +24,7 @@ import { crashedNodes } from '../cluster/status/probe.ts';
 import { pause, waitUntil } from '../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
+import { recordRoles } from '../servers/server-events.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
 import { type ClientError, ServerClients } from './server-clients.ts';
@@ -156,6 +157,7 @@ class ServerWorkload {
     this.#problems.push(missing && `the cluster has not recovered after its faults: ${missing}`);
     if (isWhole() && missing === null) this.#problems.push(await this.#writeAgain());
     progress.begin(`waiting up to ${plan.settleMs / 1000} s until all nodes have every write`);
+    await recordRoles(cluster);
     const leader = await this.#system.leaderOrFirst();
     const finals = await this.#reads.finish(leader, this.#system.downNodes(), missing === null);
     this.#problems.push(finals.doubt);

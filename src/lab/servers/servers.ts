@@ -17,8 +17,8 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { NodeReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
-import { recordCrash } from './crash-events.ts';
 import { keepLogs } from './kept-logs.ts';
+import { recordCrash } from './server-events.ts';
 import { waitForExitStatus } from './server-exit.ts';
 
 type OnCrash = (node: Pick<NodeReport, 'name' | 'crash'>) => void;

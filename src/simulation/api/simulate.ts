@@ -8,6 +8,7 @@
 import * as library from '../../database/client/connect.ts';
 import { connectOverride } from '../../database/client/platform/platform.ts';
 import { wrongArgument } from '../../database/client/validation/arguments.ts';
+import { withTestName } from '../../database/timeline/program-timeline.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import {
@@ -107,8 +108,9 @@ async function search(
     const found = await inRuntime(() => searchSeeds(settings));
     const { seeds, undecided, traceHash, evidence, run } = found;
     if (run.verdict !== 'valid') {
-      const text = formatProgramReplay(found, { ...caller, args: args() });
-      const recorded = directory === null ? {} : await recordedParts(found.plan, settings);
+      const test = { ...caller, args: args() };
+      const text = formatProgramReplay(found, test);
+      const recorded = directory === null ? {} : await recordedParts(found.plan, settings, test);
       parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
       throw failureOf(found, saveReplay(text, 'json', out));
     }
@@ -132,8 +134,9 @@ async function search(
 async function recordedParts(
   plan: ProgramPlan,
   settings: Settings,
+  test: TestCall,
 ): Promise<Partial<FailureReport>> {
-  const events = record(plan, settings).then((run) => run.events);
+  const events = record(plan, settings).then((run) => withTestName(run.events, test));
   const logs = new Map<string, { text: string }>();
   for (const event of await events.catch(() => [])) {
     if (event.kind !== 'step' || event.role !== 'log' || event.from === null) continue;

@@ -7,6 +7,7 @@ import { seededRandom } from '../../core/model/random.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { expectAmong } from '../../database/client/validation/arguments.ts';
 import type { TimelineEvent } from '../../database/timeline/event.ts';
+import { programTimeline } from '../../database/timeline/program-timeline.ts';
 import { withVerdict } from '../../database/timeline/verdict.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import { type Evidence, evidenceLines, faultName } from '../../verification/checkers/evidence.ts';
@@ -324,9 +325,9 @@ class SimulationRun implements RunContext {
 
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
     const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
-    const [opening = openingOf(this.seed), ...ofCluster] = this.#cluster?.timeline?.events ?? [];
-    const steps = eventsOfSteps(this.#steps, { programs, startMs: this.#startMs });
-    const events = [{ ...opening, programs }, ...ofCluster, ...steps].sort((a, b) => a.t - b.t);
+    const cluster = this.#cluster?.timeline?.events ?? [openingOf(this.seed)];
+    const steps = eventsOfSteps(this.#steps, programs);
+    const events = programTimeline({ cluster, startMs: this.#startMs, programs, steps });
     return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });
   }
 

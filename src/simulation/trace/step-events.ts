@@ -13,17 +13,16 @@ const locatedMax = 2000;
 
 type Arrow = Pick<StepEvent, 'from' | 'to' | 'isLost'>;
 
-/** `startMs`: when the programs began, on the clock of the timeline. */
 export function eventsOfSteps(
   all: readonly Step[],
-  { programs, startMs }: { readonly programs: readonly string[]; readonly startMs: number },
+  programs: readonly string[],
 ): readonly TimelineEvent[] {
   const steps = all.filter((_, at) => !isRedundant(all, at));
   const relevant = new Set(mostRelevant(steps).map(({ step }) => step));
   const sources = new Sources();
   return steps.flatMap((step, at) => {
     const { event } = step;
-    const [t, role, isRelevant] = [startMs + step.t, roleOf(event), relevant.has(step)];
+    const [t, role, isRelevant] = [step.t, roleOf(event), relevant.has(step)];
     const isLocated = isRelevant || role === 'fault' || at >= steps.length - locatedMax;
     const place = isLocated ? placeOf(step) : null;
     const stack = place === null ? [] : [place];

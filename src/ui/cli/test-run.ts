@@ -113,12 +113,14 @@ export function presentResult(
   const { workload, seed } = plan;
   const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
+  // Unlike `operations`, it includes the final reads, as the verdict does.
+  const total = count(checked.evidence.operations, 'operation');
   const { median, max } = latencyMs;
   const until = result.isSpread ? ', until every read has an element' : '';
   const hasFaults = plan.faults.length + turnKindsOf(plan).length > 0;
   const text = (detail: Detail) => [
     `WORKLOAD  ${workload}, ${count(plan.nodes, 'node')}, ${count(plan.clients, 'client')}, seed ${seed}`,
-    `RESULTS   ${count(operations, 'operation')}, ${failed} with an error or without a response`,
+    `RESULTS   ${total}, ${failed} with an error or without a response`,
     ...(hasFaults ? [`FAULTS    ${countsText(faults) || 'none'}`] : []),
     ...checkLines(plan),
     `MESSAGES  ${messages} between nodes, ${messagesPerOperation} per operation`,

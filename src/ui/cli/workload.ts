@@ -7,6 +7,7 @@ import { freshSeed } from '../../lab/cluster/faults/target.ts';
 import type { FoundHistory } from '../../lab/runs/history-file.ts';
 import { invalidHistory } from '../../lab/runs/run-timeline.ts';
 import { saveLastVerdict } from '../../lab/runs/runs.ts';
+import { withWitnessTimes } from '../../lab/runs/witness-times.ts';
 import type { NamedPlan, WorkloadResult } from '../../lab/runs/workload.ts';
 import { serverNodes } from '../../lab/servers/layout.ts';
 import { checkText } from '../../verification/checkers/check.ts';
@@ -132,7 +133,7 @@ export function checkRun(history: FoundHistory): HistoryResult {
     ...(isolation && { isolation }),
   });
   if ('kind' in found) throw invalidHistory(name, found);
-  const checked = withFindings(found, history);
+  const checked = withFindings(withWitnessTimes(found, text), history);
   if (directory !== null) saveLastVerdict(directory, checked.verdict);
   return checked;
 }

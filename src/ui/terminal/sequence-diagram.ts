@@ -4,8 +4,10 @@
 //    0.0 ms      ├─────►│       │     put user:1001 quorum
 //    0.4 ms      │      ●       │     logs 118
 
+import { byNumber } from '../../core/model/ids.ts';
 import type { Explanation } from '../../database/timeline/explain/explain.ts';
 import { allLanes, clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
+import { summarizeMessage } from '../../database/timeline/message-summary.ts';
 
 const timeColumns = 11;
 const laneColumnsMin = 6;
@@ -16,7 +18,7 @@ export function sequenceLines(
   columns: number,
 ): readonly string[] {
   if (began === null || steps.length === 0) return [];
-  const lanes = lanesOf(steps);
+  const lanes = began === 0 ? sorted(lanesOf(steps)) : lanesOf(steps);
   const widest = Math.max(...lanes.map((lane) => nameOf(lane).length)) + 2;
   const room = Math.floor((columns - timeColumns - textColumnsMin) / lanes.length);
   const width = Math.max(laneColumnsMin, Math.min(widest, room));
@@ -24,12 +26,30 @@ export function sequenceLines(
   const textMax = columns - timeColumns - width * lanes.length - 1;
   return [
     `${' '.repeat(timeColumns)}${header}`.trimEnd(),
-    ...steps.map((step) => {
+    ...steps.flatMap((step) => {
       const time = timeText(step.t, began).padStart(timeColumns - 1);
-      const text = step.isLost ? `lost: ${step.text}` : step.text;
-      return `${time} ${drawn(step, lanes, width)} ${shortened(text, textMax)}`;
+      const label = step.to === null ? step.text : summarizeMessage(step.text);
+      const [first, rest] = inTwoLines(step.isLost ? `lost: ${label}` : label, textMax);
+      const idle = lanes.map(() => centered('│', width)).join('');
+      return [
+        `${time} ${drawn(step, lanes, width)} ${first}`,
+        ...(rest === '' ? [] : [`${' '.repeat(timeColumns)}${idle}   ${rest}`]),
+      ];
     }),
   ];
+}
+
+/** The second line is indented by two columns. It is empty if one line is enough. */
+function inTwoLines(text: string, max: number): readonly [string, string] {
+  const space = text.lastIndexOf(' ', max);
+  if (text.length <= max || space < max / 3) return [shortened(text, max), ''];
+  return [text.slice(0, space), shortened(text.slice(space + 1), max - 2)];
+}
+
+/** The lanes of a run have the same order as on its page. */
+function sorted(lanes: readonly string[]): readonly string[] {
+  const nodes = lanes.filter((lane) => lane !== clientLane).sort(byNumber);
+  return lanes.includes(clientLane) ? [clientLane, ...nodes] : nodes;
 }
 
 /** Steps that begin at 0 are those of a whole run, whose times are told in seconds everywhere. */

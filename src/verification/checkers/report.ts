@@ -33,11 +33,12 @@ export function resultLines(result: HistoryResult, detail = brief): readonly str
 const shownMax = 40;
 
 function operationLines(operations: readonly Operation[]): readonly string[] {
+  const digits = digitsFor(operations.flatMap(({ micros = [] }) => micros));
   const shown = operations.slice(0, shownMax).map((each) => ({
     line: `line ${each.line}`,
     who: each.client === null ? '' : `client ${each.client}${each.node ? ` at ${each.node}` : ''}`,
     what: summarizeRead(each, operations) ?? showOperation(each),
-    when: interval(each),
+    when: interval(each, digits),
   }));
   const width = (column: 'line' | 'who' | 'what'): number =>
     Math.max(0, ...shown.map((row) => row[column].length));
@@ -82,7 +83,15 @@ export function summarizeRead(
 const addingFunctions = ['add', 'append', 'write', 'broadcast'];
 const elementsShownMax = 8;
 
-function interval({ f, outcome, times: [call, end] }: Operation): string {
+/** Milliseconds, as everywhere else, unless they would hide the order of two events. */
+function digitsFor(micros: readonly (number | null)[]): number {
+  const times = new Set(micros.filter((time) => time !== null));
+  return new Set([...times].map((time) => (time / 1e6).toFixed(3))).size < times.size ? 6 : 3;
+}
+
+function interval({ f, outcome, times, micros }: Operation, digits: number): string {
+  const [call, end] =
+    micros?.map((time) => (time === null ? null : `${(time / 1e6).toFixed(digits)} s`)) ?? times;
   if (end === null) return `[${call}, …) outcome unknown`;
   return `[${call}, ${end}]${outcome === 'fail' && f !== 'cas' ? ' failed' : ''}`;
 }

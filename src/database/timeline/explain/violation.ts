@@ -1,5 +1,5 @@
-// What has led to a violation in a run whose messages are not recorded, such as one on real servers. It begins
-// at the operations of the violation, and adds the faults and the changes of the leader around them.
+// What has led to a violation in a run whose messages are not recorded, such as one on real servers. It
+// begins at the operations of the violation, and adds the faults and the changes of the leader around them.
 
 import type { Row } from '../diagram.ts';
 import type { VerdictEvent } from '../event.ts';

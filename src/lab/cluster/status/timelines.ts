@@ -38,7 +38,7 @@ import { gatewayName } from '../processes/sidecar.ts';
 import { Tail, wholeLine } from '../processes/tail.ts';
 import { pause } from '../wait-until.ts';
 import { probeCluster, reportOfResponses } from './probe.ts';
-import type { ClusterReport } from './report.ts';
+import type { ClusterReport, NodeReport } from './report.ts';
 
 const roundMs = 250;
 /** The status is larger than the records of a quiet node, and changes rarely. */
@@ -358,7 +358,10 @@ class Follower {
 }
 
 /** An adapter knows no terms, and not whom a node follows. */
-function serverRoles(nodes: ClusterReport['nodes'], t: number): readonly NodeRecord[] {
+function serverRoles(
+  nodes: readonly Pick<NodeReport, 'name' | 'role'>[],
+  t: number,
+): readonly NodeRecord[] {
   return nodes.flatMap(({ name: node, role }) =>
     role
       ? [
@@ -374,6 +377,12 @@ function serverRoles(nodes: ClusterReport['nodes'], t: number): readonly NodeRec
         ]
       : [],
   );
+}
+
+function recordedRoles({ leaders, followers }: ClusterEvent['detail'], t: number) {
+  const named = (names: unknown, role: 'leader' | 'follower') =>
+    listIn(names).map((name) => ({ name, role }));
+  return serverRoles([...named(followers, 'follower'), ...named(leaders, 'leader')], t);
 }
 
 /** Everything that a status says, as events. */
@@ -448,6 +457,7 @@ export class ClusterEvents {
       return [
         { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
       ];
+    if (kind === 'roles') return [...recordedRoles(detail, t)];
     if (node === null) return this.#ofCluster(t, event);
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);

@@ -95,7 +95,10 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
       ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
-    ...evidenceLines(evidence, detail).map((line) => wrapped(line, 4)),
+    // A failure is that of one run, and `dsys explain` and the page count only its operations.
+    ...evidenceLines(verdict === 'valid' ? evidence : checkedRun.checked.evidence, detail).map(
+      (line) => wrapped(line, 4),
+    ),
     ...[...next, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
   ];
   return {

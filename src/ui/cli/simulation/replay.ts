@@ -1,5 +1,6 @@
 // `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
 
+import { withTestName } from '../../../database/timeline/program-timeline.ts';
 import { readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
@@ -37,7 +38,8 @@ export async function replay(
   if (saved.kind === 'program') {
     const run = await replayProgram(saved, command, port);
     if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
-    const { verdict, why, story, trace, events } = run;
+    const { verdict, why, story, trace } = run;
+    const events = withTestName(run.events, saved.caller);
     if (verdict !== 'valid')
       await output.keep((title) => ({
         ...{ title, verdict, trace, lines: [why, ...story], events: () => events },
@@ -45,7 +47,7 @@ export async function replay(
       }));
     return withPage(
       presentProgramReplay(file, { before: saved, command }, run),
-      () => run.events,
+      () => events,
       flags,
       output,
     );

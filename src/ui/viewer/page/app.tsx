@@ -16,7 +16,8 @@ import { Replicas, shownKey } from './replicas.tsx';
 import { Sequence } from './sequence.tsx';
 import { groupToShow, hasPartitions } from './shown-group.ts';
 import type { State, Tab } from './shown-state.ts';
-import { ChartReadings, PlayButtons, Slider, Tracks } from './timeline.tsx';
+import { timeTicks } from './ticks.ts';
+import { ChartReadings, PlayButtons, Slider, TimeAxis, Tracks } from './timeline.tsx';
 import { Violation } from './violation.tsx';
 
 interface AppProps {
@@ -58,6 +59,7 @@ export function App(props: AppProps) {
 function ClusterView({ state, cluster, run }: AppProps) {
   const { selected } = state;
   const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
+  const hasMessages = state.diagram.kinds.has('message');
   const isShown = state.view === 'cluster';
   const group = groupToShow(state.tab === 'keys' ? shownKey(state) : '', cluster.clusterState);
   const onSelect = (name: string): void => {
@@ -76,11 +78,11 @@ function ClusterView({ state, cluster, run }: AppProps) {
         {hasPartitions(cluster.clusterState) && <li class="caption">{groupCaption(group)}</li>}
         {(!isForeign || elected.size > 0) && <li class="leader">{words.leader}</li>}
         <li>{isForeign ? 'node' : words.follower}</li>
-        {(!isForeign || state.diagram.kinds.has('state')) && (
+        {(!isForeign || (hasMessages && state.diagram.kinds.has('state'))) && (
           <li class="candidate">{words.candidate}</li>
         )}
         {!isPbft && !isForeign && group.key === null && <li class="ring">partitions it leads</li>}
-        <li class="message">message</li>
+        {(!isForeign || hasMessages) && <li class="message">message</li>}
         {selected === null && (
           <li class="tip">
             {run === null ? 'Select a node to see more' : 'Select a node to break it'}
@@ -188,15 +190,15 @@ function Timeline({ state, slow }: AppProps) {
   const all = useMemo(() => rates.series(), [slow.version]);
   // The diagram needs the room, and a chart without operations says nothing.
   const series = state.view === 'cluster' && !rates.isEmpty ? all : null;
+  const ticks = useMemo(() => timeTicks(window, opening), [slow, opening]);
   const tracks = useMemo(
-    () => <Tracks window={window} bands={bands.all} series={series} />,
+    () => <Tracks window={window} ticks={ticks} bands={bands.all} series={series} />,
     [slow, series],
   );
   const leftOf = (t: number): string => {
     const share = (t - window.start) / Math.max(1, window.end - window.start);
     return `${100 * Math.min(1, Math.max(0, share))}%`;
   };
-  const digits = window.end - window.start < 5000 ? 2 : 0;
   const bandRows = state.isLive ? 3 : 1 + Math.max(0, ...bands.all.map(({ row }) => row));
   const seekTo = (event: PointerEvent): void => {
     const box = (event.currentTarget as HTMLElement).getBoundingClientRect();
@@ -223,8 +225,7 @@ function Timeline({ state, slow }: AppProps) {
       </div>
       <div class="slider">
         <Slider state={state} window={window} />
-        <span>{timeText(window.start, opening, digits)}</span>
-        <span>{timeText(window.end, opening, digits)}</span>
+        <TimeAxis ticks={ticks} />
       </div>
       {eventStore.thinUntil !== null && (
         <p class="hint">

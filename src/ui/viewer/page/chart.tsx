@@ -1,4 +1,4 @@
-// A small line chart of uPlot. The only file that imports the package.
+// A small chart of uPlot. The only file that imports the package.
 
 import Plot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
@@ -10,6 +10,7 @@ export interface Curve {
   readonly values: Numbers;
   /** A variable of style.css, such as `--accent`. */
   readonly color: string;
+  /** Of its line. 0: it is drawn as bars. */
   readonly width: number;
   readonly isFilled?: boolean;
 }
@@ -23,6 +24,8 @@ interface ChartProps {
   readonly to: number;
   readonly max: number;
 }
+
+const bars = Plot.paths.bars?.({ size: [0.8, 12, 1] }) ?? (() => null);
 
 export function Chart(props: ChartProps) {
   const place = useRef<HTMLDivElement>(null);
@@ -54,7 +57,7 @@ export function Chart(props: ChartProps) {
     const style = getComputedStyle(element);
     const options: Plot.Options = {
       ...sizeOf(element),
-      padding: [2, 0, 1, 0],
+      padding: [0, 0, 1, 0],
       legend: { show: false },
       cursor: { show: false },
       axes: [{ show: false }, { show: false }],
@@ -66,6 +69,7 @@ export function Chart(props: ChartProps) {
         {},
         ...first.curves.map(({ color, width, isFilled = false }) => {
           const stroke = style.getPropertyValue(color);
+          if (width === 0) return { fill: stroke, width, paths: bars, points: { show: false } };
           const fill = isFilled ? { fill: style.getPropertyValue(`${color}-soft`) } : {};
           return { stroke, width, ...fill, points: { show: false } };
         }),

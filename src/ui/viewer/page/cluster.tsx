@@ -4,6 +4,7 @@ import type { ClusterState, ObservedNode } from '../../../database/timeline/clus
 import type { MessageEvent } from '../../../database/timeline/event.ts';
 import { describeNode, sideWords, standingOf, visible } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
+import { type LabelSide, labelBox, type Picture } from './labels.ts';
 import {
   crowd,
   type Layout,
@@ -17,14 +18,10 @@ import {
 } from './layout.ts';
 import type { ShownGroup } from './shown-group.ts';
 
-export interface ClusterProps {
+export interface ClusterProps extends Picture {
   readonly clusterState: ClusterState;
-  readonly layout: Layout;
   /** Where the nodes are now, on their way to their places in the layout. */
   readonly places: ReadonlyMap<string, Point>;
-  readonly size: Size;
-  /** Pixels for each unit of `size` and `places`. */
-  readonly scale: number;
   readonly traffic: Traffic;
   readonly group: ShownGroup;
   readonly selected: string | null;
@@ -55,7 +52,8 @@ export function Cluster(props: ClusterProps) {
         />
         {clusterState.sortedNodes.map((node) => {
           const place = places.get(node.name);
-          const shown = { node, clusterState, group, selected };
+          const side = props.labels.get(node.name) ?? 'below';
+          const shown = { node, clusterState, group, selected, side };
           return place === undefined ? null : <NodeMark key={node.name} place={place} {...shown} />;
         })}
       </svg>
@@ -65,6 +63,7 @@ export function Cluster(props: ClusterProps) {
         clusterState={clusterState}
         group={group}
         places={places}
+        labels={props.labels}
         selected={selected}
         onSelect={onSelect}
       />
@@ -109,10 +108,10 @@ function Sides(
 function Choices(
   props: Pick<
     ClusterProps,
-    'clusterState' | 'group' | 'places' | 'scale' | 'selected' | 'onSelect'
+    'clusterState' | 'group' | 'places' | 'labels' | 'scale' | 'selected' | 'onSelect'
   >,
 ) {
-  const { clusterState, group, places, scale, selected, onSelect } = props;
+  const { clusterState, group, places, labels, scale, selected, onSelect } = props;
   return (
     <ul class="choices" aria-label="Nodes">
       {clusterState.sortedNodes.map((node) => {
@@ -121,6 +120,7 @@ function Choices(
           <li key={node.name} style={{ transform: `scale(${scale}) translate(${x}px, ${y}px)` }}>
             <button
               type="button"
+              class={labels.get(node.name)}
               aria-label={describeNode(node, clusterState, group)}
               aria-pressed={selected === node.name}
               onClick={() => onSelect(node.name)}
@@ -224,9 +224,10 @@ function NodeMark(props: {
   readonly clusterState: ClusterState;
   readonly group: ShownGroup;
   readonly place: Point;
+  readonly side: LabelSide;
   readonly selected: string | null;
 }) {
-  const { node, clusterState, group, place, selected } = props;
+  const { node, clusterState, group, place, side, selected } = props;
   const { name, condition } = node;
   const { role, term, leads, words, isDown } = standingOf(node, clusterState, group);
   // With a key, the picture is about its partition alone.
@@ -252,14 +253,37 @@ function NodeMark(props: {
       />
       <circle class="disc" r={25} />
       <NodeFace condition={condition} isDown={isDown} unit={clusterState.words.term} term={term} />
-      <text class={isNamedInside ? 'name inside' : 'name'} y={isNamedInside ? 6 : ring + 19}>
-        {name}
-      </text>
-      <text class="role" y={isNamedInside ? ring + 19 : ring + 34}>
-        {visible(texts.join(' · '))}
-      </text>
-      <Belief observer={selected} peer={name} clusterState={clusterState} />
+      {isNamedInside && (
+        <text class="name inside" y={6}>
+          {name}
+        </text>
+      )}
+      <Label side={side} name={isNamedInside ? '' : name} role={visible(texts.join(' · '))} />
+      <Belief observer={selected} peer={name} clusterState={clusterState} side={side} />
     </g>
+  );
+}
+
+/** Where a link cannot avoid the label, it ends at its background. */
+function Label({ side, name, role }: { side: LabelSide; name: string; role: string }) {
+  const lines = [
+    { text: name, kind: 'name', width: 8.6 * name.length },
+    { text: role, kind: 'role', width: 6.4 * role.length },
+  ].filter(({ text }) => text !== '');
+  if (lines.length === 0) return null;
+  const box = labelBox(side, 6 + Math.max(...lines.map(({ width }) => width)));
+  const height = (box.height * lines.length) / 2;
+  const spare = box.height - height;
+  const y = box.y + (side === 'below' ? 0 : side === 'above' ? spare : spare / 2);
+  return (
+    <>
+      <rect class="ground" {...box} y={y} height={height} rx={4} />
+      {lines.map(({ text, kind }, at) => (
+        <text key={kind} class={kind} x={box.x + box.width / 2} y={y + 13 + 15 * at}>
+          {text}
+        </text>
+      ))}
+    </>
   );
 }
 
@@ -296,6 +320,8 @@ const beliefSigns: Readonly<Record<string, string>> = {
 function Belief(props: {
   readonly observer: string | null;
   readonly peer: string;
+  /** Of the label, which it must not cover. */
+  readonly side: LabelSide;
   readonly clusterState: ClusterState;
 }) {
   const { observer, peer, clusterState } = props;
@@ -304,7 +330,7 @@ function Belief(props: {
   if (clusterState.isForeign) return null;
   const belief = node.beliefs.get(peer) ?? 'alive';
   return (
-    <text class={`belief ${belief}`} y={-ring - 10}>
+    <text class={`belief ${belief}`} y={props.side === 'above' ? ring + 22 : -ring - 10}>
       {beliefSigns[belief] ?? belief}
     </text>
   );

@@ -159,11 +159,15 @@ function keyName(key: string): string {
   return visible(shortText(key, 24));
 }
 
-/** The time of day if the timeline has one, otherwise seconds since its start. */
+/** A cluster has the time of day. A run begins at 0, and has seconds, as in the terminal. */
+export function hasTimeOfDay(opening: TimelineHeader | null): boolean {
+  return opening !== null && opening.epochMs !== null && opening.t !== 0;
+}
+
 export function timeText(t: number, opening: TimelineHeader | null, digits = 2): string {
   if (opening?.isUntimed) return `#${Math.round(t * 1000)}`;
-  if (opening === null || opening.epochMs === null) return `${(t / 1000).toFixed(digits)} s`;
-  const date = new Date(opening.epochMs + t);
+  if (!hasTimeOfDay(opening)) return `${(t / 1000).toFixed(digits)} s`;
+  const date = new Date((opening?.epochMs ?? 0) + t);
   const time = [date.getHours(), date.getMinutes(), date.getSeconds()];
   const text = time.map((part) => String(part).padStart(2, '0')).join(':');
   const fraction = String(date.getMilliseconds()).padStart(3, '0');

@@ -26,7 +26,11 @@ export function DetailsPanel(props: {
             {timeText(row.t, clusterState.opening, 3)}
             {transitText(row)}
           </p>
-          <p class="text">{visible(row.text)}</p>
+          {textsOf(row).map((text) => (
+            <p key={text} class="text">
+              {visible(text)}
+            </p>
+          ))}
         </>
       )}
       <PublishedStates clusterState={clusterState} />
@@ -35,9 +39,18 @@ export function DetailsPanel(props: {
   );
 }
 
+function textsOf({ text, event }: Row): readonly string[] {
+  if (event.kind !== 'operation') return [text];
+  return [text, event.fullText ?? '', event.why === null ? '' : `error: ${event.why}`].filter(
+    Boolean,
+  );
+}
+
 function transitText(row: Row): string {
   const { event, isLost, kind } = row;
   if (isLost) return lossText(row) === '' ? ', lost' : `, lost: ${lossText(row)}`;
+  if (event.kind === 'operation' && event.outcome !== 'unknown')
+    return `, ${Number(event.ms.toFixed(1))} ms after its call`;
   if (kind !== 'message' || event.kind !== 'message' || event.program === undefined) return '';
   return `, ${Number((event.t - event.program.sentAt).toFixed(1))} ms after it was sent`;
 }

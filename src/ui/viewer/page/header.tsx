@@ -17,7 +17,7 @@ export function Header(props: { readonly state: State; readonly clusterState: Cl
   return (
     <header>
       <div class="title">
-        <h1>{state.title}</h1>
+        <h1>{visible(state.title)}</h1>
         {clusterState.isPbft && <span class="source">PBFT</span>}
         {source !== '' && source !== 'live' && <span class="source">{source}</span>}
         <p class="summary">{summaryOf(clusterState)}</p>

@@ -21,6 +21,8 @@ type Link = readonly [from: string, to: string];
 export interface Side {
   readonly nodes: readonly string[];
   readonly box: Point & Size;
+  /** Without its title. */
+  readonly room: Point & Size;
 }
 
 export interface Layout {
@@ -32,15 +34,17 @@ export interface Layout {
 export const crowd = 12;
 
 /** Room for a node with its texts above and below. */
-const margin = { x: 84, top: 60, bottom: 80 };
+const margin = { x: 84, top: 70, bottom: 78 };
 
-/** Above each side of a split. */
-const titleHeight = 34;
+/** In pixels, above each side of a split. The title of a narrow side takes more lines. */
+function titleHeightAt(width: number): number {
+  return width >= 400 ? 32 : width >= 220 ? 55 : 74;
+}
 
 export function layoutOf(
   nodes: readonly string[],
   cuts: readonly Link[],
-  size: Size,
+  { scale = 1, ...size }: Size & { readonly scale?: number },
   topology: Topology | null = null,
 ): Layout {
   if (topology !== null) return { places: scaled(placesIn(topology), size), sides: [] };
@@ -58,11 +62,11 @@ export function layoutOf(
       ? { x: at, y: 0, width: share, height: size.height }
       : { x: 0, y: at, width: size.width, height: share };
     at += share;
-    const title = groups.length > 1 ? titleHeight : 0;
+    const title = groups.length > 1 ? titleHeightAt(box.width * scale) / scale : 0;
     const room = { ...box, y: box.y + title, height: box.height - title };
     const first = groups.length > 1 ? firstAngleOf(group.length, { index, isWide }) : null;
     placeOnCircle(group, { ...room, first }, places);
-    return { nodes: group, box };
+    return { nodes: group, box, room };
   });
   return { places, sides };
 }
@@ -119,7 +123,10 @@ function placeOnCircle(
     y: box.y + (box.height + margin.top - margin.bottom) / 2,
   };
   const radiusY = Math.max(20, (box.height - margin.top - margin.bottom) / 2);
-  const radiusX = Math.max(20, Math.min(box.width / 2 - margin.x, Math.max(radiusY * 1.5, 130)));
+  const radiusX = Math.max(
+    20,
+    Math.min(box.width / 2 - margin.x, Math.max(radiusY * 1.5, 45 * nodes.length, 130)),
+  );
   // Two nodes stand side by side, or one above the other if that gives them more room.
   const isFlat = nodes.length === 2 && radiusX > radiusY;
   const first = box.first ?? (isFlat ? Math.PI : -Math.PI / 2);

@@ -1,9 +1,11 @@
 // Starts the page: reads the events, moves the time, and draws.
 
+import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
 import { type PageFacts, unpackEvents } from '../../../database/timeline/packed-events.ts';
 import { App, showPanel } from './app.tsx';
 import { commandOf, type Result, type Run, send } from './commands.tsx';
-import { crowd, layoutOf, Motion, type Size } from './layout.ts';
+import { type Picture, pictureOf } from './labels.ts';
+import { Motion, type Size } from './layout.ts';
 import type { Reply } from './lesson.tsx';
 import { render } from './preact.ts';
 import { State } from './shown-state.ts';
@@ -67,26 +69,30 @@ function draw(now: number, elapsed: number): void {
     slow = { version: state.version, window: state.window };
   }
   const { clusterState, playhead, eventStore } = state;
-  const names = clusterState.sortedNodes.map(({ name }) => name);
-  const cuts = [...clusterState.faults.values()].flatMap((fault) => fault.cuts);
-  const scale = Math.min(1, (crowd / Math.max(1, names.length)) ** 0.7);
-  const room = { width: size.width / scale, height: size.height / scale };
-  const layout = layoutOf(names, cuts, room, clusterState.topology);
+  const { layout, ...picture } = pictureFor(clusterState);
   if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
   const traffic =
     state.view === 'cluster' ? trafficAt(eventStore, playhead.t, playhead.speed) : noTraffic;
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
-  const cluster = {
-    clusterState,
-    layout,
-    places: motion.places,
-    size: room,
-    scale,
-    traffic: shown,
-  };
+  const cluster = { clusterState, layout, ...picture, places: motion.places, traffic: shown };
   const canRun = facts.canRun && !state.isAsking ? run : null;
   const canReply = facts.canReply && state.isLive ? reply : null;
   render(<App {...{ state, facts, cluster, slow, result }} run={canRun} reply={canReply} />, root);
+}
+
+let known: { readonly key: string; readonly picture: Picture } | null = null;
+
+/** It is computed again only when the nodes, the cuts or the size have changed. */
+function pictureFor(clusterState: ClusterState): Picture {
+  const { sortedNodes, faults, topology, isForeign } = clusterState;
+  const nodes = sortedNodes.map(({ name }) => name);
+  const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
+  // The width does not follow the roles, or the labels would change their sides all the time.
+  const labelWidth = Math.max(isForeign ? 70 : 130, ...nodes.map(({ length }) => 9 * length));
+  const scene = { nodes, cuts, size: { width: size.width, height: size.height }, labelWidth };
+  const key = JSON.stringify([scene, topology?.shape]);
+  if (known?.key !== key) known = { key, picture: pictureOf({ ...scene, topology }) };
+  return known.picture;
 }
 
 const resized = new ResizeObserver(([entry]) => {

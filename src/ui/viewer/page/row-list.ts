@@ -53,7 +53,8 @@ function predicateOf({ query, hidden, lane }: Filter): (row: Row) => boolean {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const matches = (row: Row): boolean => {
     const loss = row.isLost ? `lost ${lossText(row)}` : '';
-    const text = `${row.from} ${row.to ?? ''} ${row.text} ${loss}`.toLowerCase();
+    const full = row.event.kind === 'operation' ? (row.event.fullText ?? '') : '';
+    const text = `${row.from} ${row.to ?? ''} ${row.text} ${full} ${loss}`.toLowerCase();
     return words.every((word) => text.includes(word));
   };
   return (row) =>

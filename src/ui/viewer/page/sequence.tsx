@@ -2,7 +2,7 @@
 // are drawn, so the length of a run does not matter.
 
 import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import type { Row, RowKind } from '../../../database/timeline/diagram.ts';
+import { labelOf, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
 import { allLanes } from '../../../database/timeline/explain/steps.ts';
 import { laneName, standingOf, timeText, visible } from './descriptions.ts';
 import { useLayoutEffect, useRef, useState } from './preact.ts';
@@ -182,7 +182,7 @@ function RowMark(props: {
   const shape =
     from === allLanes ? 'across' : start === end ? 'note' : end > start ? 'right' : 'left';
   const loss = isLost ? 'lost: ' : '';
-  const text = visible(kind === 'fault' ? row.text : `${loss}${row.text}`);
+  const text = visible(`${kind === 'fault' ? '' : loss}${labelOf(row)}`);
   const isFailing = state.cause?.failing.has(row);
   // A label runs toward the side that has more room.
   const isLate = left + right > 110;

@@ -133,10 +133,11 @@ export class State {
     return this.rows.length === 0 ? -1 : this.#rowList.indexAt(this.playhead.t);
   }
 
-  /** In a large cluster, the cause is shown without the lanes that have no part in it. */
+  /** For programs and large clusters, the cause is shown without the lanes that have no part in it. */
   get lanes(): readonly string[] {
     const all = this.diagram.lanesOf(this.eventStore.latest);
-    if (this.cause === null || !this.showsCauseOnly || all.length <= lanesMax) return all;
+    const keepsAll = all.length <= lanesMax && !this.eventStore.latest.opening?.programs;
+    if (this.cause === null || !this.showsCauseOnly || keepsAll) return all;
     const used = new Set(this.cause.rows.flatMap(({ from, to }) => [from, to]));
     return all.filter((lane) => used.has(lane));
   }

@@ -11,20 +11,25 @@ import { timeText } from './descriptions.ts';
 import type { Range } from './playhead.ts';
 import type { Series } from './rates.ts';
 import type { State } from './shown-state.ts';
+import { roundMax, type Tick } from './ticks.ts';
 
 interface TracksProps {
   readonly window: Range;
+  readonly ticks: readonly Tick[];
   readonly bands: readonly Band[];
   /** null: no charts. */
   readonly series: Series | null;
 }
 
-export function Tracks({ window, bands, series }: TracksProps) {
+export function Tracks({ window, ticks, bands, series }: TracksProps) {
   const visible = bands.filter(
     ({ start, end }) => start < window.end && (end ?? window.end) > window.start,
   );
   return (
     <>
+      {ticks.map(({ share, text }) => (
+        <i key={text} class="grid" style={{ left: `${100 * share}%` }} />
+      ))}
       <ul class="bands" aria-label="Faults">
         {visible.map((band) => (
           <BandMark
@@ -36,7 +41,25 @@ export function Tracks({ window, bands, series }: TracksProps) {
         ))}
       </ul>
       {series !== null && <Charts window={window} series={series} />}
+      <TimeAxis ticks={ticks} />
     </>
+  );
+}
+
+export function TimeAxis({ ticks }: { readonly ticks: readonly Tick[] }) {
+  return (
+    <ol class="ticks" aria-hidden="true">
+      {ticks.map(({ share, text, isMinor }) => (
+        // A label at the edge moves inward, so that it is not cut off.
+        <li
+          key={text}
+          class={isMinor ? 'minor' : ''}
+          style={{ left: `${100 * share}%`, '--shift': share < 0.03 ? 0 : share > 0.95 ? 1 : 0.5 }}
+        >
+          {text}
+        </li>
+      ))}
+    </ol>
   );
 }
 
@@ -45,9 +68,10 @@ function Charts({ window, series }: { readonly window: Range; readonly series: S
     { values: series.done, color: '--accent', width: 1.5, isFilled: true },
     { values: series.failed, color: '--bad', width: 1.5 },
   ];
+  // As a line, the latency of a few single operations would be hard to see.
   const latency = [
-    { values: series.p99, color: '--muted', width: 1 },
-    { values: series.p50, color: '--accent', width: 1.5 },
+    { values: series.p99, color: '--line-strong', width: 0 },
+    { values: series.p50, color: '--accent', width: 0 },
   ];
   return (
     <>
@@ -76,7 +100,7 @@ function BandMark(props: {
       style={style}
       title={band.label}
     >
-      {isAlone && from < 0.7 && to - from < 0.3 ? (
+      {isAlone && to < 0.75 && to - from < 0.2 ? (
         <span class="beside">{band.label}</span>
       ) : (
         to - from > labelShareMin && !band.isStacked && <span>{band.label}</span>
@@ -97,12 +121,15 @@ function Track(props: {
   const max = roundMax(highest(times, curves, { from, to }));
   return (
     <div class="track">
-      <Chart times={times} curves={curves} from={from} to={to} max={max} />
-      <span class="max">
-        <b>{title} </b>
-        {max.toLocaleString('en')}
-        {unit}
-      </span>
+      <h3>{title}</h3>
+      <div class="plot">
+        <Chart times={times} curves={curves} from={from} to={to} max={max} />
+        <ol class="scale" aria-label={`Scale of ${title}`}>
+          {[max, max / 2, 0].map((value) => (
+            <li key={value}>{value === 0 ? 0 : amountText(value, unit)}</li>
+          ))}
+        </ol>
+      </div>
     </div>
   );
 }
@@ -120,10 +147,10 @@ function highest(
   return max;
 }
 
-/** The next of 1, 2, 5, 10, 20, … */
-function roundMax(value: number): number {
-  const power = 10 ** Math.floor(Math.log10(Math.max(1, value)));
-  return power * ([1, 2, 5, 10].find((factor) => factor * power >= value) ?? 10);
+/** Short enough for the axis: `2 s` instead of `2,000 ms`, and `20k/s` instead of `20,000/s`. */
+function amountText(value: number, unit: string): string {
+  if (value < 1000) return `${value}${unit}`;
+  return `${value / 1000}${unit === ' ms' ? ' s' : `k${unit}`}`;
 }
 
 /** The values of the charts at the moment of the playhead. They are also the legend. */

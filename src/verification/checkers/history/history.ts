@@ -34,6 +34,8 @@ export interface Operation {
   readonly line: number;
   /** Call and return times as given in the file, or ranks if it has no times. */
   readonly times: readonly [call: number, end: number | null];
+  /** Since the start of a run that dsys has recorded. Only its witness has them, for reports. */
+  readonly micros?: readonly [call: number, end: number | null];
   /** Set for reads after the end of a test, when all replicas should have converged. */
   readonly isFinal?: boolean;
   /** For a read of everything at `node`: a number that changes when the node restarts. */

@@ -1,5 +1,5 @@
-// Adds the crashes of servers to the event history of their cluster. A server does not write there itself,
-// so the commands that watch it do, once for each process.
+// Adds the crashes and the roles of servers to the event history of their cluster. A server does not write
+// there itself, so the commands that watch it do.
 
 import { shortened } from '../../database/timeline/program-events.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
@@ -8,6 +8,7 @@ import { readEvents, recordEvent } from '../cluster/events.ts';
 import { readPidRecord } from '../cluster/processes/processes.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { CrashReport } from '../cluster/status/report.ts';
+import { askRoles } from './adapters/roles.ts';
 import { namesError } from './server-exit.ts';
 
 const errorLengthMax = 200;
@@ -18,6 +19,7 @@ export function recordCrashes(cluster: Cluster): void {
     if (crash !== null && crash.exitCode !== null) recordCrash(cluster, name, crash);
 }
 
+/** Once for each process, although several commands may notice it. */
 export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport): void {
   const pid = readPidRecord(nodePaths(paths, node))?.pid ?? null;
   const isKnown = readEvents(paths).some(
@@ -29,4 +31,10 @@ export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport
   const error = lastLines.findLast(namesError)?.trim();
   const why = error === undefined ? status : `${status}: ${shortened(error, errorLengthMax)}`;
   recordEvent(paths, { kind: 'crash', node, detail: { pid, exitCode, signal, why } });
+}
+
+/** A timeline asks for the roles only once a second, so this is for moments at which they must be exact. */
+export async function recordRoles(cluster: Cluster): Promise<void> {
+  const { leaders, followers } = (await askRoles(cluster)) ?? {};
+  if (leaders) recordEvent(cluster.paths, { kind: 'roles', detail: { leaders, followers } });
 }

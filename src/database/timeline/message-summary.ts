@@ -1,0 +1,60 @@
+// A message as a short label for diagrams: `append {"term":3,"entries":[…]}` becomes
+// `append term 3, entries (2)`. Long messages are recorded only in part, so the JSON may end anywhere.
+
+import { shortened } from './program-events.ts';
+
+const valueLengthMax = 24;
+/** A string, which may lack its end, a bracket, a separator, or a run of other characters. */
+const tokens = /"(?:[^"\\]|\\.?)*"?|[[\]{},:]|[^"[\]{},:]+/gy;
+
+interface Field {
+  name: string;
+  json: string;
+  /** Of a list. */
+  commas: number;
+}
+
+/** Text without a JSON object stays as it is. */
+export function summarizeMessage(text: string): string {
+  const start = text.indexOf(' {"') + 1;
+  if (start === 0) return text;
+  const { fields, length } = scanObject(text.slice(start));
+  const summary = fields.flatMap((field, at) => {
+    if (length !== null || at < fields.length - 1) return [fieldText(field)];
+    return field.json === '' ? ['…'] : [`${field.name} …`];
+  });
+  const rest = length === null ? '' : text.slice(start + length);
+  return `${text.slice(0, start)}${summary.join(', ')}${rest}`;
+}
+
+/** `length`: of the object; null: its end is missing. */
+function scanObject(text: string): { readonly fields: Field[]; readonly length: number | null } {
+  const fields: Field[] = [];
+  let depth = 0;
+  let isValue = false;
+  for (const { 0: token, index } of text.matchAll(tokens)) {
+    if (token === '}' || token === ']') depth -= 1;
+    if (depth === 0 && index > 0) return { fields, length: index + 1 };
+    const field = fields.at(-1);
+    if (depth === 1 && (token === ',' || token === ':')) isValue = token === ':';
+    else if (depth === 1 && !isValue) fields.push({ name: unquoted(token), json: '', commas: 0 });
+    else if (field !== undefined) {
+      field.json += token;
+      if (depth === 2 && token === ',') field.commas += 1;
+    }
+    if (token === '{' || token === '[') depth += 1;
+  }
+  return { fields, length: null };
+}
+
+function fieldText({ name, json, commas }: Field): string {
+  const isNested = /^[[{].*[[{]/.test(json);
+  if (json.startsWith('[') && (isNested || json.length > valueLengthMax))
+    return `${name} (${commas + 1})`;
+  if (json.startsWith('{') && json !== '{}') return `${name} {…}`;
+  return `${name} ${shortened(json, valueLengthMax)}`;
+}
+
+function unquoted(token: string): string {
+  return token.replaceAll(/^"|"$/g, '');
+}
