@@ -38,7 +38,7 @@ const margin = { x: 84, top: 70, bottom: 78 };
 
 /** In pixels, above each side of a split. The title of a narrow side takes more lines. */
 function titleHeightAt(width: number): number {
-  return width >= 400 ? 32 : width >= 220 ? 55 : 74;
+  return width >= 360 ? 30 : width >= 220 ? 55 : 74;
 }
 
 export function layoutOf(
