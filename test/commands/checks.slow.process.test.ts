@@ -29,14 +29,14 @@ describe.each([
   { name: 'real', mode: '' },
   { name: 'simulated', mode: simulated },
 ])('with $name nodes', ({ mode }) => {
-  it('each node gets each fault, the leader first', async () => {
+  it('each node gets each fault twice, the leader first and then last', async () => {
     const flags = `unique-ids --tolerate isolate,kill --recover-from pause ${oneLeader} ${mode}`;
     const { code, faults, directory } = await test(flags, 'n3-leads');
-    expect({ code, faults }).toEqual({ code: 0, faults: { isolate: 3, kill: 3, pause: 3 } });
+    expect({ code, faults }).toEqual({ code: 0, faults: { isolate: 6, kill: 6, pause: 6 } });
     const isolated = parseEvents(readFileSync(join(directory, 'timeline.jsonl'), 'utf8'))
       .filter((event) => event.kind === 'fault')
       .filter(({ phase }) => phase === 'start');
-    expect(isolated.map(({ nodes }) => nodes)).toEqual([['n3'], ['n1'], ['n2']]);
+    expect(isolated.map(({ nodes }) => nodes).join(' ')).toBe('n3 n1 n2 n1 n2 n3');
   });
 
   it('--tolerate fails a program that depends on one node', async () => {

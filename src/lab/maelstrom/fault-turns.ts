@@ -4,7 +4,7 @@
 //
 //   a write ─► fault ─► a write at another node (only --tolerate) ─► 1 s ─► heal ─► a write
 //                ▲                                                           │
-//                └───────────────────────── next node ───────────────────────┘
+//                └─────────────────── next node, two rounds ─────────────────┘
 
 import type { NodeId } from '../../core/model/ids.ts';
 import {
@@ -65,14 +65,11 @@ export class FaultTurns {
 
   /** No fault is active when it resolves. */
   async run(): Promise<void> {
-    const { plan, system } = this.#options;
+    const { plan } = this.#options;
     await this.#expectWrite('before the first fault', null);
     for (const kind of turnKindsOf(plan)) {
-      const waiting = new Set(system.nodes);
-      for (let node = this.#next(waiting); node !== undefined; node = this.#next(waiting)) {
-        waiting.delete(node);
-        await this.#runTurn(kind, node);
-      }
+      await this.#runRound(kind, 'leader first');
+      await this.#runRound(kind, 'leader last');
       await this.#expectWrite(`after each node had been ${conditions[kind]} in turn`, null);
     }
   }
@@ -81,11 +78,21 @@ export class FaultTurns {
     return this.failure !== null || this.#options.system.signal.aborted;
   }
 
-  /** A leader goes first. In a fixed order, the role could always move to a node whose turn is over. */
-  #next(waiting: ReadonlySet<NodeId>): NodeId | undefined {
-    if (this.#isOver) return undefined;
-    const leader = this.#options.leaders().at(-1);
-    return [...waiting].find((node) => node === leader) ?? [...waiting][0];
+  /**
+   * The two orders test different things: an old leader comes back with work that it could not finish, and
+   * a follower with the elections that it has started. A fixed order could miss either case.
+   */
+  async #runRound(kind: TurnKind, order: 'leader first' | 'leader last'): Promise<void> {
+    const { system, leaders } = this.#options;
+    let waiting = system.nodes;
+    while (!this.#isOver) {
+      const leader = leaders().at(-1);
+      const next =
+        waiting.find((node) => (node === leader) === (order === 'leader first')) ?? waiting[0];
+      if (next === undefined) return;
+      waiting = waiting.filter((node) => node !== next);
+      await this.#runTurn(kind, next);
+    }
   }
 
   async #runTurn(kind: TurnKind, node: NodeId): Promise<void> {
