@@ -13,7 +13,8 @@ import { type Cleanup, median, type Outcome, runProgram } from './program.ts';
 import { type RecipeCase, recipeCases } from './recipes-cases.ts';
 import { projectWithDrivers } from './recipes-drivers.ts';
 
-const secondsMax = 45;
+/** A write counts as lost only after the settle time of 30 seconds. */
+const secondsMax = 75;
 const foundShareMin = 0.9;
 const acknowledgedMin = 500;
 const attemptsMax = 4;
