@@ -67,7 +67,7 @@ it('is searched, filtered and scrolled with the keyboard only', async () => {
   await page.getByText(/^5,010 rows/).waitFor();
   await page.keyboard.press('Enter');
   await page.keyboard.press('End');
-  await current(page, 'ping {"number":4999}');
+  await current(page, 'ping number 4999');
   await page.keyboard.press('ArrowUp');
   await page.getByRole('tabpanel').getByText('ping {"number":4998}').waitFor();
   expect(await page.getByRole('option').count()).toBeLessThan(100);
@@ -164,9 +164,9 @@ it('shows the logs and the role of a real node in order, also if the run was cut
   await page.keyboard.type('hello');
   await page.getByText(/^\d+ of \d+ rows/).waitFor();
   expect((await page.locator('.row span').allInnerTexts()).slice(0, 3)).toEqual([
-    'c1: echo {"echo":"hello 0"}',
+    'c1: echo echo "hello 0"',
     'about to answer hello 0',
-    'c1: echo_ok {"echo":"hello 0"}',
+    'c1: echo_ok echo "hello 0"',
   ]);
   const line = page.locator('.row.of-log span').first();
   expect((await line.boundingBox())?.width).toBeGreaterThan(100);

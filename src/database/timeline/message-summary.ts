@@ -3,7 +3,8 @@
 
 import { shortened } from './program-events.ts';
 
-const valueLengthMax = 24;
+const listLengthMax = 24;
+const textLengthMax = 60;
 /** A string, which may lack its end, a bracket, a separator, or a run of other characters. */
 const tokens = /"(?:[^"\\]|\\.?)*"?|[[\]{},:]|[^"[\]{},:]+/gy;
 
@@ -20,7 +21,8 @@ export function summarizeMessage(text: string): string {
   if (start === 0) return text;
   const { fields, length } = scanObject(text.slice(start));
   const summary = fields.flatMap((field, at) => {
-    if (length !== null || at < fields.length - 1) return [fieldText(field)];
+    const isWhole = length !== null || at < fields.length - 1;
+    if (isWhole || field.json.startsWith('"')) return [fieldText(field)];
     return field.json === '' ? ['…'] : [`${field.name} …`];
   });
   const rest = length === null ? '' : text.slice(start + length);
@@ -49,10 +51,10 @@ function scanObject(text: string): { readonly fields: Field[]; readonly length: 
 
 function fieldText({ name, json, commas }: Field): string {
   const isNested = /^[[{].*[[{]/.test(json);
-  if (json.startsWith('[') && (isNested || json.length > valueLengthMax))
+  if (json.startsWith('[') && (isNested || json.length > listLengthMax))
     return `${name} (${commas + 1})`;
   if (json.startsWith('{') && json !== '{}') return `${name} {…}`;
-  return `${name} ${shortened(json, valueLengthMax)}`;
+  return `${name} ${shortened(json, textLengthMax)}`;
 }
 
 function unquoted(token: string): string {

@@ -12,6 +12,7 @@ it.each([
   ['POST /pay {"order":7} → 200', 'POST /pay order 7 → 200'],
   ['append {"term":1,"entries":[{"term":1,"va…', 'append term 1, entries …'],
   ['append {"term":1,"entr…', 'append term 1, …'],
+  ['read_ok {"value":"a long te…', 'read_ok value "a long te…'],
   ['read → [1,2]', 'read → [1,2]'],
 ])('summarizes %s', (text, summary) => {
   expect(summarizeMessage(text)).toBe(summary);

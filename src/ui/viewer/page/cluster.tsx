@@ -268,10 +268,10 @@ function NodeMark(props: {
 function Label({ side, name, role }: { side: LabelSide; name: string; role: string }) {
   const lines = [
     { text: name, kind: 'name', width: 8.6 * name.length },
-    { text: role, kind: 'role', width: 6.4 * role.length },
+    { text: role, kind: 'role', width: 6.2 * role.length },
   ].filter(({ text }) => text !== '');
   if (lines.length === 0) return null;
-  const box = labelBox(side, 6 + Math.max(...lines.map(({ width }) => width)));
+  const box = labelBox(side, 2 + Math.max(...lines.map(({ width }) => width)));
   const height = (box.height * lines.length) / 2;
   const spare = box.height - height;
   const y = box.y + (side === 'below' ? 0 : side === 'above' ? spare : spare / 2);

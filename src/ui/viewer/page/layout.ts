@@ -37,8 +37,10 @@ export const crowd = 12;
 const margin = { x: 84, top: 70, bottom: 78 };
 
 /** In pixels, above each side of a split. The title of a narrow side takes more lines. */
-function titleHeightAt(width: number): number {
-  return width >= 360 ? 30 : width >= 220 ? 55 : 74;
+function titleHeightAt(width: number, isWide: boolean): number {
+  // Sides stand one above the other on a narrow screen, where the title has smaller letters.
+  if (!isWide) return 30;
+  return width >= 500 ? 42 : width >= 260 ? 60 : 78;
 }
 
 export function layoutOf(
@@ -62,7 +64,7 @@ export function layoutOf(
       ? { x: at, y: 0, width: share, height: size.height }
       : { x: 0, y: at, width: size.width, height: share };
     at += share;
-    const title = groups.length > 1 ? titleHeightAt(box.width * scale) / scale : 0;
+    const title = groups.length > 1 ? titleHeightAt(box.width * scale, isWide) / scale : 0;
     const room = { ...box, y: box.y + title, height: box.height - title };
     const first = groups.length > 1 ? firstAngleOf(group.length, { index, isWide }) : null;
     placeOnCircle(group, { ...room, first }, places);
