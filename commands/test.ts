@@ -109,6 +109,7 @@ export default class Test extends DsysCommand<typeof Test> {
     })(),
     tolerate: turnsFlag('writes must succeed at the others'),
     'recover-from': turnsFlag('writes must succeed afterwards'),
+    'read-anywhere': Flags.boolean({ description: 'first require every node to serve a read' }),
     invariant: Flags.string({
       description: `rule for the states that nodes publish: ${invariantForms}`,
       helpValue: 'RULE',
@@ -139,7 +140,7 @@ export default class Test extends DsysCommand<typeof Test> {
     'start-timeout': timeFlag({ description: 'timeout of the response to init (default 10s)' }),
     settle: timeFlag({
       description:
-        'how long the nodes may take to agree at the end, or to serve in a turn (default 10s)',
+        'how long the nodes may take to agree at the end, or to serve for a check (default 10s)',
     }),
     seed: Flags.string({ description: 'seed for operations, faults and delays' }),
     simulate: Flags.boolean({
@@ -293,6 +294,8 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   const timeMs = flags.duration ?? flags['time-limit'] ?? defaults.timeMs;
   if ((rate * timeMs) / 1000 > operationsMax)
     throw usage('a test has at most a million operations', 'lower --rate or --duration');
+  if (flags['read-anywhere'] && (target.workload === 'echo' || target.workload === 'unique-ids'))
+    throw usage(`the workload ${target.workload} has no reads`, 'leave out --read-anywhere');
   if (flags.tolerate !== undefined && nodes === 1)
     throw usage('--tolerate needs other nodes that serve', 'use more nodes, or --recover-from');
   return {
@@ -311,6 +314,7 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
     ...(flags.availability !== undefined && { availability: flags.availability }),
     ...(flags.tolerate && { tolerate: flags.tolerate }),
     ...(flags['recover-from'] && { recoverFrom: flags['recover-from'] }),
+    ...(flags['read-anywhere'] && { readAnywhere: true }),
     ...(flags.invariant && { invariants: flags.invariant }),
     ...(flags['node-count'] !== undefined && { firstNode: 0 }),
     ...(isMaelstrom && {

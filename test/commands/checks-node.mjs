@@ -1,4 +1,4 @@
-// A node for unique-ids and g-counter, beside the starter. Its argument names how it behaves.
+// A node for unique-ids, g-counter and the reads of lin-kv, beside the starter. Its argument names how it behaves.
 
 import { node, on, publish, reply, rpc } from './node.mjs';
 
@@ -37,7 +37,11 @@ const pingAll = () => Promise.all(node.peers.map((peer) => rpc(peer, { type: 'pi
 
 on('ping', (request) => reply(request, { type: 'ping_ok' }));
 on('fetch', (request) => reply(request, { type: 'fetch_ok', found: false }));
-on('read', (request) => reply(request, { type: 'read_ok', value: 0 }));
+on('read', (request) => {
+  if (variant === 'reads-at-n1')
+    reply(request, { type: 'error', code: node.id === 'n1' ? 20 : 11 });
+  else if (variant !== 'idle') reply(request, { type: 'read_ok', value: 0 });
+});
 
 for (const type of ['generate', 'add'])
   on(type, async (request) => {

@@ -1,5 +1,5 @@
-// `dsys test --tolerate`, `--recover-from` and `--invariant`, and what `dsys explain` says about runs that
-// fail them or are stuck.
+// `dsys test --tolerate`, `--recover-from`, `--read-anywhere` and `--invariant`, and what `dsys explain` says
+// about runs that fail them or are stuck.
 
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -51,6 +51,15 @@ describe.each([
     expect((await lab.json(['check', run])).json.value).toMatchObject({ verdict: 'invalid', why });
   });
 
+  it('--read-anywhere fails a program whose followers refuse reads', async () => {
+    const { code, why, run } = await test(
+      `lin-kv --read-anywhere --settle 5s ${mode}`,
+      'reads-at-n1',
+    );
+    expect([code, why]).toEqual([1, 'n2, n3 served no read in 5 s without faults']);
+    expect(await explain(run)).toMatch(/first refused request: .* sent read .* to n[23], /);
+  });
+
   it('--invariant fails two leaders, and the explanation has both states', async () => {
     const { code, why, run } = await test(`unique-ids ${oneLeader} ${mode}`, 'all-lead');
     const [, first, second] = /: (n\d) and (n\d) were both leader with term 1$/.exec(why) ?? [];
@@ -88,6 +97,7 @@ it.each([
   ['unique-ids --recover-from isolate', 'never-recovers', 1, 'had been cut off in turn'],
   ['unique-ids --tolerate kill', 'idle', 1, 'before the first fault'],
   ['unique-ids --recover-from kill', 'idle', 1, 'before the first fault'],
+  ['lin-kv --read-anywhere', 'idle', 1, 'n1, n2, n3 served no read'],
   ['g-counter --tolerate isolate', 'only-reads', 1, 'before the first fault'],
 ])('%s with %s exits with %d', async (flags, variant, code, why) => {
   const result = await test(`${flags} ${simulated}`, variant);
@@ -105,6 +115,17 @@ it.each([
   expect((await replay('--', 'node', program, good)).failure).toBeNull();
 });
 
+it('only a run that is stuck has its refusals explained', async () => {
+  const healthy = await test(`unique-ids ${oneLeader} ${simulated}`, 'only-n1');
+  expect(await explain(healthy.run)).toMatch(/^No verdict: the invariant .*\nThe nodes at /);
+  const stuck = await test(
+    'unique-ids --simulate --seed 1 --seeds 3 --faults isolate',
+    'never-recovers',
+  );
+  expect(stuck.code).toBe(2);
+  expect(await explain(stuck.run)).toMatch(/first refused request: .*\n.*isolate n\d/);
+});
+
 it('a missed availability is explained by a request that failed, and the counts of each node', async () => {
   const { code, run } = await test(`unique-ids --availability 0.99 ${simulated}`, 'only-n1');
   expect(code).toBe(1);
@@ -118,6 +139,7 @@ it('a missed availability is explained by a request that failed, and the counts 
 it.each([
   ['--tolerate split', 'is not a fault that nodes can get in turn'],
   ['--tolerate kill --nodes 1', 'needs other nodes'],
+  ['--read-anywhere', 'has no reads'],
   ['--invariant leader', 'is not an invariant'],
 ])('%s is refused', async (flags, message) => {
   const { code, stderr } = await lab.shell(`dsys test echo ${flags} -- true`);

@@ -29,11 +29,19 @@ export interface Outage extends Failure {
   readonly excused: string | null;
 }
 
-export type FailedCheck = BrokenInvariant | Outage;
+/** These nodes have served no read. */
+export interface MissingReads extends Failure {
+  readonly kind: 'reads';
+  readonly nodes: readonly string[];
+}
 
-/** Set in the summary of a run if it is the reason for the verdict. */
+export type FailedCheck = BrokenInvariant | Outage | MissingReads;
+
+/** In the summary of a run. The first two fields are set only if they are the reason for its verdict. */
 export interface CheckFindings {
   readonly failedCheck?: FailedCheck;
   /** Too few requests have succeeded for `--availability`. */
   readonly isUnavailable?: true;
+  /** Nodes did not serve requests after the faults had ended. */
+  readonly isUnresponsive?: true;
 }

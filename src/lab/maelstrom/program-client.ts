@@ -43,6 +43,8 @@ export class ProgramClient extends BaseClient {
   readonly counts = { requests: 0, responses: 0, successes: 0 };
   /** When the latest write that has succeeded began. */
   lastWriteMs = Number.NEGATIVE_INFINITY;
+  /** True if a read has succeeded. */
+  hasRead = false;
   readonly #options: ProgramClientOptions;
 
   constructor(options: ProgramClientOptions) {
@@ -76,6 +78,7 @@ export class ProgramClient extends BaseClient {
     }
     count.answered += 1;
     this.counts.successes += 1;
+    this.hasRead ||= isRead(body);
     if (type === 'error' && body.type === 'read') return null;
     if (type === 'error') throw new DsysError({ code: 'condition-failed', message: String(text) });
     if (!isRead(body)) this.lastWriteMs = beganMs;

@@ -47,6 +47,7 @@ import { ProgramClient, type RequestStats } from './program-client.ts';
 import { type ProgramLaunch, ProgramProcess } from './program-process.ts';
 import { nodeNames, type ProgramHost, ProgramSystem } from './program-system.ts';
 import type { ProtocolViolation } from './protocol.ts';
+import { awaitReads } from './read-anywhere.ts';
 import { TimelineWriter } from './timeline-writer.ts';
 import {
   type MaelstromWorkload,
@@ -70,6 +71,8 @@ export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
   readonly availability?: number;
   /** Rules about the states that the nodes publish. */
   readonly invariants?: readonly string[];
+  /** Every node must serve a read. */
+  readonly readAnywhere?: boolean;
   readonly shape?: NonNullable<WorkloadContext['shape']>;
   /** Services and responses are treated as in Maelstrom, where it differs. */
   readonly isMaelstrom?: boolean;
@@ -233,11 +236,11 @@ export class TestRun {
         ? shortfall
         : `${protocolViolation.node} ${protocolViolation.what}`;
     const doubt = found.doubt ?? this.#invariants.doubt;
-    const ofChecks: CheckFindings = failedCheck
-      ? { failedCheck }
-      : shortfall
-        ? { isUnavailable: true }
-        : {};
+    const ofChecks: CheckFindings = {
+      ...(failedCheck && { failedCheck }),
+      ...(!failedCheck && shortfall && { isUnavailable: true }),
+      ...(figures.isUnresponsive && { isUnresponsive: true }),
+    };
     const findings = { ...found, difference, doubt, ...ofChecks };
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
@@ -266,7 +269,8 @@ export class TestRun {
     await system.act('start', 'all');
     const all = this.#connect();
     const kinds = turnKindsOf(plan);
-    const turns = kinds.length === 0 ? null : await this.#runTurns(all, progress);
+    const hasChecks = kinds.length > 0 || plan.readAnywhere;
+    const turns = hasChecks ? await this.#runChecks(all, progress) : null;
     const outage = turns?.outage ?? null;
     const rest = outage === null ? await this.#runLoad(all, turns?.steps ?? 0, progress) : null;
     const phases = [turns, rest].filter((phase) => phase !== null);
@@ -309,21 +313,26 @@ export class TestRun {
     return { ...figures, findings, outage, isUnresponsive: silence !== null };
   }
 
-  /** The workload runs until each node has had its faults. */
-  async #runTurns(clients: readonly ProgramClient[], progress: WaitProgress) {
+  /** The workload runs until each node has served its read and has had its faults, as far as required. */
+  async #runChecks(clients: readonly ProgramClient[], progress: WaitProgress) {
     const [plan, system, workload] = [this.#plan, this.system, this.#definition];
-    progress.begin(`${turnKindsOf(plan).join(', ')}: each node in turn`);
+    progress.begin('checking each node');
     const { onFault } = this.#context;
     const leaders = () => [...this.#leaders];
     const turns = new FaultTurns({ plan, system, clients, leaders, onFault });
+    const check = async () => {
+      const missing = plan.readAnywhere ? await awaitReads(system, clients, plan.settleMs) : null;
+      if (missing === null && turnKindsOf(plan).length > 0) await turns.run();
+      return missing ?? turns.failure;
+    };
     const over = new AbortController();
     const rate = Math.max(plan.rate, ratePerNodeMin * plan.nodes);
     const load = { ...plan, rate, clients: clients.length, faults: [], timeMs: Infinity };
-    const [{ steps }] = await Promise.all([
+    const [{ steps }, outage] = await Promise.all([
       playWorkload({ system, workload, clients, plan: load, signal: over.signal }),
-      turns.run().finally(() => over.abort()),
+      check().finally(() => over.abort()),
     ]);
-    return { steps, faults: turns.counts, outage: turns.failure };
+    return { steps, faults: turns.counts, outage };
   }
 
   /** The workload runs for its duration. Its steps go on from `firstStep`, so that values stay unique. */

@@ -151,9 +151,11 @@ export function presentResult(
 export function checkLines({
   tolerate,
   recoverFrom,
+  readAnywhere,
   invariants = [],
 }: TestPlan): readonly string[] {
   const checks = [
+    ...(readAnywhere ? ['every node serves reads'] : []),
     ...(tolerate === undefined ? [] : [`tolerates ${tolerate.join(', ')}`]),
     ...(recoverFrom === undefined ? [] : [`recovers from ${recoverFrom.join(', ')}`]),
     ...invariants.map(oneLine),

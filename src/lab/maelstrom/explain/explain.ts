@@ -18,6 +18,7 @@ import {
   findExchanges,
   firstFailure,
   lastingFailures,
+  readsAt,
   writesDuring,
 } from './requests.ts';
 
@@ -26,21 +27,30 @@ type Part = Pick<Explanation, 'sentences' | 'steps'>;
 
 /** How many of the messages before a state are shown. */
 const leadingMax = 6;
+/** A fault that starts this soon after an unanswered request may have hit it. */
+const inFlightMs = 500;
 
 /** null: the run is valid, has another kind of violation, or is not a run of `dsys test`. */
 export function explainFailedTest(run: Run, timeline: RecordedTimeline): Explanation | null {
   const { events, operations } = timeline;
   const { verdict = 'valid', why = '' } = events.findLast((each) => each.kind === 'verdict') ?? {};
   const messages = events.filter((each) => each.kind === 'message').filter((each) => each.program);
-  const { failedCheck, isUnavailable } = (readSummary(run) ?? {}) as CheckFindings;
+  const {
+    failedCheck,
+    isUnavailable,
+    isUnresponsive = false,
+  } = (readSummary(run) ?? {}) as CheckFindings;
   if (messages.length === 0 || !(verdict === 'unknown' || failedCheck || isUnavailable))
     return null;
+  const endMs = events.at(-1)?.t ?? 0;
   const explainBody = (): Part => {
     if (failedCheck?.kind === 'invariant') return explainStates(failedCheck, events, messages);
     const all = findExchanges(messages, operations);
     if (isUnavailable) return explainAvailability(all, events);
     if (failedCheck === undefined)
-      return explainStall(lastingFailures(all), events, messages, events.at(-1)?.t ?? 0);
+      return explainStall(lastingFailures(all, isUnresponsive), events, messages, endMs);
+    if (failedCheck.kind === 'reads')
+      return explainStall(readsAt(all, failedCheck.nodes), events, messages, failedCheck.atMs);
     const ofOthers = messages.filter(({ from }) => from !== failedCheck.excused);
     return explainStall(writesDuring(all, failedCheck), events, ofOthers, failedCheck.atMs);
   };
@@ -146,17 +156,21 @@ function explainExchange({ request, response, outcome }: Exchange, events: Event
   return {
     sentences: [
       `The first ${outcome} request: at ${seconds(request.t)}, ${sent}, and ${end}.`,
-      ...describeFaults(events, request.t),
+      ...describeFaults(events, request.t, response?.t ?? request.t + inFlightMs),
     ],
     steps: (response === undefined ? [request] : [request, response]).map(stepOf),
   };
 }
 
 /** A program often gets stuck when a fault ends, so the latest one matters even if it is over. */
-function describeFaults(events: Events, t: number): readonly string[] {
-  const active = [...clusterStateAt(events, t).faults.values()];
+function describeFaults(events: Events, t: number, untilMs = t): readonly string[] {
+  const faults = events.filter((each) => each.kind === 'fault');
+  const active = [
+    ...clusterStateAt(events, t).faults.values(),
+    ...faults.filter((each) => each.phase === 'start' && each.t > t && each.t <= untilMs),
+  ];
   if (active.length > 0) return [`Faults at that time: ${active.map(faultText).join('; ')}.`];
-  const last = events.filter((each) => each.kind === 'fault').findLast((each) => each.t <= t);
+  const last = faults.findLast((each) => each.t <= t);
   if (last === undefined) return [];
   return [`The last fault of the network, ${faultText(last)}, had ended at ${seconds(last.t)}.`];
 }

@@ -58,6 +58,16 @@ export function firstFailure(exchanges: readonly Exchange[]): Exchange | undefin
   );
 }
 
+export function readsAt(
+  exchanges: readonly Exchange[],
+  nodes: readonly string[],
+): readonly Exchange[] {
+  const isReadOrTxn = (type: string) => type === 'txn' || isRead({ type });
+  return exchanges.filter(
+    ({ request }) => nodes.includes(request.node) && isReadOrTxn(request.what),
+  );
+}
+
 /** The writes that would have ended the outage. */
 export function writesDuring(
   exchanges: readonly Exchange[],
@@ -70,20 +80,27 @@ export function writesDuring(
 }
 
 /**
- * The failures from which the run has not recovered, as opposed to those during an earlier fault: the
- * requests to a node after its last response, or else those of a type after its last success.
+ * The failures from which the run has not recovered, as opposed to those during an earlier fault. A healthy
+ * follower may refuse requests until the end, so that counts only if the run `isUnresponsive`.
  */
-export function lastingFailures(exchanges: readonly Exchange[]): readonly Exchange[] {
-  const afterLast = (key: 'node' | 'what', isGood: (each: Exchange) => boolean) => {
-    const last = new Map(exchanges.filter(isGood).map(({ request }) => [request[key], request.t]));
-    return exchanges.filter(({ request }) => request.t > (last.get(request[key]) ?? -1));
-  };
-  const silent = afterLast('node', ({ outcome }) => outcome !== 'unanswered');
-  if (silent.length > 0) return silent;
-  const unserved = afterLast('what', ({ outcome }) => outcome === 'served');
+export function lastingFailures(
+  exchanges: readonly Exchange[],
+  isUnresponsive: boolean,
+): readonly Exchange[] {
   const served = exchanges.filter(({ outcome }) => outcome === 'served');
+  const answered = exchanges.filter(({ outcome }) => outcome !== 'unanswered');
   const types = new Set(served.map(({ request }) => request.what));
-  const neverServed = unserved.filter(({ request }) => !types.has(request.what));
-  if (neverServed.length > 0) return neverServed;
-  return unserved.filter(({ request }) => request.t > (served.at(-1)?.request.t ?? -1));
+  const afterLastAtItsNode = (good: readonly Exchange[]) => {
+    const last = new Map(good.map(({ request }) => [request.node, request.t]));
+    return exchanges.filter(({ request }) => request.t > (last.get(request.node) ?? -1));
+  };
+  const afterLastSuccess = exchanges.filter(
+    ({ request }) => request.t > (served.at(-1)?.request.t ?? -1),
+  );
+  const candidates = [
+    afterLastAtItsNode(answered),
+    exchanges.filter(({ request }) => !types.has(request.what)),
+    ...(isUnresponsive ? [afterLastSuccess, afterLastAtItsNode(served)] : []),
+  ];
+  return candidates.find((failures) => failures.length > 0) ?? [];
 }

@@ -20,6 +20,7 @@ import { Nemesis, type NemesisEvent } from '../../../verification/faults/nemesis
 import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
+import type { FailedCheck } from '../failed-check.ts';
 import { LineSplitter, type NodeProcess, type ProcessListener } from '../program-process.ts';
 import { type ProgramHost, usher } from '../program-system.ts';
 import { isClient, type Message } from '../protocol.ts';
@@ -291,14 +292,7 @@ export class SimulatedTestRun implements ProgramHost {
       const { atMs, node, what } = protocolViolation;
       return [{ t: atMs, who: node, event: { kind: 'failure', message: what } }];
     }
-    if (failedCheck !== undefined) {
-      const message =
-        failedCheck.kind === 'outage'
-          ? 'no write has succeeded'
-          : `violates "${failedCheck.invariant}"`;
-      const who = failedCheck.kind === 'outage' ? '' : (failedCheck.states.at(-1)?.node ?? '');
-      return [{ t: failedCheck.atMs, who, event: { kind: 'failure', message } }];
-    }
+    if (failedCheck !== undefined) return [failureStepOf(failedCheck)];
     const lines = checked.witness === undefined ? [] : history.split('\n');
     const steps = (checked.witness ?? []).map((operation): Step => {
       const { call, time = call } = JSON.parse(lines[operation.line - 1] ?? '{}');
@@ -313,4 +307,18 @@ export class SimulatedTestRun implements ProgramHost {
     });
     return steps.sort((a, b) => a.t - b.t);
   }
+}
+
+function failureStepOf(check: FailedCheck): Step {
+  const step = (who: string, message: string): Step => ({
+    t: check.atMs,
+    who,
+    event: { kind: 'failure', message },
+  });
+  if (check.kind === 'invariant')
+    return step(check.states.at(-1)?.node ?? '', `violates "${check.invariant}"`);
+  return step(
+    '',
+    check.kind === 'outage' ? 'no write has succeeded' : 'not every node has served a read',
+  );
 }

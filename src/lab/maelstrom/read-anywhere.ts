@@ -1,0 +1,26 @@
+// `dsys test --read-anywhere`: every node must serve a read. This comes before any fault, because after a few
+// elections each node could have served one as the leader.
+
+import type { MissingReads } from './failed-check.ts';
+import type { ProgramClient } from './program-client.ts';
+import type { ProgramSystem } from './program-system.ts';
+
+const pollMs = 20;
+
+/** The clients send requests meanwhile. Resolves with null as soon as each node has served a read. */
+export async function awaitReads(
+  system: ProgramSystem,
+  clients: readonly ProgramClient[],
+  settleMs: number,
+): Promise<MissingReads | null> {
+  const endMs = system.nowMs() + settleMs;
+  for (; !system.signal.aborted; await system.sleep(pollMs)) {
+    const served = new Set(clients.filter(({ hasRead }) => hasRead).map(({ node }) => node));
+    const nodes = system.nodes.filter((node) => !served.has(node));
+    if (nodes.length === 0) return null;
+    const atMs = system.nowMs();
+    const why = `${nodes.join(', ')} served no read in ${settleMs / 1000} s without faults`;
+    if (atMs >= endMs) return { kind: 'reads', why, atMs, nodes };
+  }
+  return null;
+}
