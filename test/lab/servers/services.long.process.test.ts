@@ -261,3 +261,23 @@ test('a script with CRLF is refused before anything is ready, also by dsys test'
       stderr: expect.stringContaining('Windows line ends (CRLF)'),
     });
 });
+
+test('the crash of a server and its next start are events', async () => {
+  const lab = await openLab();
+  const program = `require('node:http')
+    .createServer(() => { throw new Error('no such table'); })
+    .listen(process.argv[1], '127.0.0.1')`;
+  const words = ['--name', 'app', '--nodes', '1', '--', 'node', '-e', program, '{port}'];
+  const { addresses } = await serve(lab, ...words);
+  await expect(fetch(`http://${addresses[0]}`)).rejects.toThrow();
+  const events = async () => (await lab.succeed(['events', '--name', 'app'])).stdout;
+  await eventually(async () => (await events()).includes('crashed'));
+  await lab.succeed(['start', 'node1', '--name', 'app', '--timeout', '200s']);
+  expect((await events()).replaceAll(/^\S+ +/gm, '').trim().split('\n')).toEqual([
+    'dsys run',
+    'node1 started',
+    'node1 crashed with exit code 1: Error: no such table',
+    'dsys start node1',
+    'node1 was started again',
+  ]);
+});
