@@ -273,7 +273,12 @@ test('the crash of a server and its next start are events', async () => {
   const events = async () => (await lab.succeed(['events', '--name', 'app'])).stdout;
   await eventually(async () => (await events()).includes('crashed'));
   await lab.succeed(['start', 'node1', '--name', 'app', '--timeout', '200s']);
-  expect((await events()).replaceAll(/^\S+ +/gm, '').trim().split('\n')).toEqual([
+  expect(
+    (await events())
+      .replaceAll(/^\S+ +/gm, '')
+      .trim()
+      .split('\n'),
+  ).toEqual([
     'dsys run',
     'node1 started',
     'node1 crashed with exit code 1: Error: no such table',

@@ -93,7 +93,9 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
 /** The past, and what the replicas of the latest keys hold now. */
 export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   await using db = await connectIfStore(cluster);
-  return await new Follower(cluster, db, new ReplicaSampler()).catchUp();
+  const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
+  // Otherwise the page would end with the latest change, and a fault that has ended would seem to go on.
+  return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
 }
 
 /** Adds what a lesson says to the timeline, for everybody who follows it. */
