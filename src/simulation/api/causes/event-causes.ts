@@ -109,7 +109,7 @@ export class EventCauses {
     const setMs = scheduler.nowMs;
     const backoff = link && this.#addBackoff(link, ms);
     return {
-      onStart: () => this.#enter(this.#afterTimer(link) ?? this.#asTimeout(setMs)),
+      onStart: () => this.#enter(this.#linkOfTimer(link, setMs)),
       onCancel: () => backoff && history.endDelay(backoff),
     };
   }
@@ -133,6 +133,13 @@ export class EventCauses {
     const delay = this.#options.history.addDelay(cause.fault, this.#options.program, ms);
     failure.backoffs.push(delay);
     return delay;
+  }
+
+  /** A timeout must get its own cause at the end of a chain, or the timer that follows it would have none. */
+  #linkOfTimer(link: Link | null, setMs: number): Link | null {
+    const inherited = this.#afterTimer(link);
+    if (inherited !== null && inherited.timers < timersMax) return inherited;
+    return this.#asTimeout(setMs) ?? inherited;
   }
 
   /**

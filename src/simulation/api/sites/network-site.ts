@@ -179,8 +179,7 @@ export class NetworkSite implements NetworkObserver {
     const name = message.role === 'response' ? hosts[0] : this.#host;
     const durationMs = durationOf(effect, bytes) ?? fault.durationMs;
     const finiteMs = Number.isFinite(durationMs) ? durationMs : 0;
-    const delayMs = effect.how === 'slice' ? finiteMs - transitMs - 1 : finiteMs;
-    this.#context.onFault(effect.how, finiteMs, delayMs);
+    this.#context.onFault(effect.how, finiteMs, delayOf(effect, finiteMs));
     if (breakingKinds.includes(effect.how))
       this.#context.history.markBroken([send.connection], effect.how);
     const event = {
@@ -219,6 +218,13 @@ function victimOf(effect: ConnectionEffect, { messages, bytes }: Send) {
 function durationOf(effect: ConnectionEffect, bytes: number): number | null {
   if (effect.how === 'slice') return Math.ceil(bytes / effect.sliceBytes) + transitMs;
   return effect.how === 'reset' ? Number.POSITIVE_INFINITY : null;
+}
+
+/** For how long a fault of this duration can keep a message from arriving. */
+function delayOf(effect: ConnectionEffect, durationMs: number): number {
+  if (effect.how === 'slice') return durationMs - transitMs - 1;
+  // What was sent just before its end is still late.
+  return effect.how === 'slow' ? durationMs + effect.delayMs : durationMs;
 }
 
 function ruleOf(effect: ConnectionEffect): StreamRule {
