@@ -32,8 +32,7 @@ appendFileSync(
 );
 
 it.each(stages.slice(1))('a program without Raft fails stage $number', async (stage) => {
-  const more = '--simulate --seeds 1';
-  const { verdict } = await course.test(`${stage.checks.at(-1)} ${more}`, 'node no-raft.mjs');
+  const { verdict } = await course.test(stage.checks.at(-1) ?? '', 'node no-raft.mjs');
   expect(['invalid', 'unknown']).toContain(verdict);
 });
 

@@ -85,10 +85,10 @@ export class Course {
   }
 
   /** The result of the first command of the stage that does not pass, or else of the last. */
-  async testStage({ checks }: Stage, program: string, more = ''): Promise<TestResult> {
+  async testStage({ checks }: Stage, program: string): Promise<TestResult> {
     let result: TestResult = { verdict: 'not run' };
     for (const flags of checks) {
-      result = await this.test(`${flags} ${more}`, program);
+      result = await this.test(flags, program);
       if (result.verdict !== 'valid') break;
     }
     return result;
