@@ -47,6 +47,7 @@ import {
   checkEchoes,
   checkLongFork,
   checkUniqueIds,
+  isOnlyStale,
 } from './workload-checks.ts';
 
 export interface CheckOptions {
@@ -204,9 +205,12 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
     options: lenient,
   });
   if (verdict !== 'valid') return result;
+  // A sum does not show which writes it has.
+  const isSum = whole.workload === 'counter' || whole.workload === 'bank';
+  const otherwise = isSum ? '; if it is right, the server has lost or repeated writes' : '';
   const blame =
     "the adapter's hadNoEffect may be wrong: the history is valid if its failed writes can have had an " +
-    `effect, such as that on line ${claim.line} (${claim.error})`;
+    `effect, such as that on line ${claim.line} (${claim.error})${otherwise}`;
   return { ...result, story: [...(result.story ?? []), blame] };
 }
 
@@ -221,7 +225,8 @@ function checkNodes(whole: CheckCase): CheckerResult {
   if (workload === 'set') return checkReplicatedSet(operations);
   const [result, finals] = [checkKeys(whole), checkFinalReads(workload, operations)];
   if (result.verdict !== 'invalid') return finals.length > 0 ? resultOf(result, finals) : result;
-  if (workload === 'counter' && finals.length === 0 && operations.some(({ isFinal }) => isFinal))
+  const hasConverged = finals.length === 0 && operations.some(({ isFinal }) => isFinal);
+  if (workload === 'counter' && hasConverged && isOnlyStale(operations))
     return { ...result, story: [onlyStale] };
   return { ...result, anomalies: [...(result.anomalies ?? []), ...finals.slice(0, 1)] };
 }

@@ -19,7 +19,15 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
   return additiveResult(about, anomalies, { reads, adds });
 }
 
-function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+/** True if no read of a counter that only grows is higher than the additions allow. */
+export function isOnlyStale(operations: readonly Operation[]): boolean {
+  const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
+  return operations
+    .filter(({ f, outcome }) => f === 'read' && outcome === 'ok')
+    .every((read) => Number(read.output) <= boundsOf(read, adds).most);
+}
+
+function boundsOf(read: Operation, adds: readonly Operation[]) {
   let [least, most] = [0, 0];
   for (const add of adds) {
     if (read.return !== null && add.call > read.return) continue;
@@ -28,6 +36,11 @@ function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anom
     least += isDone ? amount : Math.min(amount, 0);
     most += isDone ? amount : Math.max(amount, 0);
   }
+  return { least, most };
+}
+
+function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
+  const { least, most } = boundsOf(read, adds);
   const value = Number(read.output);
   if (value >= least && value <= most) return [];
   const bounds = `it must lie between ${least} and ${most}`;

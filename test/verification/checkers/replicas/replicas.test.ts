@@ -104,6 +104,11 @@ describe('a counter', () => {
     expect(check(operations, { model: 'converging-counter' }).verdict).toBe('valid');
   });
 
+  test('that was too high is not called stale, even if an unknown addition explains its final sum', () => {
+    const result = check([add(2), read('a', 4), add(2, 'unknown'), final('a', 4)]);
+    expect(result).toMatchObject({ verdict: 'invalid', story: [] });
+  });
+
   test.each([
     ['wrong-sum', [final('a', 4)]],
     ['divergence', [final('a', 2), final('b', 7)]],
