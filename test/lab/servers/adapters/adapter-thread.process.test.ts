@@ -33,7 +33,7 @@ test.each([
 
 test.each([
   ['fetch', `fetch('http://127.0.0.1:PORT')`],
-  ['net', `once(net.connect(PORT, 'localhost'), 'close')`],
+  ['net', `once(net.connect(PORT, 'localhost').resume(), 'close')`],
   ['tls', `once(tls.connect({ port: PORT, host: '127.0.0.1' }), 'close')`],
 ])('%s reaches only the addresses that dsys has given the adapter', async (_, call) => {
   let connections = 0;
