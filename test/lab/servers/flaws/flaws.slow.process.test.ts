@@ -19,6 +19,8 @@ const verdicts = {
   late: ['valid', 'invalid', 'valid', 'invalid', 'invalid'],
 };
 
+const needNoFault: readonly unknown[] = ['lost-on-followers', 'late'];
+
 const cases = Object.entries(verdicts).flatMap(([flaw, row], down) =>
   workloads.flatMap((workload, across) =>
     orders
@@ -44,10 +46,14 @@ describe.concurrent('with each flaw', () => {
     // Only a correct server must get all the time that it needs.
     const settle = verdict === 'valid' ? '200s' : '6s';
     const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
-    const { result } = await run(line, context.onTestFinished);
+    const { lab, result } = await run(line, context.onTestFinished);
     expect(result.verdict, result.why).toBe(verdict);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
     if (verdict === 'valid') expect(result.evidence.recovery.convergedMs).toBeGreaterThan(0);
+    else {
+      const { stdout } = await lab.run(['explain', result.evidence.run]);
+      expect(stdout).toMatch(needNoFault.includes(flaw) ? /node[23]/ : /Fault: split/);
+    }
   });
 });
 
