@@ -182,8 +182,8 @@ const ping = `console.log(JSON.stringify({ src: 'n1', dest: 'n1', body: { x: 'x'
 test.each([
   [
     'a.cjs',
-    '\ntry { require("fs").watch(__filename) } catch {}',
-    /^n1: fs.watch is not simulated, at .*a.cjs:2:/,
+    '\ntry { require("dgram").createSocket("udp4") } catch {}',
+    /^n1: dgram.createSocket is not simulated, at .*a.cjs:2:/,
   ],
   [
     'b.mts',
@@ -226,6 +226,22 @@ test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], 
     expect(await dsys('test echo --simulate', '--', ...command)).toMatchObject({ code: 64 });
   },
 );
+
+test('a replay finds its call although an earlier failure has ended another test early', async () => {
+  const script = written({
+    'two.test.mjs': `import { test } from 'node:test';
+      import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+      const failing = (name) => simulate({ seeds: 1 }, () => { throw new Error(name); });
+      test('a', () => failing('first').then(() => failing('never made')));
+      test('b', () => failing('second'));`,
+  });
+  const env = { DSYS_HOME: lab.home };
+  const { stdout } = await execa(process.execPath, ['--test', script], { reject: false, env });
+  const [, file = ''] = /second.*?dsys replay (\S+\.json)/s.exec(stdout) ?? [];
+  const { traceHash, why } = JSON.parse(readFileSync(file, 'utf8'));
+  expect(why).toBe('second');
+  expect(await dsys('replay', file)).toMatchObject({ verdict: 'fails-as-before', traceHash });
+});
 
 test('a failure of simulate is repeated in its test, also for a debugger', async () => {
   const script = written({

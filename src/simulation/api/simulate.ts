@@ -33,7 +33,7 @@ import { formatPass } from './outcome.ts';
 import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
 import { type ProgramRunResult, play } from './simulation-run.ts';
-import { noteCall, replayRequest } from './test-runner.ts';
+import { type NotedCall, noteCall, replayRequest } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';
 
@@ -83,10 +83,13 @@ export async function simulate(
       dsys: library,
       'dsys/sim': { simulate, sometimes },
     });
-    const caller = noteCall();
+    const { onFailure, ...caller } = noteCall();
     const replayed = await replay(caller, settings);
     if (replayed !== null) return replayed;
-    return await search(caller, settings, options);
+    return await search(caller, settings, options).catch((error) => {
+      onFailure();
+      throw error;
+    });
   } catch (error) {
     // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
@@ -98,7 +101,7 @@ export async function simulate(
 }
 
 async function search(
-  { args, ...caller }: ReturnType<typeof noteCall>,
+  { args, ...caller }: Omit<NotedCall, 'onFailure'>,
   settings: Settings,
   { out, artifacts }: SimulateOptions,
 ): Promise<SimulateResult> {
@@ -166,6 +169,12 @@ async function replay(
 ): Promise<SimulateResult | null> {
   const request = replayRequest();
   if (request === null) return null;
+  // Otherwise the test would go on to calls that it did not make, and the numbers would be others.
+  if (request.caller.test === test && request.caller.failedCalls?.includes(call))
+    throw new DsysError({
+      code: 'not-as-expected',
+      message: 'this call failed in the original run',
+    });
   if (request.caller.test !== test || request.caller.call !== call) return skipped;
   try {
     const plan = decodePlan(request.plan);

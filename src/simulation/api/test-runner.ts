@@ -28,11 +28,17 @@ interface RunnerState {
   readonly currentTestName?: string;
 }
 
-const calls = new Map<string, number>();
+export interface NotedCall extends Omit<TestCall, 'args'> {
+  /** They are only needed after a failure. */
+  readonly args: () => readonly string[];
+  readonly onFailure: () => void;
+}
+
+const calls = new Map<string, { count: number; readonly failed: number[] }>();
 const noTimeout = `--testTimeout=${2 ** 31 - 1}`;
 
-/** Counts the call. The arguments are only needed after a failure. */
-export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => readonly string[] } {
+/** Counts the call. */
+export function noteCall(): NotedCall {
   const vitest: RunnerState | undefined = Reflect.get(
     globalThis,
     Symbol.for('expect-global'),
@@ -42,8 +48,9 @@ export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => read
     Symbol.for('$$jest-matchers-object'),
   )?.state;
   const { testPath, currentTestName: test = '' } = vitest ?? jest ?? {};
-  const call = (calls.get(`${testPath} ${test}`) ?? 0) + 1;
-  calls.set(`${testPath} ${test}`, call);
+  const known = calls.get(`${testPath} ${test}`) ?? { count: 0, failed: [] };
+  calls.set(`${testPath} ${test}`, known);
+  const call = ++known.count;
   const args = (): readonly string[] => {
     const flags = process.execArgv.filter((flag) => !/^--(inspect|watch)/.test(flag));
     if (testPath === undefined) return [...flags, ...process.argv.slice(1)];
@@ -60,7 +67,8 @@ export function noteCall(): Omit<TestCall, 'args'> & { readonly args: () => read
       ...only,
     ];
   };
-  return { test, call, args };
+  const earlier = known.failed.length > 0 && { failedCalls: [...known.failed] };
+  return { test, call, ...earlier, args, onFailure: () => void known.failed.push(call) };
 }
 
 /** null: this process was not started by `dsys replay`. */

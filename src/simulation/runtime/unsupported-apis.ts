@@ -24,6 +24,8 @@ import { type Call, replace } from './replacement.ts';
 import { stackHere } from './source-locations.ts';
 import { replaceSqlite } from './sqlite.ts';
 
+const pollingHint =
+  "vi.waitFor and expect.poll use real time; wait in a loop with the program's sleep";
 const earlyHint =
   'import dsys/sim before the program, and all modules before the simulation begins';
 
@@ -171,6 +173,8 @@ export const realIoDetector = createHook({
     if (guest && type === 'Immediate' && /\(node:timers:.*\n.*\(node:/.test(stackHere()))
       return void guest.waitFor(() => new Promise((resolve) => setImmediate(resolve)));
     const what = guest && realWork.find(([types]) => types.test(type))?.[1];
-    if (what) guest?.refuse(what, earlyHint);
+    if (what === undefined) return;
+    const isVitest = what === 'a real timer' && /node_modules.@?vitest\b/.test(stackHere());
+    guest?.refuse(what, isVitest ? pollingHint : earlyHint);
   },
 });

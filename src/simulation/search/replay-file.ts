@@ -47,6 +47,8 @@ export interface TestCall {
   readonly test: string;
   /** Among the calls of that test, from 1. */
   readonly call: number;
+  /** The earlier calls of that test that have failed, and so may have kept it from making others. */
+  readonly failedCalls?: readonly number[];
 }
 
 /** A run with its events for the page. */

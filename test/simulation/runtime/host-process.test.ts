@@ -6,7 +6,7 @@ import http from 'node:http';
 import net from 'node:net';
 import { dirname } from 'node:path';
 import imported, { env } from 'node:process';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { simulate } from '../../../src/simulation/api/simulate.ts';
 import type { Program } from '../../../src/simulation/api/types.ts';
 import { save } from './scripts.ts';
@@ -85,4 +85,10 @@ test("an exception in a tick is the program's, even if the test runner has resto
   });
   process.nextTick = originalNextTick;
   await expect(result).rejects.toThrow('in a tick');
+});
+
+test('the polling of Vitest is refused with a remedy', async () => {
+  await expect(simulate({ seeds: 1 }, () => vi.waitUntil(() => false))).rejects.toThrow(
+    /a real timer is not simulated.*wait in a loop/s,
+  );
 });
