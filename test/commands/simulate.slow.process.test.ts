@@ -227,7 +227,7 @@ test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], 
   },
 );
 
-test('a replay finds its call although an earlier failure has ended another test early', async () => {
+test('a replay finds its call after an earlier failure, and below a new test', async () => {
   const script = written({
     'two.test.mjs': `import { test } from 'node:test';
       import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
@@ -241,6 +241,9 @@ test('a replay finds its call although an earlier failure has ended another test
   const { traceHash, why } = JSON.parse(readFileSync(file, 'utf8'));
   expect(why).toBe('second');
   expect(await dsys('replay', file)).toMatchObject({ verdict: 'fails-as-before', traceHash });
+  const added = "test('new', () => simulate({ seeds: 1 }, () => {}));\n";
+  writeFileSync(script, readFileSync(script, 'utf8').replace("test('b'", `${added}$&`));
+  expect(await dsys('replay', file)).toMatchObject({ code: 1 });
 });
 
 test('a failure of simulate is repeated in its test, also for a debugger', async () => {

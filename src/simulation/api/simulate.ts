@@ -33,7 +33,7 @@ import { formatPass } from './outcome.ts';
 import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
 import { type ProgramRunResult, play } from './simulation-run.ts';
-import { type NotedCall, noteCall, replayRequest } from './test-runner.ts';
+import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';
 
@@ -164,18 +164,18 @@ const skipped: SimulateResult = {
 
 /** null: no replay is wanted. If it is that of another call, this one is skipped. */
 async function replay(
-  { test, call }: Omit<TestCall, 'args'>,
+  caller: Omit<NotedCall, 'onFailure'>,
   settings: Settings,
 ): Promise<SimulateResult | null> {
   const request = replayRequest();
   if (request === null) return null;
-  // Otherwise the test would go on to calls that it did not make, and the numbers would be others.
-  if (request.caller.test === test && request.caller.failedCalls?.includes(call))
+  const role = roleInReplay(caller, request.caller);
+  if (role === 'skip') return skipped;
+  if (role === 'fail')
     throw new DsysError({
       code: 'not-as-expected',
       message: 'this call failed in the original run',
     });
-  if (request.caller.test !== test || request.caller.call !== call) return skipped;
   try {
     const plan = decodePlan(request.plan);
     // A search begins with the run without faults too, in which packages fill their caches and pools.

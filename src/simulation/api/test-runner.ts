@@ -11,6 +11,7 @@ import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
 import type { RecordedResult, TestCall } from '../search/replay-file.ts';
 import type { StoredPlan } from '../search/stored-plan.ts';
+import { isAtPlace, type NotedPlace, notePlace } from './call-place.ts';
 
 export interface ReplayRequest {
   readonly caller: TestCall;
@@ -29,6 +30,7 @@ interface RunnerState {
 }
 
 export interface NotedCall extends Omit<TestCall, 'args'> {
+  readonly place?: NotedPlace;
   /** They are only needed after a failure. */
   readonly args: () => readonly string[];
   readonly onFailure: () => void;
@@ -68,7 +70,20 @@ export function noteCall(): NotedCall {
     ];
   };
   const earlier = known.failed.length > 0 && { failedCalls: [...known.failed] };
-  return { test, call, ...earlier, args, onFailure: () => void known.failed.push(call) };
+  const place = test === '' && { place: notePlace() };
+  return { test, call, ...earlier, ...place, args, onFailure: () => void known.failed.push(call) };
+}
+
+/** What a replay of `wanted` does with this call. */
+export function roleInReplay(
+  { test, call, place }: Pick<NotedCall, 'test' | 'call' | 'place'>,
+  wanted: TestCall,
+): 'repeat' | 'skip' | 'fail' {
+  if (test !== wanted.test) return 'skip';
+  if ((place && wanted.place && isAtPlace(place, wanted.place)) ?? call === wanted.call)
+    return 'repeat';
+  // Otherwise the test would go on to calls that it did not make, and the numbers would be others.
+  return wanted.failedCalls?.includes(call) ? 'fail' : 'skip';
 }
 
 /** null: this process was not started by `dsys replay`. */

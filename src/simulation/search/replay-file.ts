@@ -49,6 +49,15 @@ export interface TestCall {
   readonly call: number;
   /** The earlier calls of that test that have failed, and so may have kept it from making others. */
   readonly failedCalls?: readonly number[];
+  /** Only if `test` is empty. */
+  readonly place?: CallPlace;
+}
+
+export interface CallPlace {
+  /** The hashes of the user's lines on the stack. */
+  readonly lines: readonly string[];
+  /** Among the calls from these lines, from 1. */
+  readonly call: number;
 }
 
 /** A run with its events for the page. */
