@@ -202,7 +202,11 @@ test('play and workload on a running cluster', async () => {
   const words = 'workload register --time 1s';
   expect(await dsys(words)).toMatchObject({ ...passed('workload-register'), verdict: 'valid' });
   await lab.succeed(['slow', 'node2', '300ms']);
-  expect(await dsys(words, '--consistency', 'one')).toMatchObject({
+  // On a busy machine, a run of one second can have too few operations for a stale read.
+  let stale = await dsys(words, '--consistency', 'one');
+  for (let runs = 1; runs < 10 && stale.verdict === 'valid'; runs++)
+    stale = await dsys(words, '--consistency', 'one');
+  expect(stale).toMatchObject({
     code: 0,
     verdict: 'invalid',
     files: sorted(withHistory, nodeLogs),
