@@ -46,7 +46,9 @@ describe.concurrent('with each flaw', () => {
     // Only a correct server must get all the time that it needs.
     const settle = verdict === 'valid' ? '200s' : '6s';
     const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
-    const { lab, result } = await run(line, context.onTestFinished);
+    // On a busy machine, the two faults before it can take most of the usual time.
+    const time = order?.endsWith('split') ? ' --time 20s' : '';
+    const { lab, result } = await run(`${line}${time}`, context.onTestFinished);
     expect(result.verdict, result.why).toBe(verdict);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
     if (verdict === 'valid') expect(result.evidence.recovery.convergedMs).toBeGreaterThan(0);
