@@ -278,7 +278,7 @@ export class TestRun {
       injected: sumCounts(phases.map((phase) => phase.faults.injected)),
       effective: sumCounts(phases.map((phase) => phase.faults.effective)),
     };
-    const steps = phases.reduce((sum, phase) => sum + phase.steps, 0);
+    const steps = phases.at(-1)?.steps ?? 0;
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
@@ -337,18 +337,14 @@ export class TestRun {
 
   /** The workload runs for its duration. Its steps go on from `firstStep`, so that values stay unique. */
   async #runLoad(all: readonly ProgramClient[], firstStep: number, progress: WaitProgress) {
-    const [plan, system, { step }] = [this.#plan, this.system, this.#definition];
+    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
     progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const clients = all.slice(0, plan.clients);
-    const workload: MaelstromWorkload = {
-      ...this.#definition,
-      step: (client, number) => step(client, firstStep + number),
-    };
     const { nemesis } = this.#context;
     const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
     const load = { ...plan, faults: nemesis === undefined ? atRandom : [] };
     const [played, faults = played.faults] = await Promise.all([
-      playWorkload({ system, workload, clients, plan: load, signal: system.signal }),
+      playWorkload({ system, workload, clients, plan: load, signal: system.signal, firstStep }),
       nemesis?.(),
     ]);
     return { steps: played.steps, faults };
