@@ -142,10 +142,7 @@ export class SimulatedProgram {
       network: context.network,
       host: this.name,
       servers: context.servers,
-      onListen: () => {
-        context.servers.onListen(this.name);
-        this.#onProgress('hasListened');
-      },
+      onListen: (port) => this.#onListen(site, port),
       onServerError: (status) => loggedBugs.onServerError(status),
       shutdownOf: (name) =>
         context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),
@@ -260,6 +257,22 @@ export class SimulatedProgram {
       this.#onReturn();
   }
 
+  /** Without this injection point, a server that gets no request would never have to restart. */
+  #onListen(site: SiteContext, port: number | string): void {
+    this.#context.servers.onListen(this.name);
+    this.#onProgress('hasListened');
+    if (this.#isGateway || this.name === 'test' || this.name === 'setup') return;
+    // The name is without the port, which may be different in each run.
+    const name = `${this.name}: listen`;
+    // The crash is an event of its own, so that the program can first complete its start.
+    for (const fault of this.#context.reach({
+      name,
+      kinds: this.#crashes,
+      site: { kind: 'listen' },
+    }))
+      site.guest.after(0, () => site.hitProcess(fault, { port }, null));
+  }
+
   #onFinish(): void {
     if (this.#process?.site.excuses.pendingFailure) this.#context.servers.onGiveUp(this.name);
     this.#record({ kind: 'exit', code: 0 });
@@ -368,7 +381,11 @@ export class SimulatedProgram {
   #processFaults(): readonly FaultName[] {
     if (this.#isGateway) return ['crash'];
     if (this.name === 'test') return ['pause', 'skew'];
-    return ['pause', 'skew', 'crash', ...(this.#hasChangedDisk ? (['power-cut'] as const) : [])];
+    return ['pause', 'skew', ...this.#crashes];
+  }
+
+  get #crashes(): readonly FaultName[] {
+    return this.#hasChangedDisk ? ['crash', 'power-cut'] : ['crash'];
   }
 
   #onTimer(timerMs: number): void {

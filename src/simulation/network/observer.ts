@@ -6,7 +6,7 @@ import type { Message } from './protocols/message.ts';
 
 /** Is told what one process does on the network. */
 export interface NetworkObserver {
-  onListen(): void;
+  onListen(port: number | string): void;
   /** The program calls `connect`, which may look up the address first. */
   onOpen(isByFetch: boolean): void;
   /** May inject faults, which includes killing the process. `peer` is the host and the port. */

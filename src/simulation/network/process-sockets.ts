@@ -90,7 +90,7 @@ export class ProcessSockets {
         onConnection(end);
       },
     });
-    if (typeof bound !== 'string') this.#observer.onListen();
+    if (typeof bound !== 'string') this.#observer.onListen(bound.port);
     return bound;
   }
 

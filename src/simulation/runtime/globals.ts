@@ -63,18 +63,20 @@ export function restoreGlobals(): void {
 }
 
 function rememberHost(): void {
-  for (const name of changedNames()) host.set(name, descriptorOf(name));
-  for (const name of host.keys()) if (!Object.hasOwn(globalThis, name)) host.delete(name);
+  const { changed, missing } = compareWithHost();
+  for (const name of changed) host.set(name, descriptorOf(name));
+  for (const name of missing) host.delete(name);
 }
 
 function putAway(variables: GlobalVariables): void {
-  for (const [name, original] of host) {
-    if (Object.hasOwn(globalThis, name)) continue;
+  const { changed, missing } = compareWithHost();
+  for (const name of missing) {
     variables.set(name, deleted);
-    Reflect.defineProperty(globalThis, name, original);
+    Reflect.defineProperty(globalThis, name, host.get(name) ?? {});
   }
-  for (const name of changedNames()) {
-    const [descriptor, original] = [descriptorOf(name), host.get(name)];
+  for (const name of changed) {
+    const descriptor = descriptorOf(name);
+    const original = host.get(name);
     // Node.js defines some globals for good when they are first needed, such as the dispatcher of `fetch`.
     if (!descriptor.configurable) continue;
     variables.set(name, descriptor);
@@ -84,12 +86,16 @@ function putAway(variables: GlobalVariables): void {
 }
 
 /** It calls no getter of the host: those of Node.js load a module, and then replace themselves. */
-function changedNames(): readonly Name[] {
-  return Reflect.ownKeys(globalThis).filter((name) => {
+function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
+  const names = Reflect.ownKeys(globalThis);
+  const changed = names.filter((name) => {
     const known = host.get(name);
     if (known === undefined) return true;
     return known.writable === true && !Object.is(known.value, Reflect.get(globalThis, name));
   });
+  // This runs at every switch between processes, so the count spares the search for deleted names.
+  if (changed.length === 0 && names.length === host.size) return { changed, missing: [] };
+  return { changed, missing: [...host.keys()].filter((name) => !Object.hasOwn(globalThis, name)) };
 }
 
 function descriptorOf(name: Name): PropertyDescriptor {

@@ -125,6 +125,8 @@ function formatSite(site: FaultSite, purpose: Purpose): string {
   if ('call' in site) return `\`${formatCall(site.call)}\``;
   if ('timerMs' in site) return `its timer of ${timeOf(site.timerMs)} fires`;
   if ('operation' in site) return `\`${formatFileAccess(site, purpose)}\``;
+  if ('port' in site)
+    return `it listens on ${typeof site.port === 'number' ? `port ${site.port}` : 'a Unix socket'}`;
   return formatNetworkSite(site, purpose);
 }
 

@@ -59,6 +59,8 @@ export type ProgramEvent =
 export type FaultSite =
   | { readonly call: Call }
   | { readonly timerMs: number }
+  /** It has begun to listen. A string is the path of a Unix socket. */
+  | { readonly port: number | string }
   | NetworkSite
   | FileAccess;
 

@@ -354,6 +354,20 @@ describe('after the faults', () => {
     expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
   });
 
+  test('a server must restart even if it gets no request before the faults end', async () => {
+    const idle: Program = async ({ sleep, heal }) => {
+      await sleep(500);
+      await heal();
+      await get();
+    };
+    const onlyOnce: Program = (world) => world.starts === 1 && web(world);
+    const { message } = await failure({ seeds: 20, programs: { web: onlyOnce } }, idle);
+    expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
+    expect(message).toContain('crashes after it listens on port 80');
+    const { evidence } = await simulate({ out, ...crashes, programs: { web } }, idle);
+    expect(evidence.faults.effective.crash).toBeGreaterThan(10);
+  });
+
   test('a server fails that opens only one of its two ports again', async () => {
     const half: Program = (world) => [
       web(world),

@@ -31,13 +31,19 @@ const outlastLock = {
 
 const slicesMax = 64;
 
+const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
+  timer: 'before',
+  connect: 'before',
+  listen: 'after',
+};
+
 export function generateFault(
   random: Random,
   kind: FaultName,
   situation: Situation,
 ): GeneratedFault {
   const { site } = situation;
-  const when = site.kind === 'timer' || site.kind === 'connect' ? 'before' : situation.when;
+  const when = fixedMoments[site.kind] ?? situation.when;
   const durationMs = generateDuration(random, situation);
   switch (kind) {
     case 'pause':

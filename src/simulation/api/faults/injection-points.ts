@@ -17,7 +17,7 @@ export interface InjectionPoint {
 export type Site =
   | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
   | { readonly kind: 'send'; readonly bytes: number }
-  | { readonly kind: 'timer' | 'connect' | 'file' };
+  | { readonly kind: 'timer' | 'listen' | 'connect' | 'file' };
 
 export interface ReachedPoint {
   readonly count: number;

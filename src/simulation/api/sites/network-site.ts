@@ -33,7 +33,7 @@ interface NetworkSiteOptions {
   readonly network: Network;
   readonly host: string;
   readonly servers: Servers;
-  readonly onListen: () => void;
+  readonly onListen: NetworkObserver['onListen'];
   /** It responds to an HTTP request with a status from 500 on. */
   readonly onServerError: (status: number) => void;
   /** Why another program has stopped listening, if it has done so because of a fault. */
@@ -41,7 +41,7 @@ interface NetworkSiteOptions {
 }
 
 export class NetworkSite implements NetworkObserver {
-  readonly onListen: () => void;
+  readonly onListen: NetworkObserver['onListen'];
   readonly #context: SiteContext;
   readonly #options: NetworkSiteOptions;
   readonly #network: Network;
