@@ -79,6 +79,6 @@ async function eventsOf(
   const { pastWithReplicasOf } = await import('../src/lab/cluster/status/timelines.ts');
   if (run === undefined) return pastWithReplicasOf(await openCluster(name));
   const { findHistory } = await import('../src/lab/runs/history-file.ts');
-  const { checkedTimeline } = await import('../src/lab/runs/checked-timeline.ts');
-  return checkedTimeline(await findHistory(run, name, { acceptsCutOff: true })).events;
+  const { explainedTimeline } = await import('../src/lab/runs/checked-timeline.ts');
+  return explainedTimeline(await findHistory(run, name, { acceptsCutOff: true }));
 }

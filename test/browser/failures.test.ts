@@ -1,4 +1,4 @@
-// Five failures, from the command to its page: the first screen must say what went wrong, and which fault
+// Failures, from the command to its page: the first screen must say what went wrong, and which fault
 // caused it. With DSYS_WRITE_DOCS=1, one of them becomes the picture in the README.
 
 import { mkdirSync } from 'node:fs';
@@ -201,4 +201,15 @@ describe.each(failures)('$name', ({ name, make, why, findings, bar }) => {
     const folder = process.env.DSYS_SCREENSHOTS;
     if (folder) await page.screenshot({ path: join(folder, `${name} narrow.png`) });
   });
+});
+
+it('the page of a stuck test has its first unanswered request and the message that repeats', async () => {
+  const copy = `cp ${inProject('test/commands/checks-node.mjs')} ${inProject('templates/programs/node.mjs')} .`;
+  const flags = '--nodes 3 --time 1s --settle 3s --simulate --seed 1 --faults none --html $PAGE';
+  const command = `${copy}; dsys test unique-ids ${flags} -- node checks-node.mjs n2-hangs`;
+  const { page, errors } = await openPage(browser, await pageOf('stuck', command, 2));
+  for (const finding of [/first unanswered request: .* to n2/, /n2 keeps sending to n1/])
+    await expectInView(region(page, 'Cause').getByText(finding));
+  await expectInView(page.locator('.row', { hasText: 'fetch_ok' }));
+  expect(errors).toEqual([]);
 });

@@ -115,6 +115,14 @@ it.each([
   expect((await replay('--', 'node', program, good)).failure).toBeNull();
 });
 
+it('the turns do not hide that the random faults have hit nothing', async () => {
+  const { code, evidence } = await test('unique-ids --tolerate pause --faults dup', 'alone');
+  expect([code, evidence.warnings]).toEqual([
+    0,
+    [expect.stringMatching(/^none of the requested faults took effect \(dup\)/)],
+  ]);
+});
+
 it('only a run that is stuck has its refusals explained', async () => {
   const healthy = await test(`unique-ids ${oneLeader} ${simulated}`, 'only-n1');
   expect(await explain(healthy.run)).toMatch(/^No verdict: the invariant .*\nThe nodes at /);

@@ -237,6 +237,11 @@ export interface VerdictEvent extends Moment {
   readonly witness: readonly WitnessOperation[];
   /** Operations that show when the data went wrong. They may repeat those of the witness. */
   readonly clues?: readonly Clue[];
+  /** For a test that has failed without a witness. `times`: those of the events that the sentences name. */
+  readonly explanation?: {
+    readonly sentences: readonly string[];
+    readonly times: readonly number[];
+  };
 }
 
 export interface Clue extends WitnessOperation {

@@ -307,7 +307,11 @@ export class TestRun {
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
       warnings: this.#extraFieldWarnings(),
-      faults: { requested: [...new Set([...kinds, ...plan.faults])], effective: faults.effective },
+      // The turns always take effect, so they would hide that none of the random faults did.
+      faults: {
+        requested: plan.faults.length > 0 ? plan.faults : kinds,
+        effective: faults.effective,
+      },
     };
     const figures = { operations, failed, messages, latencyMs, isSpread, faults: faults.injected };
     return { ...figures, findings, outage, isUnresponsive: silence !== null };

@@ -22,6 +22,7 @@ import type { Operation } from '../../verification/checkers/history/history.ts';
 import { isList, isMap, type Json } from '../../verification/checkers/history/json.ts';
 import { summarizeRead } from '../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import { amountClues } from './clues/amounts.ts';
 import { duplicateClues, lossClues } from './clues/elements.ts';
 import type { FoundHistory } from './history-file.ts';
@@ -52,12 +53,32 @@ export function checkedTimeline(history: FoundHistory): RecordedTimeline {
   return { ...timeline, events: replaceVerdict(timeline, check(history)) };
 }
 
+/** The events for the page of a recorded run. */
+export function explainedTimeline(history: FoundHistory): readonly TimelineEvent[] {
+  return withExplanation(history, checkedTimeline(history));
+}
+
 /** With the verdict of this check. That of the run itself may be for another model. */
 export function timelineWithResult(
   history: TimelineInput,
   result: HistoryResult,
 ): readonly TimelineEvent[] {
-  return replaceVerdict(recordedTimeline(history), result);
+  const timeline = recordedTimeline(history);
+  return withExplanation(history, { ...timeline, events: replaceVerdict(timeline, result) });
+}
+
+/** The page has only the events, but the explanation of a failed test also needs the files of the run. */
+function withExplanation(
+  { directory }: TimelineInput,
+  timeline: RecordedTimeline,
+): readonly TimelineEvent[] {
+  const found = directory === null ? null : explainFailedTest({ directory }, timeline);
+  if (found === null) return timeline.events;
+  // The first sentence is the verdict, which the page shows by itself.
+  const explanation = { sentences: found.sentences.slice(1), times: found.steps.map(({ t }) => t) };
+  return timeline.events.map((event) =>
+    event.kind === 'verdict' ? { ...event, explanation } : event,
+  );
 }
 
 /** `endMs`: when the run ended, on the clock of its timeline. */

@@ -93,7 +93,7 @@ export function saveSummary({ directory }: Run, summary: RunSummary): void {
 }
 
 /** null if the workload was killed. */
-export function readSummary({ directory }: Run): RunSummary | null {
+export function readSummary({ directory }: Pick<Run, 'directory'>): RunSummary | null {
   const found = readJsonObjectIfAny(join(directory, 'summary.json'));
   return typeof found?.model === 'string' ? { ...found, model: found.model } : null;
 }

@@ -13,10 +13,10 @@ import {
   type TestPlan,
   type TestResult,
 } from '../../lab/maelstrom/test-run.ts';
-import { writtenBy } from '../../lab/runs/checked-timeline.ts';
+import { explainedTimeline, writtenBy } from '../../lab/runs/checked-timeline.ts';
 import { reportOfHistory } from '../../lab/runs/failure-reports.ts';
 import { historyOf } from '../../lab/runs/history-file.ts';
-import { followRun, recordedTimeline } from '../../lab/runs/run-timeline.ts';
+import { followRun } from '../../lab/runs/run-timeline.ts';
 import type { Run } from '../../lab/runs/runs.ts';
 import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
@@ -60,8 +60,7 @@ export function presentTestRun(
         await output.keep((title) => reportOfTestRun(title, result));
       const { html } = flags;
       const { name } = result.run;
-      if (html !== undefined)
-        await writePage(html, name, recordedTimeline(historyOf(result.run)).events);
+      if (html !== undefined) await writePage(html, name, explainedTimeline(historyOf(result.run)));
       await output.finish(presentResult(plan, result, html));
       if (flags.ui) await untilAborted(signal);
       return noOutput;
@@ -78,7 +77,7 @@ export function reportOfTestRun(title: string, result: TestResult): FailureRepor
   const report = reportOfHistory(title, history, checked);
   const { lines } =
     protocolViolation === null ? report : reportOfError(title, failureOf(protocolViolation, run));
-  return { ...report, lines, events: () => recordedTimeline(history).events };
+  return { ...report, lines, events: () => explainedTimeline(history) };
 }
 
 /** Prints what the nodes log, until the result is called. A slow reader makes it fall behind. */

@@ -10,7 +10,7 @@ import type { Row } from '../diagram.ts';
 import type { VerdictEvent, WitnessOperation } from '../event.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
 import { explainCrash } from './crash.ts';
-import { type Cause, findingAt, inOrder, noFault } from './findings.ts';
+import { type Cause, findingAt, inOrder, noFault, summaryAt } from './findings.ts';
 import { decidingMessageOf, leaderFindings } from './leadership.ts';
 import { outagesIn, outageText, relevantOutages } from './outages.ts';
 import { explainSpread } from './spread.ts';
@@ -23,12 +23,15 @@ import { explainOperation, groupOf, type RecordedRun, rowsOfOperation } from './
 const endingRows = 12;
 
 /** True if `causeOf` has something to say. */
-export function hasCause({ verdict, t }: VerdictEvent, run: RecordedRun): boolean {
+export function hasCause({ verdict, t, explanation }: VerdictEvent, run: RecordedRun): boolean {
+  if (explanation !== undefined) return true;
   if (verdict !== 'unknown') return verdict === 'invalid';
   return hasOnlyOperations(run) && run.stateAt(t).nodes.size > 0;
 }
 
 export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
+  if (verdict.explanation !== undefined)
+    return causeOfFailedTest(verdict.t, verdict.explanation, run);
   if (run.stateAt(verdict.t).opening?.programs !== undefined) return causeInSteps(run.rows);
   if (!hasOnlyOperations(run)) return causeInCluster(verdict, run);
   if (verdict.verdict === 'unknown') return causeOfUndecided(verdict, run);
@@ -39,6 +42,17 @@ export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
 function hasOnlyOperations({ rows }: RecordedRun): boolean {
   const has = (kind: string): boolean => rows.some(({ event }) => event.kind === kind);
   return has('operation') && !has('message');
+}
+
+function causeOfFailedTest(
+  t: number,
+  { sentences, times }: NonNullable<VerdictEvent['explanation']>,
+  run: RecordedRun,
+): Cause {
+  const named = run.rows.filter((row) => times.includes(row.t));
+  const rows = named.length > 0 ? named : run.rows.slice(-endingRows);
+  const findings = sentences.map((text) => summaryAt(t, text.trim()));
+  return { findings, rows, failing: new Set(), outages: [] };
 }
 
 /** The search of `simulate` has already left out every fault that the failure does not need. */

@@ -31,7 +31,10 @@ const leadingMax = 6;
 const inFlightMs = 500;
 
 /** null: the run is valid, has another kind of violation, or is not a run of `dsys test`. */
-export function explainFailedTest(run: Run, timeline: RecordedTimeline): Explanation | null {
+export function explainFailedTest(
+  run: Pick<Run, 'directory'>,
+  timeline: RecordedTimeline,
+): Explanation | null {
   const { events, operations } = timeline;
   const { verdict = 'valid', why = '' } = events.findLast((each) => each.kind === 'verdict') ?? {};
   const messages = events.filter((each) => each.kind === 'message').filter((each) => each.program);

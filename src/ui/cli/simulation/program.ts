@@ -9,8 +9,8 @@ import {
 } from '../../../lab/maelstrom/simulated/search.ts';
 import type { WantedTest } from '../../../lab/maelstrom/simulated/time-scales.ts';
 import { type TestPlan, testResult } from '../../../lab/maelstrom/test-run.ts';
+import { explainedTimeline } from '../../../lab/runs/checked-timeline.ts';
 import { historyOf } from '../../../lab/runs/history-file.ts';
-import { recordedTimeline } from '../../../lab/runs/run-timeline.ts';
 import type { Run } from '../../../lab/runs/runs.ts';
 import {
   formatProgramReplay,
@@ -115,7 +115,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
 }
 
 export function eventsOf(run: Run): RecordedResult['events'] {
-  return recordedTimeline(historyOf(run)).events;
+  return explainedTimeline(historyOf(run));
 }
 
 export function wrapped(line: string, indent: number): string {

@@ -72,6 +72,13 @@ test.each([
   }
 });
 
+test('a fault for which the run was too short is named as not tested', async () => {
+  const { result } = await run('--workload set --faults kill,pause --time 2s');
+  expect(result.evidence.warnings).toContain(
+    'these faults never took effect, so they were not tested: pause',
+  );
+});
+
 test('an adapter that swallows errors is named, and not the server', async () => {
   const { result } = await run('--workload set --set mistake=swallows --faults kill --settle 1s');
   expect(result).toMatchObject({
