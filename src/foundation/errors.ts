@@ -221,12 +221,17 @@ export class DsysError extends Error {
   /** This error with other words or details. */
   with(changes: Partial<DsysErrorOptions>): DsysError {
     const { code, message, advice: hint, outcome, details } = this;
-    return new DsysError({ code, message, hint, outcome, details, cause: this, ...changes });
+    return errorOf({ code, message, hint, outcome, details, cause: this, ...changes });
   }
 
   get exitCode(): number {
     return errorCodes[this.code].exit;
   }
+}
+
+/** The bundler renames a class that refers to itself, and Node.js would print that name. */
+function errorOf(options: DsysErrorOptions): DsysError {
+  return new DsysError(options);
 }
 
 /** For a text that was meant as an address, even if it is malformed or has no scheme. */

@@ -227,6 +227,16 @@ test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], 
   },
 );
 
+test('Node.js begins the report of a failed script with the line of the user', async () => {
+  const script = written({
+    'plain.mjs': `import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+      await simulate({ seeds: 1 }, () => { throw new Error('wrong'); });`,
+  });
+  const env = { DSYS_HOME: lab.home };
+  const { stderr } = await execa(process.execPath, [script], { reject: false, env });
+  expect(stderr).toMatch(/^\S+plain.mjs:2\n +await simulate.*\n.*\n\nDsysError: seed 0: wrong\n/);
+});
+
 test('a replay finds its call after an earlier failure, and below a new test', async () => {
   const script = written({
     'two.test.mjs': `import { test } from 'node:test';

@@ -11,6 +11,7 @@ import { wrongArgument } from '../../database/client/validation/arguments.ts';
 import { withTestName } from '../../database/timeline/program-timeline.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
+import { setImmediate } from '../../foundation/real-time.ts';
 import {
   artifactsDirectory,
   errorWithArtifacts,
@@ -91,12 +92,15 @@ export async function simulate(
       throw error;
     });
   } catch (error) {
-    // Test runners print only the message.
     if (!(error instanceof DsysError) || error.hint === '') throw error;
-    throw error.with({
-      message: `${error.message}\n${formatAdvice(error.advice)}`,
-      cause: error.cause,
-    });
+    // Test runners print only the message.
+    const message = `${error.message}\n${formatAdvice(error.advice)}`;
+    const failure = error.with({ message, cause: error.cause });
+    // Node.js prints the source line of the first frame, which should be the user's call. After a new turn
+    // of the event loop, no frame of the scheduler is above it.
+    await new Promise((resolve) => setImmediate(resolve));
+    Error.captureStackTrace(failure, simulate);
+    throw failure;
   }
 }
 
