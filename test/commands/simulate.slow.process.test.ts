@@ -234,7 +234,7 @@ test('Node.js begins the report of a failed script with the line of the user', a
   });
   const env = { DSYS_HOME: lab.home };
   const { stderr } = await execa(process.execPath, [script], { reject: false, env });
-  expect(stderr).toMatch(/^\S+plain.mjs:2\n +await simulate.*\n.*\n\nDsysError: seed 0: wrong\n/);
+  expect(stderr).toMatch(/^\S+plain.mjs:2\n +await simulate.*\n.*\n\nDsysError: seed 1: wrong\n/);
 });
 
 test('a replay finds its call after an earlier failure, and below a new test', async () => {
