@@ -30,8 +30,8 @@ const drivers = ['ioredis', 'pg'];
 /** The modules below src/ that package.json exports. */
 export const libraries = [
   'database/client/connect',
-  'lab/testing/testing',
-  'simulation/api/simulate',
+  'harness/testing/testing',
+  'simulation/programs/simulate',
 ];
 
 /** Code starts a module as a process of its own by such a path. Each of them becomes a bundle. */

@@ -180,7 +180,7 @@ same_traces() {
     node bin/dsys.js sim --seed "$seed" --trace "$work/trace-$seed-$1" --quiet
     cmp "$work/trace-$seed-first" "$work/trace-$seed-$1"
   done
-  DSYS_HOME=$work/home-traces node test/simulation/api/traces.mjs >"$work/trace-programs-$1"
+  DSYS_HOME=$work/home-traces node test/simulation/programs/traces.mjs >"$work/trace-programs-$1"
   diff "$work/trace-programs-first" "$work/trace-programs-$1"
 }
 
@@ -210,7 +210,7 @@ stage_examples() {
   local tarball
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   cd "$work"
-  node "$root/test/lab/testing/examples.mjs" "$tarball"
+  node "$root/test/harness/testing/examples.mjs" "$tarball"
 }
 
 stage_archive() {

@@ -8,7 +8,11 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { DsysError } from '../src/foundation/errors.ts';
 import { packageRoot } from '../src/foundation/package.ts';
-import { type Program, type SimulateOptions, simulate } from '../src/simulation/api/simulate.ts';
+import {
+  type Program,
+  type SimulateOptions,
+  simulate,
+} from '../src/simulation/programs/simulate.ts';
 import { type Outcome, runProgram } from './program.ts';
 
 type Twins = (isFixed: boolean) => [SimulateOptions, Program];

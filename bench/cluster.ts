@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Db } from '../src/database/client/api.ts';
 import { connect } from '../src/database/client/connect.ts';
-import { blockSize, randomBlock } from '../src/lab/cluster/ports/port-blocks.ts';
+import { blockSize, randomBlock } from '../src/harness/cluster/ports/port-blocks.ts';
 import { dsysProgram } from './processes.ts';
 
 const name = 'lab';

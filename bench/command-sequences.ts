@@ -7,8 +7,8 @@
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { reapOnExit } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
-import { type PortBlock, randomBlock } from '../src/lab/cluster/ports/port-blocks.ts';
+import { reapOnExit } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
+import { type PortBlock, randomBlock } from '../src/harness/cluster/ports/port-blocks.ts';
 import { dsysProgram } from './processes.ts';
 import { type Cleanup, type Outcome, runProgram } from './program.ts';
 import { Sequence } from './sequences/sequence.ts';

@@ -4,9 +4,9 @@
 // the longest unavailability in a step is at most 500 ms.
 
 import type { Db } from '../src/database/client/api.ts';
-import { groupViews } from '../src/lab/cluster/membership/pending-moves.ts';
-import { type Balance, balanceOf, sharesOf } from '../src/lab/cluster/status/report.ts';
-import { waitUntil } from '../src/lab/cluster/wait-until.ts';
+import { groupViews } from '../src/harness/cluster/membership/pending-moves.ts';
+import { type Balance, balanceOf, sharesOf } from '../src/harness/cluster/status/report.ts';
+import { waitUntil } from '../src/harness/cluster/wait-until.ts';
 import { divergences, isSettled, type ReplicaState } from './checks.ts';
 import { BenchCluster } from './cluster.ts';
 import { PartitionLoad, percentile } from './partition-load.ts';

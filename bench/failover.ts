@@ -4,7 +4,7 @@
 
 import { seededRandom } from '../src/core/model/random.ts';
 import type { Db } from '../src/database/client/api.ts';
-import { waitUntil } from '../src/lab/cluster/wait-until.ts';
+import { waitUntil } from '../src/harness/cluster/wait-until.ts';
 import { BenchCluster, killNow } from './cluster.ts';
 import { runProgram } from './program.ts';
 import { firstPut, smallValue } from './store.ts';

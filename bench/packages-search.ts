@@ -3,7 +3,11 @@
 
 import { pathToFileURL } from 'node:url';
 import { DsysError } from '../src/foundation/errors.ts';
-import { type Program, type SimulateOptions, simulate } from '../src/simulation/api/simulate.ts';
+import {
+  type Program,
+  type SimulateOptions,
+  simulate,
+} from '../src/simulation/programs/simulate.ts';
 
 /** Printed as JSON. */
 export type Search = Passed | Failed;

@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { parseEvents } from '../src/database/timeline/event.ts';
-import { percentile } from '../src/database/timeline/operations.ts';
+import { percentile } from '../src/database/events/operations.ts';
 import { packageRoot } from '../src/foundation/package.ts';
+import { parseEvents } from '../src/timeline/event.ts';
 import { type Outcome, runProgram } from './program.ts';
 
 const tokensPerNode = 100;

@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { clusterPaths } from '../src/foundation/home/home.ts';
-import { type Cluster, readCluster } from '../src/lab/cluster/cluster.ts';
-import { endFaults, startFaults } from '../src/lab/cluster/faults/faults.ts';
-import { linksOf, partitionOf, selectNodes } from '../src/lab/cluster/faults/target.ts';
-import { ownPorts, publicPorts } from '../src/lab/cluster/processes/proxy-process.ts';
-import { startCluster } from '../src/lab/testing/testing.ts';
+import { type Cluster, readCluster } from '../src/harness/cluster/cluster.ts';
+import { endFaults, startFaults } from '../src/harness/cluster/faults/faults.ts';
+import { linksOf, partitionOf, selectNodes } from '../src/harness/cluster/faults/target.ts';
+import { ownPorts, publicPorts } from '../src/harness/cluster/processes/proxy-process.ts';
+import { startCluster } from '../src/harness/testing/testing.ts';
 import { EchoClient } from './echo-client.ts';
 import { type Cleanup, type Flags, median, runProgram } from './program.ts';
 

@@ -4,7 +4,7 @@
 // to a million: 500 MB and 3 s.
 
 import type { Db } from '../src/database/client/api.ts';
-import { waitUntil } from '../src/lab/cluster/wait-until.ts';
+import { waitUntil } from '../src/harness/cluster/wait-until.ts';
 import { BenchCluster } from './cluster.ts';
 import { compareInTurn } from './load.ts';
 import { residentMb } from './processes.ts';

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import http from 'node:http';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { type Program, simulate } from '../src/simulation/api/simulate.ts';
+import { type Program, simulate } from '../src/simulation/programs/simulate.ts';
 import { type Outcome, runProgram } from './program.ts';
 
 const orders = 5;

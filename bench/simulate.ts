@@ -8,8 +8,12 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { DsysError } from '../src/foundation/errors.ts';
 import { packageRoot } from '../src/foundation/package.ts';
-import { runDsys } from '../src/lab/cluster/processes/workers.ts';
-import { type Program, type SimulateOptions, simulate } from '../src/simulation/api/simulate.ts';
+import { runDsys } from '../src/harness/cluster/processes/workers.ts';
+import {
+  type Program,
+  type SimulateOptions,
+  simulate,
+} from '../src/simulation/programs/simulate.ts';
 import { type Outcome, runProgram } from './program.ts';
 
 const sample = (file: string): string => join(packageRoot(), 'templates/samples', file);

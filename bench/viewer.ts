@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
-import { percentile } from '../src/database/timeline/operations.ts';
+import { percentile } from '../src/database/events/operations.ts';
 import { packageRoot } from '../src/foundation/package.ts';
 import { median, type Outcome, runProgram } from './program.ts';
 

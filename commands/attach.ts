@@ -20,7 +20,7 @@ export default class Attach extends DsysCommand<typeof Attach> {
   static override examples = ['<%= config.bin %> attach prod etcd://10.0.0.5:2379'];
 
   async execute({ args }: Input<typeof Attach>): Promise<CommandResult> {
-    const { attach } = await import('../src/lab/cluster/lifecycle/create.ts');
+    const { attach } = await import('../src/harness/cluster/lifecycle/create.ts');
     const { paths, nodes } = await attach(args.name, args.url, { timeoutMs });
     const selection = await selectCluster(paths.name);
     return {

@@ -3,8 +3,8 @@
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
 import { DsysError, exitCodes } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
-import { openStore } from '../src/lab/cluster/cluster.ts';
-import { withConnection } from '../src/lab/cluster/connection.ts';
+import { openStore } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -61,7 +61,7 @@ export default class Bench extends DsysCommand<typeof Bench> {
       seed,
     };
     const cluster = await openStore(flags.name);
-    const { runBench } = await import('../src/lab/bench/bench.ts');
+    const { runBench } = await import('../src/harness/bench/bench.ts');
     output.note(`${op} at ${consistency}, ${clients} in flight, ${seconds} s …`);
     const { result, failure } = await interruptible((signal) =>
       withConnection(cluster, (db) => runBench(db, plan, signal)),
@@ -93,7 +93,7 @@ async function benchLevels(
   output: Output,
 ): Promise<CommandResult> {
   const cluster = await openStore(flags.name);
-  const { compareLevels } = await import('../src/lab/bench/consistency-levels.ts');
+  const { compareLevels } = await import('../src/harness/bench/consistency-levels.ts');
   const plan = { clients: Math.min(clientsMax, flags.clients), seconds: flags.seconds };
   const progress = await output.phases();
   const results = await interruptible((signal) =>

@@ -1,8 +1,8 @@
 // `dsys clients refuse|reset|ignore|slow|lose|half-open|readonly NODE…`: faults between clients and a node or
 // the Redis gateway, as an application sees them.
 
-import { clientWays, streamDirections } from '../src/database/faults/fault.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { clientWays, streamDirections } from '../src/foundation/faults/fault.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   faultFlags,
@@ -83,7 +83,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<CommandResult> {
     const { checkClientFault, clientFaults, lossRule } = await import(
-      '../src/lab/cluster/faults/client-faults.ts'
+      '../src/harness/cluster/faults/client-faults.ts'
     );
     const { words, givenMs: delayMs } = withDelay([args.node ?? []].flat());
     const how = clientWays.find((each) => each === args.how) ?? 'refuse';

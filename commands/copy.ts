@@ -1,6 +1,6 @@
 // `dsys copy FROM TO`: copies keys from one cluster to another.
 
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -25,7 +25,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
   static override examples = ['<%= config.bin %> copy lab prod --prefix user:'];
 
   async execute({ args, flags }: Input<typeof Copy>): Promise<CommandResult> {
-    const { copyKeys } = await import('../src/lab/cluster/data/copy.ts');
+    const { copyKeys } = await import('../src/harness/cluster/data/copy.ts');
     const [from, to] = [await openCluster(args.from), await openCluster(args.to)];
     const startedAt = performance.now();
     const keys = await copyKeys(from, to, flags.prefix ?? '');

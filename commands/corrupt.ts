@@ -1,8 +1,11 @@
 // `dsys corrupt NODE…`: makes a node lie to clients or to other nodes.
 
-import { corruptions } from '../src/database/faults/fault.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { corruptionWarning, describeCorruption } from '../src/lab/cluster/faults/fault-effects.ts';
+import { corruptions } from '../src/foundation/faults/fault.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import {
+  corruptionWarning,
+  describeCorruption,
+} from '../src/harness/cluster/faults/fault-effects.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,6 +1,6 @@
 // `dsys down [NODE…]`: stops nodes and keeps their data. Active faults remain, so it names them.
 
-import { unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
+import { unmatchedRules } from '../src/harness/cluster/faults/faults.ts';
 import { faultNotice } from '../src/ui/cli/active-faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -24,7 +24,7 @@ export default class Down extends DsysCommand<typeof Down> {
   static override examples = ['<%= config.bin %> down'];
 
   async execute({ args, flags, output }: Input<typeof Down>): Promise<CommandResult> {
-    const { openStoppable, stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
+    const { openStoppable, stopNodes } = await import('../src/harness/cluster/lifecycle/down.ts');
     const cluster = await openStoppable(flags.name);
     const { damage, upstreams } = cluster;
     if (damage !== null)

@@ -1,7 +1,7 @@
 // `dsys drop --kind KIND LINK…`: loses all messages of one kind between nodes.
 
-import { messageKinds } from '../src/database/faults/fault.ts';
-import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { messageKinds } from '../src/foundation/faults/fault.ts';
+import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { expectLink, faultFlags, linkArgument, oneWayFlag, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,6 +1,6 @@
 // `dsys dup LINK…`: delivers some of the messages between nodes twice.
 
-import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,

@@ -1,8 +1,8 @@
 // `dsys elect NAME --candidate VALUE`: waits until the candidate is elected, and stays in office. Without a
 // candidate it shows who is in office.
 
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { withConnection } from '../src/lab/cluster/connection.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { holdLock } from '../src/ui/cli/hold-lock.ts';

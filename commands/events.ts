@@ -1,11 +1,11 @@
 // `dsys events [-f]`: tells what happened to the cluster.
 
-import { ClusterState } from '../src/database/timeline/cluster-state.ts';
-import type { TimelineEvent } from '../src/database/timeline/event.ts';
-import { sentenceOf } from '../src/database/timeline/format-event.ts';
-import { type Cluster, consensusOf, openCluster } from '../src/lab/cluster/cluster.ts';
-import { type ClusterEvent, followEvents, readEvents } from '../src/lab/cluster/events.ts';
-import { ClusterEvents } from '../src/lab/cluster/status/timelines.ts';
+import { type Cluster, consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
+import { type ClusterEvent, followEvents, readEvents } from '../src/harness/cluster/events.ts';
+import { ClusterEvents } from '../src/harness/cluster/status/timelines.ts';
+import { ClusterState } from '../src/timeline/cluster-state.ts';
+import type { TimelineEvent } from '../src/timeline/event.ts';
+import { sentenceOf } from '../src/timeline/format-event.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';

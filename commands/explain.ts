@@ -1,7 +1,7 @@
 // `dsys explain KEY|OPERATION`: what happened to a key, or why an operation failed.
 
-import type { Explanation } from '../src/database/timeline/explain/explain.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import type { Explanation } from '../src/timeline/explain/explain.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -56,8 +56,8 @@ export default class Explain extends DsysCommand<typeof Explain> {
 }
 
 async function explanationOf(subject: string, name: string | undefined): Promise<Explanation> {
-  const { explainRun } = await import('../src/lab/runs/explain-run.ts');
-  const { explain } = await import('../src/lab/cluster/status/explain.ts');
+  const { explainRun } = await import('../src/harness/runs/explain-run.ts');
+  const { explain } = await import('../src/harness/cluster/status/explain.ts');
   return (await explainRun(subject, name)) ?? explain(await openCluster(name), subject);
 }
 

@@ -5,7 +5,7 @@ import { assert } from '../src/core/model/assert.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
 import {
   type Exported,
   forCompose,
@@ -15,7 +15,7 @@ import {
   forSystemd,
   forTraces,
   writeExported,
-} from '../src/lab/cluster/export.ts';
+} from '../src/harness/cluster/export.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,8 +1,8 @@
 // `dsys flaky LINK…`: loses some of the messages between nodes, or breaks their connections.
 
-import { lossesMax } from '../src/database/faults/fault.ts';
-import { flakyLinks } from '../src/database/faults/streams/settings.ts';
-import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { lossesMax } from '../src/foundation/faults/fault.ts';
+import { flakyLinks } from '../src/foundation/faults/streams/settings.ts';
+import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,

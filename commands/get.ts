@@ -5,7 +5,7 @@
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { consensusOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   type DataFlags,
@@ -52,7 +52,7 @@ export default class Get extends DsysCommand<typeof Get> {
 }
 
 async function presentReplicas(key: string, { name, timeout }: DataFlags): Promise<CommandResult> {
-  const { readReplicas } = await import('../src/lab/cluster/status/replicas.ts');
+  const { readReplicas } = await import('../src/harness/cluster/status/replicas.ts');
   const { replicasLines } = await import('../src/ui/terminal/replicas-view.ts');
   const cluster = await openCluster(name);
   const report = await readReplicas(cluster, key, timeout);

@@ -2,10 +2,14 @@
 
 import { nodeSteps } from '../src/database/faults/diagnosis.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { clusterFacts } from '../src/lab/cluster/faults/cluster-facts.ts';
-import { faultWarnings } from '../src/lab/cluster/faults/fault-warnings.ts';
-import { countedFaultReport, endFaults, unmatchedRules } from '../src/lab/cluster/faults/faults.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { clusterFacts } from '../src/harness/cluster/faults/cluster-facts.ts';
+import { faultWarnings } from '../src/harness/cluster/faults/fault-warnings.ts';
+import {
+  countedFaultReport,
+  endFaults,
+  unmatchedRules,
+} from '../src/harness/cluster/faults/faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -3,7 +3,7 @@
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { createConfigFile } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { copyRecipe } from '../src/lab/servers/server-source.ts';
+import { copyRecipe } from '../src/harness/servers/server-source.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { recipeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

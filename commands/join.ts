@@ -1,6 +1,6 @@
 // `dsys join [NAME]`: adds a node and moves its share of the data to it.
 
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -35,7 +35,7 @@ export default class Join extends DsysCommand<typeof Join> {
 
   async execute({ args, flags, output }: Input<typeof Join>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { joinNode } = await import('../src/lab/cluster/membership/join.ts');
+    const { joinNode } = await import('../src/harness/cluster/membership/join.ts');
     const joined = await withProgress(
       output,
       flags.timeout ?? defaultTimeoutMs,

@@ -1,11 +1,11 @@
 // `dsys logs [NODE…] [-f]`: shows the logs of the nodes, merged by time.
 
 import { nodePaths } from '../src/foundation/home/home.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { expectNode } from '../src/lab/cluster/faults/target.ts';
-import { followLogs, readLogs } from '../src/lab/cluster/processes/logs.ts';
-import { gatewayOf } from '../src/lab/cluster/processes/redis-gateway.ts';
-import { nodesByService } from '../src/lab/servers/layout.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { expectNode } from '../src/harness/cluster/faults/target.ts';
+import { followLogs, readLogs } from '../src/harness/cluster/processes/logs.ts';
+import { gatewayOf } from '../src/harness/cluster/processes/redis-gateway.ts';
+import { nodesByService } from '../src/harness/servers/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { printLines } from '../src/ui/cli/log-output.ts';

@@ -1,17 +1,17 @@
 // `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
-import type { PassageListener } from '../src/database/timeline/passage.ts';
-import { type VerdictFacts, withVerdict } from '../src/database/timeline/verdict.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
-import { type Cluster, openCluster } from '../src/lab/cluster/cluster.ts';
-import { withTemporaryCluster } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
-import { TimelineCollector } from '../src/lab/cluster/status/timelines.ts';
-import { assertNotInterrupted } from '../src/lab/cluster/wait-until.ts';
-import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
-import { expectPlayable, withLiveSystem } from '../src/lab/runs/live-system.ts';
+import { type Cluster, openCluster } from '../src/harness/cluster/cluster.ts';
+import { withTemporaryCluster } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
+import { TimelineCollector } from '../src/harness/cluster/status/timelines.ts';
+import { assertNotInterrupted } from '../src/harness/cluster/wait-until.ts';
+import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
+import { expectPlayable, withLiveSystem } from '../src/harness/runs/live-system.ts';
+import type { PassageListener } from '../src/timeline/passage.ts';
+import { type VerdictFacts, withVerdict } from '../src/timeline/verdict.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, clusterFlag, verboseFlag } from '../src/ui/cli/flags.ts';

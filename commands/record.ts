@@ -1,8 +1,8 @@
 // `dsys record on|off`: records what people and programs do, for `dsys check`.
 
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openStore } from '../src/lab/cluster/cluster.ts';
-import { endRecording, startRecording } from '../src/lab/runs/recording.ts';
+import { openStore } from '../src/harness/cluster/cluster.ts';
+import { endRecording, startRecording } from '../src/harness/runs/recording.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

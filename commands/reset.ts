@@ -3,12 +3,12 @@
 import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { type Cluster, kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
-import { withConnection } from '../src/lab/cluster/connection.ts';
-import { deleteAllKeys } from '../src/lab/cluster/data/delete-keys.ts';
-import { hasFaults } from '../src/lab/cluster/faults/faults.ts';
-import { liveProcess } from '../src/lab/cluster/processes/node-process.ts';
-import { recordedProcess } from '../src/lab/cluster/processes/processes.ts';
+import { type Cluster, kindOf, openCluster } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
+import { deleteAllKeys } from '../src/harness/cluster/data/delete-keys.ts';
+import { hasFaults } from '../src/harness/cluster/faults/faults.ts';
+import { liveProcess } from '../src/harness/cluster/processes/node-process.ts';
+import { recordedProcess } from '../src/harness/cluster/processes/processes.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -3,7 +3,7 @@
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { millisecondsIn } from '../src/foundation/home/settings.ts';
-import { assertStopped, deleteCluster } from '../src/lab/cluster/lifecycle/down.ts';
+import { assertStopped, deleteCluster } from '../src/harness/cluster/lifecycle/down.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';

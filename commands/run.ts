@@ -3,18 +3,18 @@
 import { existsSync } from 'node:fs';
 import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
-import { temporaryName } from '../src/lab/cluster/lifecycle/temporary-cluster.ts';
-import type { NodeReport } from '../src/lab/cluster/status/report.ts';
-import { partsOfCluster } from '../src/lab/runs/failure-reports.ts';
-import { assertPlayableOn, possibleFaults } from '../src/lab/runs/workload.ts';
-import type { ServerConfig } from '../src/lab/servers/config-file.ts';
-import { findFileOfAnotherTool } from '../src/lab/servers/other-formats.ts';
+import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
+import type { NodeReport } from '../src/harness/cluster/status/report.ts';
+import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
+import { assertPlayableOn, possibleFaults } from '../src/harness/runs/workload.ts';
+import type { ServerConfig } from '../src/harness/servers/config-file.ts';
+import { findFileOfAnotherTool } from '../src/harness/servers/other-formats.ts';
 import {
   configName,
   describeServers,
   type ServerSource,
-} from '../src/lab/servers/server-source.ts';
-import { watchServers, withServers } from '../src/lab/servers/servers.ts';
+} from '../src/harness/servers/server-source.ts';
+import { watchServers, withServers } from '../src/harness/servers/servers.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';

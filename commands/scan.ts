@@ -2,7 +2,7 @@
 // snapshot. Text is printed entry by entry, so memory use does not grow; JSON is collected into one value.
 
 import type { Entry } from '../src/database/client/api.ts';
-import { scanVisible } from '../src/database/redis/storage/effect-log.ts';
+import { scanVisible } from '../src/redis/storage/effect-log.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { dataFlags, numberFlag } from '../src/ui/cli/flags.ts';

@@ -2,7 +2,7 @@
 // hold, 1 if one is violated.
 
 import { adviceText } from '../src/foundation/errors.ts';
-import { expectDirectory } from '../src/lab/cluster/lifecycle/up-plan.ts';
+import { expectDirectory } from '../src/harness/cluster/lifecycle/up-plan.ts';
 import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
 import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
 import {

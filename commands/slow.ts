@@ -1,7 +1,7 @@
 // `dsys slow LINK…`: delays everything that is sent over links between nodes.
 
-import { slowLinks } from '../src/database/faults/streams/settings.ts';
-import { linksOf } from '../src/lab/cluster/faults/target.ts';
+import { slowLinks } from '../src/foundation/faults/streams/settings.ts';
+import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,

@@ -2,8 +2,8 @@
 
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openStore } from '../src/lab/cluster/cluster.ts';
-import type { Snapshot } from '../src/lab/cluster/data/snapshot.ts';
+import { openStore } from '../src/harness/cluster/cluster.ts';
+import type { Snapshot } from '../src/harness/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -67,7 +67,7 @@ function expectName(action: string, name: string | undefined): string {
 }
 
 async function list(): Promise<CommandResult> {
-  const { listSnapshots } = await import('../src/lab/cluster/data/snapshot.ts');
+  const { listSnapshots } = await import('../src/harness/cluster/data/snapshot.ts');
   const snapshots = await listSnapshots();
   return {
     json: { snapshots },
@@ -77,7 +77,7 @@ async function list(): Promise<CommandResult> {
 }
 
 async function remove(name: string): Promise<CommandResult> {
-  const { removeSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
+  const { removeSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
   removeSnapshot(name);
   return {
     json: { snapshot: { name }, removed: true },
@@ -87,7 +87,7 @@ async function remove(name: string): Promise<CommandResult> {
 }
 
 async function save(name: string, cluster: string | undefined): Promise<CommandResult> {
-  const { saveSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
+  const { saveSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
   const snapshot = await saveSnapshot(await openStore(cluster), name);
   return {
     json: { snapshot },
@@ -108,7 +108,7 @@ async function restore(
     readonly output: Output;
   },
 ): Promise<CommandResult> {
-  const { planRestore, restoreSnapshot } = await import('../src/lab/cluster/data/snapshot.ts');
+  const { planRestore, restoreSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
   const { selectCluster } = await import('../src/ui/cli/selection.ts');
   const plan = await planRestore(snapshot, flags.name);
   const { name, exists } = plan;

@@ -1,8 +1,8 @@
 // `dsys split GROUP…`: separates groups of nodes. A new split replaces the old one.
 
-import type { LiveEffect } from '../src/database/faults/fault.ts';
-import type { Cluster } from '../src/lab/cluster/cluster.ts';
-import { partitionOf, shapedSplit, shapeNamed } from '../src/lab/cluster/faults/target.ts';
+import type { LiveEffect } from '../src/foundation/faults/fault.ts';
+import type { Cluster } from '../src/harness/cluster/cluster.ts';
+import { partitionOf, shapedSplit, shapeNamed } from '../src/harness/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -62,7 +62,7 @@ async function describeSides(
   if (effect?.kind !== 'partition') return [];
   if (effect.oneWay)
     return [`${effect.groups[0]?.join(' ')}: receives from all nodes, but reaches only its group`];
-  const { probeOnce } = await import('../src/lab/cluster/status/probe.ts');
+  const { probeOnce } = await import('../src/harness/cluster/status/probe.ts');
   const { splitLines } = await import('../src/ui/terminal/split-view.ts');
   const report = await probeOnce(cluster);
   const others = report.faults.filter(({ kind }) => kind !== 'partition');

@@ -1,7 +1,7 @@
 // `dsys status [NODE]`: queries every node and shows its state.
 
 import { can } from '../src/database/client/capabilities.ts';
-import { kindOf, openCluster } from '../src/lab/cluster/cluster.ts';
+import { kindOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

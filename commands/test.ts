@@ -5,18 +5,18 @@ import { didYouMean } from '../src/foundation/did-you-mean.ts';
 import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { freshSeed } from '../src/lab/cluster/faults/target.ts';
-import { type TurnKind, turnKinds } from '../src/lab/maelstrom/fault-turns.ts';
-import { invariantForms, parseInvariant } from '../src/lab/maelstrom/invariants.ts';
-import { distributions } from '../src/lab/maelstrom/network.ts';
-import type { OpenSettings } from '../src/lab/maelstrom/simulated/time-scales.ts';
-import { languages, writeSamples, writeStarter } from '../src/lab/maelstrom/starters.ts';
-import type { TestFaultKind, TestPlan } from '../src/lab/maelstrom/test-run.ts';
+import { freshSeed } from '../src/harness/cluster/faults/target.ts';
+import { type TurnKind, turnKinds } from '../src/harness/maelstrom/fault-turns.ts';
+import { invariantForms, parseInvariant } from '../src/harness/maelstrom/invariants.ts';
+import { distributions } from '../src/harness/maelstrom/network.ts';
+import type { OpenSettings } from '../src/harness/maelstrom/simulated/time-scales.ts';
+import { languages, writeSamples, writeStarter } from '../src/harness/maelstrom/starters.ts';
+import type { TestFaultKind, TestPlan } from '../src/harness/maelstrom/test-run.ts';
 import {
   type MaelstromWorkloadName,
   maelstromWorkloads,
   topologies,
-} from '../src/lab/maelstrom/workloads.ts';
+} from '../src/harness/maelstrom/workloads.ts';
 import type { ReportingOutput } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, numberFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';

@@ -1,6 +1,6 @@
 // `dsys top`: watches the cluster in the terminal.
 
-import { openStore } from '../src/lab/cluster/cluster.ts';
+import { openStore } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

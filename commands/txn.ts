@@ -4,9 +4,9 @@ import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { withConnection } from '../src/lab/cluster/connection.ts';
-import type { ScriptRead, TxnStep } from '../src/lab/cluster/data/txn.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
+import type { ScriptRead, TxnStep } from '../src/harness/cluster/data/txn.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/data.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -73,7 +73,7 @@ async function readSteps(
   ];
   if (steps.length > 0 && file === undefined) return steps;
   if (steps.length > 0) throw usage('a file and flags cannot be combined', 'use one of them');
-  const { parseScript } = await import('../src/lab/cluster/data/txn.ts');
+  const { parseScript } = await import('../src/harness/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || hasPipedInput()) {
@@ -91,7 +91,7 @@ async function presentTransaction(
   flags: TransactionFlags,
   steps: readonly TxnStep[],
 ): Promise<CommandResult> {
-  const { runScript } = await import('../src/lab/cluster/data/txn.ts');
+  const { runScript } = await import('../src/harness/cluster/data/txn.ts');
   try {
     const { reads, txnId } = await withConnection(await openCluster(flags.name), (db) =>
       runScript(db, steps, optionsOf(flags)),
@@ -109,7 +109,7 @@ async function presentTransaction(
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
 async function askSteps(flags: TransactionFlags, output: Output): Promise<CommandResult> {
-  const { parseStep, runStep } = await import('../src/lab/cluster/data/txn.ts');
+  const { parseStep, runStep } = await import('../src/harness/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE; then commit or abort',

@@ -1,8 +1,8 @@
 // `dsys ui [RUN]`: shows the cluster, or a recorded run, as a page in the browser.
 
-import type { TimelineEvent } from '../src/database/timeline/event.ts';
 import { hasCluster } from '../src/foundation/home/home.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import type { TimelineEvent } from '../src/timeline/event.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -49,8 +49,8 @@ export default class Ui extends DsysCommand<typeof Ui> {
 
 /** The run of `dsys test` that is meant. Without a word: the newest, if it runs or there is no cluster. */
 async function testOf(word: string | undefined) {
-  const { findRun, programTests } = await import('../src/lab/runs/runs.ts');
-  const { followRun, isRunning } = await import('../src/lab/runs/run-timeline.ts');
+  const { findRun, programTests } = await import('../src/harness/runs/runs.ts');
+  const { followRun, isRunning } = await import('../src/harness/runs/run-timeline.ts');
   const run = findRun(programTests(), word ?? null);
   if (run === null) return null;
   const isLive = isRunning(run);
@@ -60,9 +60,9 @@ async function testOf(word: string | undefined) {
 
 async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
-  const { followTimeline } = await import('../src/lab/cluster/status/timelines.ts');
-  const { runDsys } = await import('../src/lab/cluster/processes/workers.ts');
-  const { ReplicaSampler } = await import('../src/database/timeline/replica-sampler.ts');
+  const { followTimeline } = await import('../src/harness/cluster/status/timelines.ts');
+  const { runDsys } = await import('../src/harness/cluster/processes/workers.ts');
+  const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
   const sampler = new ReplicaSampler();
   return {
     events: (signal) => followTimeline(cluster, signal, { sampler }),
@@ -76,9 +76,9 @@ async function eventsOf(
   run: string | undefined,
   name: string | undefined,
 ): Promise<readonly TimelineEvent[]> {
-  const { pastWithReplicasOf } = await import('../src/lab/cluster/status/timelines.ts');
+  const { pastWithReplicasOf } = await import('../src/harness/cluster/status/timelines.ts');
   if (run === undefined) return pastWithReplicasOf(await openCluster(name));
-  const { findHistory } = await import('../src/lab/runs/history-file.ts');
-  const { explainedTimeline } = await import('../src/lab/runs/checked-timeline.ts');
+  const { findHistory } = await import('../src/harness/runs/history-file.ts');
+  const { explainedTimeline } = await import('../src/harness/runs/checked-timeline.ts');
   return explainedTimeline(await findHistory(run, name, { acceptsCutOff: true }));
 }

@@ -11,10 +11,10 @@ import {
   ranges,
 } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { Cluster } from '../src/lab/cluster/cluster.ts';
-import type { UpResult } from '../src/lab/cluster/lifecycle/up.ts';
-import type { UpOptions, UpPlan } from '../src/lab/cluster/lifecycle/up-plan.ts';
-import { knownBugs } from '../src/lab/cluster/processes/known-bugs.ts';
+import type { Cluster } from '../src/harness/cluster/cluster.ts';
+import type { UpResult } from '../src/harness/cluster/lifecycle/up.ts';
+import type { UpOptions, UpPlan } from '../src/harness/cluster/lifecycle/up-plan.ts';
+import { knownBugs } from '../src/harness/cluster/processes/known-bugs.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/active-faults.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -125,12 +125,12 @@ const stopLimitMs = 10_000;
 /** With --foreground, waits for Ctrl-C. */
 async function runUp(request: UpRequest): Promise<CommandResult> {
   const { options, output } = request;
-  const { planUp } = await import('../src/lab/cluster/lifecycle/up-plan.ts');
+  const { planUp } = await import('../src/harness/cluster/lifecycle/up-plan.ts');
   if (request.dryRun) return presentPlan(await planUp(options));
-  const { executePlan, withPlan } = await import('../src/lab/cluster/lifecycle/up.ts');
+  const { executePlan, withPlan } = await import('../src/harness/cluster/lifecycle/up.ts');
   const { clusterPaths } = await import('../src/foundation/home/home.ts');
-  const { readCluster } = await import('../src/lab/cluster/cluster.ts');
-  const { startGateway } = await import('../src/lab/cluster/processes/redis-gateway.ts');
+  const { readCluster } = await import('../src/harness/cluster/cluster.ts');
+  const { startGateway } = await import('../src/harness/cluster/processes/redis-gateway.ts');
   const phases = await output.phases();
   try {
     const { name, redis, result } = await withPlan(options, async (plan) => {
@@ -165,7 +165,7 @@ async function stay(
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
   clearInterval(alive);
-  const { stopNodes } = await import('../src/lab/cluster/lifecycle/down.ts');
+  const { stopNodes } = await import('../src/harness/cluster/lifecycle/down.ts');
   await stopNodes(cluster, [], stopLimitMs);
   output.note(`stopped cluster ${cluster.paths.name}; its data is kept`);
   process.exitCode = exitCodes.interrupted;
@@ -174,9 +174,9 @@ async function stay(
 
 /** All nodes are already running; waits until the cluster is available. */
 async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
-  const { restartLostProxy } = await import('../src/lab/cluster/processes/proxy-process.ts');
+  const { restartLostProxy } = await import('../src/harness/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
-  const { waitUntilAvailable } = await import('../src/lab/cluster/lifecycle/start.ts');
+  const { waitUntilAvailable } = await import('../src/harness/cluster/lifecycle/start.ts');
   const ready = options.wait === 'ready' && (await waitUntilAvailable(cluster, options.limit));
   const { faults, lines } = faultNotice(cluster);
   const shown = await presentStatus(cluster, { faultLines: lines });

@@ -1,6 +1,6 @@
 // `dsys wait --for GOAL`: waits for a condition; fails on timeout.
 
-import { openCluster } from '../src/lab/cluster/cluster.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -26,7 +26,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
 
   async execute({ flags }: Input<typeof Wait>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { waitForGoal } = await import('../src/lab/cluster/status/probe.ts');
+    const { waitForGoal } = await import('../src/harness/cluster/status/probe.ts');
     const elapsedMs = await waitForGoal(cluster, flags.for, flags.timeout ?? defaultTimeoutMs);
     return {
       json: { for: flags.for, reached: true, elapsedMs: Math.round(elapsedMs) },

@@ -2,8 +2,8 @@
 
 import type { Change, Changes } from '../src/database/client/api.ts';
 import { DsysError } from '../src/foundation/errors.ts';
-import { openCluster } from '../src/lab/cluster/cluster.ts';
-import { withConnection } from '../src/lab/cluster/connection.ts';
+import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { jsonValue } from '../src/ui/cli/data.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';

@@ -3,9 +3,9 @@
 
 import { seededRandom } from '../../src/core/model/random.ts';
 import { exitCodes } from '../../src/foundation/errors.ts';
-import { activeFaults } from '../../src/lab/cluster/faults/faults.ts';
-import type { ClusterReport } from '../../src/lab/cluster/status/report.ts';
-import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
+import { activeFaults } from '../../src/harness/cluster/faults/faults.ts';
+import type { ClusterReport } from '../../src/harness/cluster/status/report.ts';
+import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { generateShape, generateStep, patient } from './generator.ts';
 import { KeyModel } from './key-model.ts';
 import { hintsIn, type Ran, type Terminal, Violation } from './terminal.ts';

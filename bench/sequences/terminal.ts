@@ -5,8 +5,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { exitCodes } from '../../src/foundation/errors.ts';
 import { type ClusterPaths, clusterPaths } from '../../src/foundation/home/home.ts';
-import { readCluster } from '../../src/lab/cluster/cluster.ts';
-import { isRunning, liveProcess } from '../../src/lab/cluster/processes/node-process.ts';
+import { readCluster } from '../../src/harness/cluster/cluster.ts';
+import { isRunning, liveProcess } from '../../src/harness/cluster/processes/node-process.ts';
 
 /** More than the longest default timeout of a command, which is two minutes. */
 const hangsMs = 200_000;

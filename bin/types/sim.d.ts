@@ -2,4 +2,4 @@
 
 /// <reference path="./globals.d.ts" />
 
-export * from '../../dist/lib/simulation/api/simulate.js';
+export * from '../../dist/lib/simulation/programs/simulate.js';

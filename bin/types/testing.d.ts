@@ -2,4 +2,4 @@
 
 /// <reference path="./globals.d.ts" />
 
-export * from '../../dist/lib/lab/testing/testing.js';
+export * from '../../dist/lib/harness/testing/testing.js';

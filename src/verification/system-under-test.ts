@@ -1,12 +1,12 @@
-// What scenarios, workloads and the nemesis run against: a live cluster (lab/runs/live-system.ts), a
-// simulated one (simulated-system.ts), or a user's program (lab/maelstrom/program-system.ts).
+// What scenarios, workloads and the nemesis run against: a live cluster (harness/runs/live-system.ts), a
+// simulated one (simulated-system.ts), or a user's program (harness/maelstrom/program-system.ts).
 
 import { assert } from '../core/model/assert.ts';
 import type { ConsensusName } from '../core/model/configuration.ts';
 import type { GroupStatus } from '../core/model/status.ts';
 import type { Db } from '../database/client/api.ts';
 import { disagreement } from '../database/client/pbft/reply-quorum.ts';
-import type { LiveEffect } from '../database/faults/fault.ts';
+import type { LiveEffect } from '../foundation/faults/fault.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
 import type { Register } from './workloads/operations.ts';
 

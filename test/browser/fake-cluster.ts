@@ -1,6 +1,6 @@
 // A live cluster for the tests of the page: the test decides what happens, and when.
 
-import type { TimelineEvent } from '../../src/database/timeline/event.ts';
+import type { TimelineEvent } from '../../src/timeline/event.ts';
 import type { ViewerSource } from '../../src/ui/viewer/server.ts';
 
 /** As long as the errors of real clusters. */

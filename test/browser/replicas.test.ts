@@ -6,10 +6,10 @@ import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { launch } from '../../bench/chromium.ts';
-import type { TimelineEvent } from '../../src/database/timeline/event.ts';
-import { offlinePage } from '../../src/database/timeline/offline-page.ts';
+import type { TimelineEvent } from '../../src/timeline/event.ts';
+import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';
-import { put, sample, stateOf } from '../database/timeline/replica-samples.ts';
+import { put, sample, stateOf } from '../timeline/replica-samples.ts';
 import { openPage } from './chromium.ts';
 
 let browser: Browser;

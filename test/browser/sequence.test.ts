@@ -6,10 +6,10 @@ import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { launch } from '../../bench/chromium.ts';
-import { offlinePage } from '../../src/database/timeline/offline-page.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
+import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';
-import { operationAt, timelineOf, violationOf } from '../database/timeline/script.ts';
+import { operationAt, timelineOf, violationOf } from '../timeline/script.ts';
 import { openPage } from './chromium.ts';
 
 let browser: Browser;

@@ -2,14 +2,15 @@
 // one, and a very busy cluster.
 
 import { nodeId, tick } from '../../src/core/model/ids.ts';
-import type { Fault } from '../../src/database/faults/fault.ts';
-import type { OperationEvent, TimelineEvent } from '../../src/database/timeline/event.ts';
-import { operationText } from '../../src/database/timeline/format-event.ts';
-import { Quota } from '../../src/database/timeline/operations.ts';
-import { verdictEvent } from '../../src/database/timeline/verdict.ts';
+import type { OperationEvent } from '../../src/database/events/node-events.ts';
+import { Quota } from '../../src/database/events/operations.ts';
+import type { Fault } from '../../src/foundation/faults/fault.ts';
 import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
 import { generatePlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../src/simulation/cluster/simulator.ts';
+import type { TimelineEvent } from '../../src/timeline/event.ts';
+import { operationText } from '../../src/timeline/format-event.ts';
+import { verdictEvent } from '../../src/timeline/verdict.ts';
 
 const nodes = (...numbers: readonly number[]) => numbers.map((id) => nodeId(`node${id}`));
 

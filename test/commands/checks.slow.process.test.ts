@@ -4,7 +4,7 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { parseEvents } from '../../src/database/timeline/event.ts';
+import { parseEvents } from '../../src/timeline/event.ts';
 import { Lab } from './lab.ts';
 
 const lab = await Lab.open();

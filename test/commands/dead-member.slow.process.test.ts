@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
-import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
+import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { type Json, Lab } from './lab.ts';
 
 let lab: Lab;

@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { parseEvents } from '../../src/database/timeline/event.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
+import { parseEvents } from '../../src/timeline/event.ts';
 import { Lab } from './lab.ts';
 
 const lab = await Lab.open();

@@ -4,7 +4,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
+import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

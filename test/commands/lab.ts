@@ -5,8 +5,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { randomBlock } from '../../src/lab/cluster/ports/port-blocks.ts';
-import { waitUntil } from '../../src/lab/cluster/wait-until.ts';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 
 /** Ends a command that hangs. On a busy machine commands can take minutes. */
 const hangsMs = 240_000;

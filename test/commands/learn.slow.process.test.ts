@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { exitCodes } from '../../src/foundation/errors.ts';
 import { templateNames } from '../../src/foundation/package.ts';
-import { readLesson } from '../../src/lab/lessons/lesson.ts';
+import { readLesson } from '../../src/harness/lessons/lesson.ts';
 import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;

@@ -17,7 +17,7 @@ await execa('tar', ['-xzf', inProject('test/released/replays.tar.gz'), '-C', lab
 const usersTest = join(lab.home, 'test.mjs');
 writeFileSync(
   usersTest,
-  `import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+  `import { simulate } from '${inProject('dist/lib/simulation/programs/simulate.js')}';
   import * as samples from '${inProject('templates/samples/mistakes.mjs')}';
   await simulate(...samples[process.argv[2]](false));`,
 );

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { randomBlock } from '../../src/lab/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

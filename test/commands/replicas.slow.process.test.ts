@@ -4,12 +4,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connect, type Db } from '../../src/database/client/connect.ts';
-import { clusterStateAt } from '../../src/database/timeline/cluster-state.ts';
-import { parseEvents } from '../../src/database/timeline/event.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
-import { readCluster } from '../../src/lab/cluster/cluster.ts';
-import type { ReplicaReport } from '../../src/lab/cluster/status/replicas.ts';
-import { pastEventsOf, pastWithReplicasOf } from '../../src/lab/cluster/status/timelines.ts';
+import { readCluster } from '../../src/harness/cluster/cluster.ts';
+import type { ReplicaReport } from '../../src/harness/cluster/status/replicas.ts';
+import { pastEventsOf, pastWithReplicasOf } from '../../src/harness/cluster/status/timelines.ts';
+import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
+import { parseEvents } from '../../src/timeline/event.ts';
 import { eventually, Lab } from './lab.ts';
 
 let lab: Lab;

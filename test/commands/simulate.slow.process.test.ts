@@ -229,7 +229,7 @@ test.each([['python3', 'node.py'], ['node', '-e', '1'], ['node', 'missing.js'], 
 
 test('Node.js begins the report of a failed script with the line of the user', async () => {
   const script = written({
-    'plain.mjs': `import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+    'plain.mjs': `import { simulate } from '${inProject('dist/lib/simulation/programs/simulate.js')}';
       await simulate({ seeds: 1 }, () => { throw new Error('wrong'); });`,
   });
   const env = { DSYS_HOME: lab.home };
@@ -240,7 +240,7 @@ test('Node.js begins the report of a failed script with the line of the user', a
 test('a replay finds its call after an earlier failure, and below a new test', async () => {
   const script = written({
     'two.test.mjs': `import { test } from 'node:test';
-      import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+      import { simulate } from '${inProject('dist/lib/simulation/programs/simulate.js')}';
       const failing = (name) => simulate({ seeds: 1 }, () => { throw new Error(name); });
       test('a', () => failing('first').then(() => failing('never made')));
       test('b', () => failing('second'));`,
@@ -259,7 +259,7 @@ test('a replay finds its call after an earlier failure, and below a new test', a
 test('a failure of simulate is repeated in its test, also for a debugger', async () => {
   const script = written({
     'shop.test.mjs': `import { test } from 'node:test';
-      import { simulate } from '${inProject('dist/lib/simulation/api/simulate.js')}';
+      import { simulate } from '${inProject('dist/lib/simulation/programs/simulate.js')}';
       const load = () => import('${inProject('templates/samples/mistakes.mjs')}');
       for (const isRight of [true, false])
         test('pays', () => simulate({ seeds: 20 }, async (world) => (await load()).payment(isRight)[1](world)));`,

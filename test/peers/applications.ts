@@ -3,7 +3,7 @@
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { Cluster, Redis } from 'ioredis';
-import type { TestCluster } from '../../src/lab/testing/testing.ts';
+import type { TestCluster } from '../../src/harness/testing/testing.ts';
 
 export interface Application {
   write(key: string, value: string): Promise<unknown>;

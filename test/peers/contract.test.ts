@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Db } from '../../src/database/client/api.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
-import { startCluster, type TestCluster } from '../../src/lab/testing/testing.ts';
+import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 
 /** Busy machines and elections need time. */
 const patient = { timeoutMs: 30_000 };

@@ -5,12 +5,12 @@ import { once } from 'node:events';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
-import { createCluster } from '../../src/lab/cluster/lifecycle/create.ts';
-import { etcdCommand } from '../../src/lab/cluster/processes/etcd-program.ts';
-import { spawnNode } from '../../src/lab/cluster/processes/node-process.ts';
-import { startCluster } from '../../src/lab/testing/testing.ts';
+import { createCluster } from '../../src/harness/cluster/lifecycle/create.ts';
+import { etcdCommand } from '../../src/harness/cluster/processes/etcd-program.ts';
+import { spawnNode } from '../../src/harness/cluster/processes/node-process.ts';
+import { startCluster } from '../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../commands/lab.ts';
-import { RawClient } from '../database/redis/raw-client.ts';
+import { RawClient } from '../redis/raw-client.ts';
 
 const etcd = `etcd --name {node} --data-dir {dir} --initial-cluster {member-urls}
   --listen-client-urls http://127.0.0.1:{port} --advertise-client-urls http://{address}

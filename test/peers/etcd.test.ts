@@ -9,7 +9,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
 import { parseYaml } from '../../src/foundation/home/yaml.ts';
-import { randomBlock } from '../../src/lab/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { Lab } from '../commands/lab.ts';
 
 let lab: Lab;

@@ -8,7 +8,7 @@ import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { projectWithDrivers } from '../../bench/recipes-drivers.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
-import { startCluster, type TestCluster } from '../../src/lab/testing/testing.ts';
+import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 import { eventually } from '../commands/lab.ts';
 import { applications, onPostgres } from './applications.ts';
 

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { listSockets } from '../../src/lab/cluster/ports/port-occupant.ts';
-import { processFacts } from '../../src/lab/cluster/processes/processes.ts';
-import { startCluster, type TestCluster } from '../../src/lab/testing/testing.ts';
+import { listSockets } from '../../src/harness/cluster/ports/port-occupant.ts';
+import { processFacts } from '../../src/harness/cluster/processes/processes.ts';
+import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 import { eventually } from '../commands/lab.ts';
 
 const timeoutMs = 200_000;

@@ -6,7 +6,7 @@ import { delimiter, join } from 'node:path';
 import { execa } from 'execa';
 import { expect, it, onTestFinished } from 'vitest';
 import { packageRoot } from '../../src/foundation/package.ts';
-import { languages } from '../../src/lab/maelstrom/starters.ts';
+import { languages } from '../../src/harness/maelstrom/starters.ts';
 import { Lab } from '../commands/lab.ts';
 
 async function start(language: string) {

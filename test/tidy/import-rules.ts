@@ -86,8 +86,8 @@ export const nodePrefix: Rule = (tree) =>
 
 const libraries = [
   'src/database/client/connect.ts',
-  'src/lab/testing/testing.ts',
-  'src/simulation/api/simulate.ts',
+  'src/harness/testing/testing.ts',
+  'src/simulation/programs/simulate.ts',
   'bin/types/index.d.ts',
   'bin/types/testing.d.ts',
   'bin/types/sim.d.ts',

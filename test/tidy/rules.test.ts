@@ -22,9 +22,9 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { [model]: "import { readFileSync } from 'fs';" },
       { [model]: "import hash from 'murmurhash';" },
       { [model]: "import type { A } from '../../foundation/errors.ts';" },
-      { 'src/database/a.ts': "export { a } from '../lab/a.ts';" },
-      { 'src/lab/a.ts': "const a = await import('../ui/a.ts');" },
-      { 'src/simulation/a.ts': "type A = import('../lab/a.ts').A;" },
+      { 'src/database/a.ts': "export { a } from '../harness/a.ts';" },
+      { 'src/harness/a.ts': "const a = await import('../ui/a.ts');" },
+      { 'src/simulation/a.ts': "type A = import('../harness/a.ts').A;" },
       { 'src/ui/a.ts': "import { a } from '../../commands/up.ts';" },
       { 'src/eighth/a.ts': "import { a } from '../foundation/errors.ts';" },
       { 'src/ui/a.ts': "import { a } from '../../test/tidy/layers.ts';" },
@@ -32,7 +32,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
     passes: [
       { 'src/core/raft/log.ts': "import { a } from '../model/ids.ts';" },
       { 'src/database/a.ts': "import { a } from 'node:fs'; import z from 'zeromq';" },
-      { 'src/lab/a.ts': "import { a } from '../core/a.ts'; import { b } from './b/b.ts';" },
+      { 'src/harness/a.ts': "import { a } from '../core/a.ts'; import { b } from './b/b.ts';" },
       { 'commands/up.ts': "import { a } from '../src/ui/a.ts';" },
       { 'test/core/a.test.ts': "import { a } from '../../src/ui/a.ts';" },
     ],
@@ -260,15 +260,15 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   'clients wait in real time': {
     breaks: [
       { 'src/database/client/a.ts': 'const a = Date.now();' },
-      { 'src/lab/cluster/a.ts': 'const a = new Date().toISOString();' },
-      { 'src/lab/testing/a.ts': 'setTimeout(done, 10);' },
+      { 'src/harness/cluster/a.ts': 'const a = new Date().toISOString();' },
+      { 'src/harness/testing/a.ts': 'setTimeout(done, 10);' },
     ],
     passes: [
       {
         'src/database/client/a.ts':
           "import { setTimeout } from '../real-time.ts'; setTimeout(a, 1);",
       },
-      { 'src/lab/cluster/a.ts': 'const a = new Date(since);' },
+      { 'src/harness/cluster/a.ts': 'const a = new Date(since);' },
       { 'src/database/node/a.ts': 'const a = Date.now();' },
     ],
   },

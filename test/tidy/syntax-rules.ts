@@ -53,8 +53,7 @@ export const noEmptyCatch = everyNode('empty-catch', everywhere, (node) => {
 
 /** The files that may exit the process: the programs in bin/ and the main files of other processes. */
 const ownsProcess = (path: string): boolean =>
-  path.startsWith('bin/') ||
-  /^src\/(database\/node|database\/redis|lab\/proxy)\/main\.ts$/.test(path);
+  path.startsWith('bin/') || /^src\/(database\/node|redis|harness\/proxy)\/main\.ts$/.test(path);
 
 export const exitOnlyAtTheEdge = everyNode(
   'process-exit',
@@ -183,7 +182,7 @@ const clocks = new Set(['Date.now', 'performance.now']);
 /** Tests of other programs replace the global clocks and timers while they use a cluster. */
 export const realTime = everyNode(
   'real-time',
-  (path) => /^src\/(database\/client|lab\/(bench|cluster|runs|servers|testing))\//.test(path),
+  (path) => /^src\/(database\/client|harness\/(bench|cluster|runs|servers|testing))\//.test(path),
   (node, file) => {
     const message = 'a test may have replaced it: import it from src/foundation/real-time.ts';
     if (node.type === 'NewExpression' && nameOf(node.callee) === 'Date')

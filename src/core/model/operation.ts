@@ -94,7 +94,7 @@ export type NodeQuery =
   | { readonly kind: 'hashes' }
   /** The state of the control group, as far as this node has applied it. */
   | { readonly kind: 'control' }
-  /** What the node has recorded about itself from this time on (database/timeline/recorder.ts). */
+  /** What the node has recorded about itself from this time on (database/events/recorder.ts). */
   | { readonly kind: 'records'; readonly since: number }
   | ReplicaQuery;
 
@@ -350,7 +350,7 @@ export type Result =
   | { readonly kind: 'administered'; readonly index: LogIndex }
   | { readonly kind: 'refused'; readonly refusal: Refusal };
 
-/** Events from the requested time up to `until`, exclusive, in the format of database/timeline/event.ts. */
+/** Events from the requested time up to `until`, exclusive, in the format of timeline/event.ts. */
 export interface Records {
   readonly until: number;
   readonly text: string;

@@ -7,11 +7,11 @@
 // Guarantee: every operation ends in a result, in a DsysError with the outcome `failed` (it
 // certainly had no effect), or in one with the outcome `unknown`.
 
+import { anArray, anObject, aString, optionsOf } from '../../foundation/input/arguments.ts';
 import type { ConnectOptions, Db } from './api.ts';
 import { checkName } from './dispatch/requests.ts';
 import { openClientWithFacts } from './open-client.ts';
 import { connectOverride } from './platform/platform.ts';
-import { anArray, anObject, aString, optionsOf } from './validation/arguments.ts';
 import { withCallerErrors } from './validation/caller-errors.ts';
 import { checkedDb } from './validation/checked-client.ts';
 

@@ -4,11 +4,16 @@
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { DsysError } from '../../foundation/errors.ts';
+import {
+  isNetworkEffect,
+  isStreamEffect,
+  type LiveEffect,
+  type LossRule,
+} from '../../foundation/faults/fault.ts';
+import type { ActiveFault } from '../../foundation/faults/file.ts';
+import { delayOf, harmfulDelayMs } from '../../foundation/faults/impact.ts';
+import { healthyLink, linkState } from '../../foundation/faults/links.ts';
 import { bytesOf, patternOf } from '../../foundation/wire/key-pattern.ts';
-import { isNetworkEffect, isStreamEffect, type LiveEffect, type LossRule } from './fault.ts';
-import type { ActiveFault } from './file.ts';
-import { delayOf, harmfulDelayMs } from './impact.ts';
-import { healthyLink, linkState } from './links.ts';
 
 /**
  * `disk-full`: it has exited because it could not write. `removed`: it has exited because it is no longer a

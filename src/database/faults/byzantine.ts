@@ -23,6 +23,7 @@ import type {
   ViewChange,
 } from '../../core/model/statement.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
+import type { Corruption, NetworkEffect } from '../../foundation/faults/fault.ts';
 import type { Transport } from '../../foundation/ports.ts';
 import {
   decodePeerFrame,
@@ -31,7 +32,6 @@ import {
   encodeReplies,
 } from '../../foundation/wire/frame.ts';
 import { type Seals, StateDigest } from '../../foundation/wire/seals.ts';
-import type { Corruption, NetworkEffect } from './fault.ts';
 
 /** How a corrupt node changes its messages to other nodes. Depends on the consensus algorithm. */
 export interface Forge {

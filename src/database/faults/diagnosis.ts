@@ -3,9 +3,9 @@
 // loses suggestions to start a node that runs or was removed.
 
 import { type Advice, advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
+import { describeEffect } from '../../foundation/faults/description.ts';
+import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { type ClusterFacts, faultsBehind, type ProcessState, symptomOf } from './blame.ts';
-import { describeEffect } from './description.ts';
-import type { ActiveFault } from './file.ts';
 
 const namedMax = 5;
 

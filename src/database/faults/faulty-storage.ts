@@ -2,8 +2,8 @@
 // full, which stops the node.
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import type { Effect } from '../../foundation/faults/fault.ts';
 import type { Clock, Storage } from '../../foundation/ports.ts';
-import type { Effect } from './fault.ts';
 
 export type DiskEffect = Extract<Effect, { kind: 'disk-slow' | 'disk-full' }>;
 

@@ -10,12 +10,12 @@ import type { Member } from '../../core/model/control-row.ts';
 import type { ClusterId, NodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Random } from '../../core/model/random.ts';
+import type { Effect, MessageKind, NetworkEffect } from '../../foundation/faults/fault.ts';
+import { healthyLink, type LinkState, linkState } from '../../foundation/faults/links.ts';
+import type { LossyFrames } from '../../foundation/faults/losses.ts';
 import type { ClientFrame, Clock, Transport, TransportEvents } from '../../foundation/ports.ts';
 import { decodePeerFrame, encodePeerFrame, senderOfFrame } from '../../foundation/wire/frame.ts';
 import { ByzantineSender, type Forge, raftForge, type SentFrame } from './byzantine.ts';
-import type { Effect, MessageKind, NetworkEffect } from './fault.ts';
-import { healthyLink, type LinkState, linkState } from './links.ts';
-import type { LossyFrames } from './losses.ts';
 
 interface FaultyTransportOptions {
   readonly inner: Transport;

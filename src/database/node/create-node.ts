@@ -11,6 +11,7 @@ import { seededRandom } from '../../core/model/random.ts';
 import { Node } from '../../core/node.ts';
 import type { PbftNode } from '../../core/pbft-node.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { LossyFrames } from '../../foundation/faults/losses.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import {
   bootstrapOf,
@@ -20,16 +21,15 @@ import {
 } from '../../foundation/wire/cluster-file.ts';
 import { type KeyFile, parseKeyFile } from '../../foundation/wire/json-file.ts';
 import { hashText } from '../../foundation/wire/key-hash.ts';
+import { rounded } from '../events/node-events.ts';
+import { RecentEvents, Recorder } from '../events/recorder.ts';
 import type { Forge } from '../faults/byzantine.ts';
 import { FaultyStorage } from '../faults/faulty-storage.ts';
 import { FaultyTransport } from '../faults/faulty-transport.ts';
-import { LossyFrames } from '../faults/losses.ts';
 import { memberRemoved } from '../host/host.ts';
 import { Peers } from '../host/peers.ts';
 import { eraseUnsynced, failIfRequested } from '../storage/files.ts';
 import { openFileStorage } from '../storage/storage.ts';
-import { rounded } from '../timeline/event.ts';
-import { RecentEvents, Recorder } from '../timeline/recorder.ts';
 import { openZeroMqTransport } from '../transport/transport.ts';
 import { systemClock } from './clock.ts';
 import { Counters, NodeLog } from './exit-report.ts';

@@ -4,17 +4,17 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../core/model/ids.ts';
-import type { Clock } from '../../foundation/ports.ts';
-import { isNetworkEffect, type LiveEffect } from '../faults/fault.ts';
-import type { DiskEffect, FaultyStorage } from '../faults/faulty-storage.ts';
-import type { FaultyTransport } from '../faults/faulty-transport.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,
   isActive,
   parseFaultFile,
   type SeenFaults,
-} from '../faults/file.ts';
+} from '../../foundation/faults/file.ts';
+import type { Clock } from '../../foundation/ports.ts';
+import type { DiskEffect, FaultyStorage } from '../faults/faulty-storage.ts';
+import type { FaultyTransport } from '../faults/faulty-transport.ts';
 
 /** How often the file is read again if no signal comes. */
 const pollMs = 1000;

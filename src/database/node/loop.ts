@@ -4,8 +4,8 @@ import { limits } from '../../core/model/limits.ts';
 import type { Node } from '../../core/node.ts';
 import type { PbftNode } from '../../core/pbft-node.ts';
 import type { Clock } from '../../foundation/ports.ts';
+import type { Recorder } from '../events/recorder.ts';
 import { Host, type HostOptions, type Sent } from '../host/host.ts';
-import type { Recorder } from '../timeline/recorder.ts';
 import type { FaultPlayer } from './fault-player.ts';
 
 export interface LoopOptions extends Omit<HostOptions, 'onWork' | 'node' | 'wallMs'> {

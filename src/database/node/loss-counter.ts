@@ -4,9 +4,9 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LossRule } from '../faults/fault.ts';
-import { tallyFileOf } from '../faults/file.ts';
-import { type LossCounter, Losses } from '../faults/losses.ts';
+import type { LossRule } from '../../foundation/faults/fault.ts';
+import { tallyFileOf } from '../../foundation/faults/file.ts';
+import { type LossCounter, Losses } from '../../foundation/faults/losses.ts';
 
 /** `home`: the directory of the cluster. */
 export function lossesIn(home: string): Losses {

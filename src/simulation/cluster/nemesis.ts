@@ -23,7 +23,7 @@ import {
   type LiveEffect,
   type MembershipFault,
   type NetworkEffect,
-} from '../../database/faults/fault.ts';
+} from '../../foundation/faults/fault.ts';
 import { encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
 import type { Operator } from './clients/operator.ts';
 import type { CrashOptions } from './machines/disk.ts';

@@ -3,7 +3,7 @@
 
 import { compareIds } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
-import type { FaultKind } from '../../database/faults/fault.ts';
+import type { FaultKind } from '../../foundation/faults/fault.ts';
 import { expectedPbftCoverage } from './checks/checks.ts';
 import { expectedCoverage } from './observers/coverage.ts';
 import { Fingerprint } from './observers/trace.ts';

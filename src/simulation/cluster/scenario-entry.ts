@@ -1,8 +1,8 @@
 // The simulator as a program of its own, dist/simulator.cjs, into which a deliberate bug can be put
-// (lab/cluster/processes/known-bugs.ts). Only plain data goes in and comes out, because it has its own
+// (harness/cluster/processes/known-bugs.ts). Only plain data goes in and comes out, because it has its own
 // classes.
 
-import type { PassageListener } from '../../database/timeline/passage.ts';
+import type { PassageListener } from '../../timeline/passage.ts';
 import type { Scenario } from '../../verification/scenarios/scenario.ts';
 import type { Outcome } from './outcome.ts';
 import { scriptOf, simulateScript } from './simulated-system.ts';

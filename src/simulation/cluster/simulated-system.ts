@@ -8,14 +8,14 @@ import { nodeId, tick } from '../../core/model/ids.ts';
 import { pbftBounds } from '../../core/pbft/contract.ts';
 import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import {
   type Effect,
   type Fault,
   isStreamEffect,
   type LiveEffect,
-} from '../../database/faults/fault.ts';
-import type { PassageListener } from '../../database/timeline/passage.ts';
-import { DsysError } from '../../foundation/errors.ts';
+} from '../../foundation/faults/fault.ts';
+import type { PassageListener } from '../../timeline/passage.ts';
 import { capabilitiesFor, playScenario } from '../../verification/scenarios/player.ts';
 import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';
 import {

@@ -2,8 +2,8 @@
 // programs have said to each other.
 
 import type { Random } from '../../core/model/random.ts';
-import { type Direction, FaultyConnection } from '../../database/faults/streams/connection.ts';
-import type { Piece, StreamRule } from '../../database/faults/streams/stream.ts';
+import { type Direction, FaultyConnection } from '../../foundation/faults/streams/connection.ts';
+import type { Piece, StreamRule } from '../../foundation/faults/streams/stream.ts';
 import { originHere } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Address } from './address.ts';

@@ -4,11 +4,11 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { isAbsolute, join, relative, resolve } from 'node:path';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { jsonObjectIn, readGivenFile, writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
 import { refuseStrayInJson } from '../../foundation/input/text-file.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
 import { parseScenario, type Scenario } from '../../verification/scenarios/scenario.ts';
 import { type PlanFile, parsePlanFile } from '../cluster/plans/plan-file.ts';
 import { type CodeFingerprint, fingerprintLoadedCode, hashSteps } from './fingerprints.ts';

@@ -1,7 +1,7 @@
 // The sentences for the steps of a program on the network. A trace has the names of messages but not their
 // ids and values, which packages often take from a counter or a pool that outlives a run.
 
-import { timeOf } from '../../database/faults/description.ts';
+import { timeOf } from '../../foundation/faults/description.ts';
 import type { ConnectionEffect } from '../../verification/faults/planned-fault.ts';
 import { formatBytes } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';

@@ -9,7 +9,7 @@ import {
   describeFault,
   offsetOf,
   timeOf,
-} from '../../database/faults/description.ts';
+} from '../../foundation/faults/description.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { showOperation } from '../../verification/checkers/report.ts';
 import type { MessageCause } from '../../verification/faults/nemesis.ts';

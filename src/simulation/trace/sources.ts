@@ -1,7 +1,8 @@
 // The lines of the user's code that a timeline refers to, so that its page can show them anywhere.
 
 import { readFileSync } from 'node:fs';
-import { type SourceEvent, type Stack, shortened } from '../../database/timeline/program-events.ts';
+import type { Stack } from '../../database/events/node-events.ts';
+import { type SourceEvent, shortened } from '../../timeline/program-events.ts';
 
 const codeLengthMax = 200;
 

@@ -1,7 +1,7 @@
 // The steps of a run of `simulate` as events of a timeline, for the sequence diagram of the page.
 
-import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { clusterLane, type StepEvent } from '../../database/timeline/program-events.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { clusterLane, type StepEvent } from '../../timeline/program-events.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import type { Message } from '../network/protocols/message.ts';
 import { isRedundant, mostRelevant, placeOf, sentenceOf } from './counterexample.ts';

@@ -3,8 +3,8 @@
 import type { Request, Result } from '../../core/model/operation.ts';
 import type { RaftView } from '../../core/raft/contract.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
-import type { Fault } from '../../database/faults/fault.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
+import type { Fault } from '../../foundation/faults/fault.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
 import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';

@@ -1,14 +1,14 @@
 // Tells the user which faults are active, for the commands that stop and start nodes: faults outlast both.
 
 import { healAdvice } from '../../database/faults/diagnosis.ts';
-import { describeImpact } from '../../database/faults/impact.ts';
+import { describeImpact } from '../../foundation/faults/impact.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import type { Cluster } from '../../lab/cluster/cluster.ts';
+import type { Cluster } from '../../harness/cluster/cluster.ts';
 import {
   type FaultReport,
   faultReport,
   faultsIfReadable,
-} from '../../lab/cluster/faults/faults.ts';
+} from '../../harness/cluster/faults/faults.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import { faultLine, hintLine } from '../terminal/status-view.ts';
 

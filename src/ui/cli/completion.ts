@@ -4,10 +4,10 @@
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { recipeNames, templateNames } from '../../foundation/package.ts';
-import { openCluster } from '../../lab/cluster/cluster.ts';
-import { activeFaults } from '../../lab/cluster/faults/faults.ts';
-import { targetWords } from '../../lab/cluster/faults/target.ts';
-import { knownBugs } from '../../lab/cluster/processes/known-bugs.ts';
+import { openCluster } from '../../harness/cluster/cluster.ts';
+import { activeFaults } from '../../harness/cluster/faults/faults.ts';
+import { targetWords } from '../../harness/cluster/faults/target.ts';
+import { knownBugs } from '../../harness/cluster/processes/known-bugs.ts';
 import {
   type CommandDescription,
   type Completions,

@@ -1,10 +1,10 @@
 // Shared by the commands that start faults in a running cluster.
 
-import type { LiveEffect } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { LiveEffect } from '../../foundation/faults/fault.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
-import { type Cluster, openCluster } from '../../lab/cluster/cluster.ts';
-import type { SelectedNodes } from '../../lab/cluster/faults/target.ts';
+import { type Cluster, openCluster } from '../../harness/cluster/cluster.ts';
+import type { SelectedNodes } from '../../harness/cluster/faults/target.ts';
 import { Args, Flags } from './command.ts';
 import { clusterFlag, timeFlag } from './flags.ts';
 import type { CommandResult } from './output.ts';
@@ -27,7 +27,7 @@ export const oneWayFlag = {
 
 const size = (description: string) => Flags.string({ description, helpValue: 'SIZE' });
 
-/** For clusters behind a proxy. database/faults/streams/settings.ts checks the values. */
+/** For clusters behind a proxy. foundation/faults/streams/settings.ts checks the values. */
 export const streamFlags = {
   bandwidth: Flags.string({
     description: 'limit each connection to this rate, such as 10KB/s',
@@ -90,18 +90,18 @@ export async function runFault({
   notes,
 }: FaultInput): Promise<CommandResult> {
   const cluster = await openCluster(flags.name);
-  const { selectNodes } = await import('../../lab/cluster/faults/target.ts');
-  const { startFaults } = await import('../../lab/cluster/faults/faults.ts');
-  const { gatewayOf } = await import('../../lab/cluster/processes/redis-gateway.ts');
+  const { selectNodes } = await import('../../harness/cluster/faults/target.ts');
+  const { startFaults } = await import('../../harness/cluster/faults/faults.ts');
+  const { gatewayOf } = await import('../../harness/cluster/processes/redis-gateway.ts');
   const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
   const drawn = await selectNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
     throw amount === undefined ? cause : withAmount(cause, words, amount);
   });
   const wanted = effects(drawn, cluster);
   const result = await startFaults(cluster, wanted, flags.duration ?? null);
-  const { faultReport } = await import('../../lab/cluster/faults/faults.ts');
+  const { faultReport } = await import('../../harness/cluster/faults/faults.ts');
   const { endedFaultLine, faultLine } = await import('../terminal/status-view.ts');
-  const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
+  const { faultWarnings } = await import('../../harness/cluster/faults/fault-warnings.ts');
   const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
   const noted = (await notes?.(wanted, cluster)) ?? [];
   return {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseWhole } from '../../foundation/home/settings.ts';
-import type { TestPlan } from '../../lab/maelstrom/test-run.ts';
+import type { TestPlan } from '../../harness/maelstrom/test-run.ts';
 import {
   type Isolation,
   isolationNamed,

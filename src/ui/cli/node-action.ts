@@ -1,13 +1,13 @@
 // Shared by kill, stop, start, restart, pause and resume.
 
-import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
-import { type Cluster, consensusOf, openCluster } from '../../lab/cluster/cluster.ts';
+import { type Cluster, consensusOf, openCluster } from '../../harness/cluster/cluster.ts';
 import type {
   ActionResult,
   NodeAction,
   NodeOutcome,
-} from '../../lab/cluster/processes/node-actions.ts';
-import type { SignalName } from '../../lab/cluster/processes/node-process.ts';
+} from '../../harness/cluster/processes/node-actions.ts';
+import type { SignalName } from '../../harness/cluster/processes/node-process.ts';
+import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { removedLine, selectionLine } from '../terminal/status-view.ts';
 import { faultNotice } from './active-faults.ts';
 import { DsysCommand, type Input } from './command.ts';
@@ -57,7 +57,7 @@ export async function runAction(options: {
 }): Promise<CommandResult> {
   const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
   const cluster = await openCluster(flags.name);
-  const { actOnNodes } = await import('../../lab/cluster/processes/node-actions.ts');
+  const { actOnNodes } = await import('../../harness/cluster/processes/node-actions.ts');
   const timeoutMs = flags.timeout ?? defaultTimeoutMs;
   const result = await actOnNodes(cluster, {
     action,
@@ -69,13 +69,13 @@ export async function runAction(options: {
     warn: (text) => output.note(text),
   });
   if (action === 'pause') {
-    const { faultWarnings } = await import('../../lab/cluster/faults/fault-warnings.ts');
+    const { faultWarnings } = await import('../../harness/cluster/faults/fault-warnings.ts');
     const warnings = faultWarnings(cluster).filter(({ kind }) => kind === 'not-paused');
     return { ...presentAction({ cluster, result, words, signal: null, done: action }), warnings };
   }
   if (action !== 'kill')
     return presentAction({ cluster, result, words, signal: null, done: action });
-  const { effectOf } = await import('../../lab/cluster/processes/node-process.ts');
+  const { effectOf } = await import('../../harness/cluster/processes/node-process.ts');
   return presentAction({ cluster, result, words, signal, done: effectOf(signal) });
 }
 

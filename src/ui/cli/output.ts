@@ -1,8 +1,8 @@
 // Prints results: data on stdout, progress and warnings on stderr. With --json, stdout has one JSON
 // value, or one per line for streams; with -q only names.
 
-import type { FaultWarning } from '../../database/faults/warning.ts';
 import type { DsysError } from '../../foundation/errors.ts';
+import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
 import { failureJson, failureText, warningText } from '../terminal/error-text.ts';
 import type { Phases } from '../terminal/phases.ts';

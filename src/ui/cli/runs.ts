@@ -2,7 +2,7 @@
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { deleteRun, type ListedRun, listRuns, runsNamed } from '../../lab/runs/run-list.ts';
+import { deleteRun, type ListedRun, listRuns, runsNamed } from '../../harness/runs/run-list.ts';
 import { columns } from '../terminal/columns.ts';
 import { confirmOrRefuse } from '../terminal/prompts.ts';
 import { count, printable, uptimeText } from '../terminal/text.ts';

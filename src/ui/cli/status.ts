@@ -2,8 +2,8 @@
 
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../foundation/invocation.ts';
-import { type Cluster, kindOf, readCluster } from '../../lab/cluster/cluster.ts';
-import type { ClusterReport } from '../../lab/cluster/status/report.ts';
+import { type Cluster, kindOf, readCluster } from '../../harness/cluster/cluster.ts';
+import type { ClusterReport } from '../../harness/cluster/status/report.ts';
 import { brief } from '../../verification/checkers/evidence.ts';
 import type { Palette } from '../terminal/text.ts';
 import { type CommandResult, noOutput, type Output } from './output.ts';
@@ -27,7 +27,7 @@ export async function presentStatus(
   request: StatusRequest,
 ): Promise<CommandResult> {
   expectView(cluster, request);
-  const { probeOnce } = await import('../../lab/cluster/status/probe.ts');
+  const { probeOnce } = await import('../../harness/cluster/status/probe.ts');
   return presentReport(await probeOnce(cluster), request);
 }
 
@@ -42,7 +42,7 @@ async function presentReport(
   const shown = await onlyNode(report, request.node);
   const { paletteFor } = await import('../terminal/text.ts');
   const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
-  const { recoverySteps } = await import('../../lab/cluster/status/recovery.ts');
+  const { recoverySteps } = await import('../../harness/cluster/status/recovery.ts');
   const { hintLine } = await import('../terminal/status-view.ts');
   const steps = recoverySteps(report);
   const { faultLines = [] } = request;
@@ -84,7 +84,7 @@ async function viewLines(report: ClusterReport, view: View, palette: Palette): P
 
 async function onlyNode(report: ClusterReport, word: string | undefined): Promise<ClusterReport> {
   if (word === undefined) return report;
-  const { expectNode } = await import('../../lab/cluster/faults/target.ts');
+  const { expectNode } = await import('../../harness/cluster/faults/target.ts');
   const names = report.nodes.map((node) => node.name);
   const name = expectNode(word, names);
   return { ...report, nodes: report.nodes.filter((node) => node.name === name) };
@@ -104,9 +104,9 @@ export async function watchStatus(
   },
 ): Promise<CommandResult> {
   expectView(cluster, options);
-  const { connectIfStore } = await import('../../lab/cluster/connection.ts');
-  const { probeCluster } = await import('../../lab/cluster/status/probe.ts');
-  const { pause } = await import('../../lab/cluster/wait-until.ts');
+  const { connectIfStore } = await import('../../harness/cluster/connection.ts');
+  const { probeCluster } = await import('../../harness/cluster/status/probe.ts');
+  const { pause } = await import('../../harness/cluster/wait-until.ts');
   const { output } = options;
   const isScreen = process.stdout.isTTY;
   const db = await connectIfStore(cluster);

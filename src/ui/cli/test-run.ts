@@ -2,22 +2,22 @@
 
 import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { type FileLine, Tail } from '../../lab/cluster/processes/tail.ts';
-import { pause } from '../../lab/cluster/wait-until.ts';
-import { turnKindsOf } from '../../lab/maelstrom/fault-turns.ts';
-import { nodeNames } from '../../lab/maelstrom/program-system.ts';
+import { type FileLine, Tail } from '../../harness/cluster/processes/tail.ts';
+import { pause } from '../../harness/cluster/wait-until.ts';
+import { turnKindsOf } from '../../harness/maelstrom/fault-turns.ts';
+import { nodeNames } from '../../harness/maelstrom/program-system.ts';
 import {
   failureOf,
   logOf,
   runTest,
   type TestPlan,
   type TestResult,
-} from '../../lab/maelstrom/test-run.ts';
-import { explainedTimeline, writtenBy } from '../../lab/runs/checked-timeline.ts';
-import { reportOfHistory } from '../../lab/runs/failure-reports.ts';
-import { historyOf } from '../../lab/runs/history-file.ts';
-import { followRun } from '../../lab/runs/run-timeline.ts';
-import type { Run } from '../../lab/runs/runs.ts';
+} from '../../harness/maelstrom/test-run.ts';
+import { explainedTimeline, writtenBy } from '../../harness/runs/checked-timeline.ts';
+import { reportOfHistory } from '../../harness/runs/failure-reports.ts';
+import { historyOf } from '../../harness/runs/history-file.ts';
+import { followRun } from '../../harness/runs/run-timeline.ts';
+import type { Run } from '../../harness/runs/runs.ts';
 import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';

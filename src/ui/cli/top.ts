@@ -1,7 +1,7 @@
 // `dsys top`, which `dsys status --watch` shows as well: redraws the screen until `q` or Ctrl-C, and leaves
 // the terminal as it was.
 
-import type { Cluster } from '../../lab/cluster/cluster.ts';
+import type { Cluster } from '../../harness/cluster/cluster.ts';
 import type { TopScreen, TopView } from '../terminal/top-view.ts';
 import { interruptible } from './interrupt.ts';
 import { type CommandResult, noOutput, type Output } from './output.ts';
@@ -15,8 +15,8 @@ const endOfScreen = '\u001B[J';
 const plainMs = 1000;
 
 export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
-  const { followTimeline } = await import('../../lab/cluster/status/timelines.ts');
-  const { monotonicMs } = await import('../../lab/cluster/status/timelines.ts');
+  const { followTimeline } = await import('../../harness/cluster/status/timelines.ts');
+  const { monotonicMs } = await import('../../harness/cluster/status/timelines.ts');
   const { TopView } = await import('../terminal/top-view.ts');
   const { paletteFor } = await import('../terminal/text.ts');
   const view = new TopView();

@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
 import type { Viewer, ViewerSource } from '../viewer/server.ts';
 import { Flags } from './command.ts';
 import { numberFlag } from './flags.ts';
@@ -102,7 +102,7 @@ export async function writePage(
   title: string,
   events: readonly TimelineEvent[],
 ): Promise<void> {
-  const { offlinePage } = await import('../../database/timeline/offline-page.ts');
+  const { offlinePage } = await import('../../timeline/offline-page.ts');
   mkdirSync(dirname(path), { recursive: true });
   writeGivenFile(path, offlinePage({ title, events }));
 }

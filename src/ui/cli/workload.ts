@@ -1,15 +1,15 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
-import { containingCharsMax } from '../../database/faults/fault.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { containingCharsMax } from '../../foundation/faults/fault.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
-import { freshSeed } from '../../lab/cluster/faults/target.ts';
-import type { FoundHistory } from '../../lab/runs/history-file.ts';
-import { invalidHistory } from '../../lab/runs/run-timeline.ts';
-import { saveLastVerdict } from '../../lab/runs/runs.ts';
-import { withWitnessTimes } from '../../lab/runs/witness-times.ts';
-import type { NamedPlan, WorkloadResult } from '../../lab/runs/workload.ts';
-import { serverNodes } from '../../lab/servers/layout.ts';
+import { freshSeed } from '../../harness/cluster/faults/target.ts';
+import type { FoundHistory } from '../../harness/runs/history-file.ts';
+import { invalidHistory } from '../../harness/runs/run-timeline.ts';
+import { saveLastVerdict } from '../../harness/runs/runs.ts';
+import { withWitnessTimes } from '../../harness/runs/witness-times.ts';
+import type { NamedPlan, WorkloadResult } from '../../harness/runs/workload.ts';
+import { serverNodes } from '../../harness/servers/layout.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { countsText, faultName } from '../../verification/checkers/evidence.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
@@ -93,7 +93,7 @@ export async function fitted(
   flags: WorkloadFlags,
 ): Promise<NamedPlan> {
   if (servers === undefined) return plan;
-  const { possibleFaults } = await import('../../lab/runs/workload.ts');
+  const { possibleFaults } = await import('../../harness/runs/workload.ts');
   return {
     ...plan,
     clients: flags.clients ?? Math.max(plan.clients, serverNodes(servers).length),

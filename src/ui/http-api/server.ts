@@ -12,7 +12,7 @@ import { buffer } from 'node:stream/consumers';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { keepDefaultVariable } from '../../foundation/home/home.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
-import { newReaper } from '../../lab/cluster/lifecycle/temporary-cluster.ts';
+import { newReaper } from '../../harness/cluster/lifecycle/temporary-cluster.ts';
 import { asDsysError, failureJson } from '../terminal/error-text.ts';
 import {
   isLocal,

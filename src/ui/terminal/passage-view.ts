@@ -1,6 +1,6 @@
 // The passages of scenarios and lessons as lines for a terminal. Prose is wrapped; commands never are.
 
-import { openingOf, type Passage } from '../../database/timeline/passage.ts';
+import { openingOf, type Passage } from '../../timeline/passage.ts';
 import { terminalWidth, wrapWords } from './columns.ts';
 import { oneLine, type Palette } from './text.ts';
 

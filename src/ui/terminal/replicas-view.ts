@@ -2,15 +2,10 @@
 // Replicas with the same log share one list.
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
-import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
-import { listOf } from '../../database/timeline/format-event.ts';
-import {
-  entryText,
-  shortText,
-  valueText,
-  versionText,
-} from '../../database/timeline/replica-event.ts';
-import type { ReplicaReport, ReplicasReport } from '../../lab/cluster/status/replicas.ts';
+import type { ReplicaReport, ReplicasReport } from '../../harness/cluster/status/replicas.ts';
+import { vocabularyOf } from '../../timeline/cluster-state.ts';
+import { listOf } from '../../timeline/format-event.ts';
+import { entryText, shortText, valueText, versionText } from '../../timeline/replica-event.ts';
 import { type Column, columns, wrapWords } from './columns.ts';
 import { oneLine } from './text.ts';
 

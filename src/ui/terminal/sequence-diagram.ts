@@ -5,9 +5,9 @@
 //    0.4 ms      │      ●       │     logs 118
 
 import { byNumber } from '../../core/model/ids.ts';
-import type { Explanation } from '../../database/timeline/explain/explain.ts';
-import { allLanes, clientLane, type DiagramStep } from '../../database/timeline/explain/steps.ts';
-import { summarizeMessage } from '../../database/timeline/message-summary.ts';
+import type { Explanation } from '../../timeline/explain/explain.ts';
+import { allLanes, clientLane, type DiagramStep } from '../../timeline/explain/steps.ts';
+import { summarizeMessage } from '../../timeline/message-summary.ts';
 
 const timeColumns = 11;
 const laneColumnsMin = 6;

@@ -1,8 +1,7 @@
 // What `dsys split` says about the sides that it has made, and the commands with which to try them.
 
-import type { NetworkEffect } from '../../database/faults/fault.ts';
-import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
+import type { NetworkEffect } from '../../foundation/faults/fault.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { Service } from '../../foundation/wire/server-facts.ts';
 import {
@@ -12,9 +11,10 @@ import {
   type Side,
   type Trial,
   type Voters,
-} from '../../lab/cluster/faults/sides.ts';
-import type { ClusterReport, NodeState } from '../../lab/cluster/status/report.ts';
-import { nodesOfService } from '../../lab/servers/layout.ts';
+} from '../../harness/cluster/faults/sides.ts';
+import type { ClusterReport, NodeState } from '../../harness/cluster/status/report.ts';
+import { nodesOfService } from '../../harness/servers/layout.ts';
+import { vocabularyOf } from '../../timeline/cluster-state.ts';
 
 export interface SplitFacts {
   readonly report: Pick<ClusterReport, 'nodes' | 'consensus' | 'membership'>;

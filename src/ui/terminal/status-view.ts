@@ -2,17 +2,17 @@
 // leaders and keys), links (connections between nodes) and beliefs (results of the failure detectors).
 
 import type { LockInfo } from '../../database/client/api.ts';
-import { vocabularyOf } from '../../database/timeline/cluster-state.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import type { FaultReport } from '../../lab/cluster/faults/faults.ts';
-import { removedAdvice } from '../../lab/cluster/status/recovery.ts';
+import type { FaultReport } from '../../harness/cluster/faults/faults.ts';
+import { removedAdvice } from '../../harness/cluster/status/recovery.ts';
 import type {
   ClusterReport,
   ControlNodeReport,
   Matrix,
   NodeReport,
-} from '../../lab/cluster/status/report.ts';
+} from '../../harness/cluster/status/report.ts';
+import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {

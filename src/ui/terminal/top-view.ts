@@ -1,8 +1,9 @@
 // The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
 
-import { ClusterState, type ObservedNode } from '../../database/timeline/cluster-state.ts';
-import type { RateEvent, Role, TimelineEvent } from '../../database/timeline/event.ts';
-import { EventFormatter, type EventLine } from '../../database/timeline/format-event.ts';
+import type { RateEvent, Role } from '../../database/events/node-events.ts';
+import { ClusterState, type ObservedNode } from '../../timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { EventFormatter, type EventLine } from '../../timeline/format-event.ts';
 import { count, type Palette, sparkline } from './text.ts';
 
 export interface TopScreen {

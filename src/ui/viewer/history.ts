@@ -1,9 +1,9 @@
 // The events of a timeline in packed and numbered chunks. Every browser reads at its own pace, so a slow one
 // costs no memory. Old chunks are dropped; the state of the cluster before the oldest one is kept.
 
-import { ClusterState, eventsOfState } from '../../database/timeline/cluster-state.ts';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { packEvents, unpackEvents } from '../../database/timeline/packed-events.ts';
+import { ClusterState, eventsOfState } from '../../timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { packEvents, unpackEvents } from '../../timeline/packed-events.ts';
 
 export interface Chunk {
   readonly id: number;

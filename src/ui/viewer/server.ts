@@ -10,10 +10,10 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { consistencies } from '../../core/model/operation.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { pageWith } from '../../database/timeline/offline-page.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { isNodeName } from '../../foundation/wire/schema.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { pageWith } from '../../timeline/offline-page.ts';
 import { type Chunk, History } from './history.ts';
 import { isLocal, isToken, listenLocally, newToken, readJson } from './local-server.ts';
 

@@ -8,13 +8,13 @@
 import { closeSync, fstatSync, mkdirSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import type { TimelineEvent } from '../../database/timeline/event.ts';
-import { offlinePage } from '../../database/timeline/offline-page.ts';
-import { withVerdict } from '../../database/timeline/verdict.ts';
 import { hasCode, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { offlinePage } from '../../timeline/offline-page.ts';
+import { withVerdict } from '../../timeline/verdict.ts';
 import { type HistoryText, wholeText } from '../checkers/history/history.ts';
 import type { RunFindings } from '../checkers/result.ts';
 import { formatJunit, type TestSuite } from './junit.ts';

@@ -1,10 +1,10 @@
 // Says which parts of a timeline, a replay file or a summary are free text, and masks only those. The rest
 // is read by programs, and must stay as it is even if a secret happens to be the same word.
 
-import type { TimelineEvent } from '../../database/timeline/event.ts';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { replaceYamlTexts } from '../../foundation/home/yaml.ts';
 import { formatCheckedFile } from '../../foundation/wire/json-file.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
 import { isWord, type Secrets } from './secrets.ts';
 
 /** Returns a copy in which `change` has replaced each string. An item of a list has the name of its list. */

@@ -13,7 +13,7 @@ import {
   type MembershipFault,
   membershipFaultKinds,
   messageKinds,
-} from '../../database/faults/fault.ts';
+} from '../../foundation/faults/fault.ts';
 
 /** Faults that happen by themselves, unlike changes by the operator. */
 export type BasicFault = Exclude<Fault, MembershipFault | Corrupt>;

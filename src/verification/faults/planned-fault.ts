@@ -2,7 +2,7 @@
 // `simulate` and `dsys test --simulate` produce these, and nemesis.ts plays them.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import type { Effect, LiveEffect } from '../../database/faults/fault.ts';
+import type { Effect, LiveEffect } from '../../foundation/faults/fault.ts';
 
 export interface PlannedFault {
   readonly trigger: Trigger;

@@ -4,9 +4,9 @@
 import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId, tick } from '../../core/model/ids.ts';
 import { pick, type Random, shuffled } from '../../core/model/random.ts';
-import { effectOf } from '../../database/faults/fault.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { effectOf } from '../../foundation/faults/fault.ts';
 import { faultName } from '../checkers/evidence.ts';
 import { leaderOf, type SystemUnderTest } from '../system-under-test.ts';
 import { type BasicFaultKind, generateFault } from './generate-faults.ts';

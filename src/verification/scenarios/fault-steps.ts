@@ -1,7 +1,7 @@
 // The faults that the steps of a scenario start.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import { type Corruption, clientWays, type LiveEffect } from '../../database/faults/fault.ts';
+import { type Corruption, clientWays, type LiveEffect } from '../../foundation/faults/fault.ts';
 import {
   clientStream,
   defaultDelayMs,
@@ -11,7 +11,7 @@ import {
   type StreamSettings,
   searchRule,
   slowLinks,
-} from '../../database/faults/streams/settings.ts';
+} from '../../foundation/faults/streams/settings.ts';
 
 export interface FaultOptions extends StreamSettings, SearchSettings {
   /** A delay, an offset or a pause, in milliseconds. */

@@ -7,10 +7,10 @@
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { type Capability, capabilityFor } from '../../database/client/capabilities.ts';
-import { isStreamEffect, type LiveEffect } from '../../database/faults/fault.ts';
-import type { PassageListener } from '../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { isStreamEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
+import type { PassageListener } from '../../timeline/passage.ts';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
 import {
   isGoal,

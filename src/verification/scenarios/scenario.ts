@@ -4,7 +4,7 @@
 
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
-import { corruptions } from '../../database/faults/fault.ts';
+import { corruptions } from '../../foundation/faults/fault.ts';
 import { parseDelta, parseDuration, parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { startCluster } from '../../../src/lab/testing/testing.ts';
+import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../lab.ts';
 
 const program = new URL('register-node.cjs', import.meta.url).pathname;

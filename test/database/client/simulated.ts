@@ -4,7 +4,7 @@
 import { expect } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import type { Db } from '../../../src/database/client/api.ts';
-import type { Fault } from '../../../src/database/faults/fault.ts';
+import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import type { Checks } from '../../../src/simulation/cluster/checks/checks.ts';
 import type { Workload } from '../../../src/simulation/cluster/clients/workload.ts';
 import { Environment } from '../../../src/simulation/cluster/environment.ts';

@@ -17,8 +17,8 @@ import {
 import type { Reply } from '../../../src/core/model/operation.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { type Forge, lieAbout } from '../../../src/database/faults/byzantine.ts';
-import type { Corruption } from '../../../src/database/faults/fault.ts';
 import { FaultyTransport } from '../../../src/database/faults/faulty-transport.ts';
+import type { Corruption } from '../../../src/foundation/faults/fault.ts';
 import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
 import { reply } from '../../../src/foundation/wire/client-message.ts';
 import {

@@ -4,7 +4,6 @@ import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import type { ProcessState } from '../../../src/database/faults/blame.ts';
 import { diagnose } from '../../../src/database/faults/diagnosis.ts';
-import type { LiveEffect } from '../../../src/database/faults/fault.ts';
 import {
   advice,
   adviceText,
@@ -12,6 +11,7 @@ import {
   type DsysErrorOptions,
   dsys,
 } from '../../../src/foundation/errors.ts';
+import type { LiveEffect } from '../../../src/foundation/faults/fault.ts';
 
 const node1 = nodeId('node1');
 const links = { from: [node1], to: [], oneWay: false };

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseExactJson } from '../../../src/foundation/input/exact-json.ts';
-import { parseScript, runScript } from '../../../src/lab/cluster/data/txn.ts';
+import { parseScript, runScript } from '../../../src/harness/cluster/data/txn.ts';
 import { readJson } from '../../../src/ui/viewer/local-server.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import { parseEdn } from '../../../src/verification/checkers/history/file-rows.ts';

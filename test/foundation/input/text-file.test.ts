@@ -8,10 +8,10 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { readGivenFile } from '../../../src/foundation/atomic-files.ts';
 import { readConfigFile } from '../../../src/foundation/home/settings.ts';
 import { decodeText, refuseStrayInJson } from '../../../src/foundation/input/text-file.ts';
-import { readEntries, validateSnapshot } from '../../../src/lab/cluster/data/snapshot-file.ts';
-import { parseScript } from '../../../src/lab/cluster/data/txn.ts';
-import { parseLesson } from '../../../src/lab/lessons/lesson.ts';
-import { findHistory } from '../../../src/lab/runs/history-file.ts';
+import { readEntries, validateSnapshot } from '../../../src/harness/cluster/data/snapshot-file.ts';
+import { parseScript } from '../../../src/harness/cluster/data/txn.ts';
+import { parseLesson } from '../../../src/harness/lessons/lesson.ts';
+import { findHistory } from '../../../src/harness/runs/history-file.ts';
 import { readHistory } from '../../../src/verification/checkers/history/read-history.ts';
 import { parseScenario, readScenario } from '../../../src/verification/scenarios/scenario.ts';
 

@@ -2,8 +2,8 @@
 // FAST_CHECK_SEED=N generates other random commands.
 
 import { describe, expect, test, vi } from 'vitest';
-import { commands } from '../../../src/database/redis/commands/commands.ts';
-import { RawClient } from '../../database/redis/raw-client.ts';
+import { commands } from '../../../src/redis/commands/commands.ts';
+import { RawClient } from '../../redis/raw-client.ts';
 import { luaExamples } from './lua-examples.ts';
 import { grammars, linesOf, randomCommands } from './random-commands.ts';
 import { patiently, useServers } from './servers.ts';

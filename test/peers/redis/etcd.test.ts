@@ -1,7 +1,7 @@
 // Large collections on the etcd engine, whose transactions have at most 128 operations.
 
 import { expect, test, vi } from 'vitest';
-import { startCluster } from '../../../src/lab/testing/testing.ts';
+import { startCluster } from '../../../src/harness/testing/testing.ts';
 import {
   collectionKeys,
   connectOnce,
@@ -10,7 +10,7 @@ import {
   internalKeys,
   numbers,
   patiently,
-} from '../../database/redis/large-collections.ts';
+} from '../../redis/large-collections.ts';
 
 test('large collections can be changed, and leave nothing when they are deleted', async () => {
   await using cluster = await startCluster({ engine: 'etcd', redis: true });

@@ -3,12 +3,12 @@
 
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
-import { Losses } from '../../../src/database/faults/losses.ts';
-import { GatewayFaults } from '../../../src/database/redis/faults.ts';
-import { RedisServer } from '../../../src/database/redis/server.ts';
-import { Gateway } from '../../../src/database/redis/session.ts';
-import { MemoryStore } from '../../database/redis/memory-store.ts';
-import { RawClient } from '../../database/redis/raw-client.ts';
+import { Losses } from '../../../src/foundation/faults/losses.ts';
+import { GatewayFaults } from '../../../src/redis/faults.ts';
+import { RedisServer } from '../../../src/redis/server.ts';
+import { Gateway } from '../../../src/redis/session.ts';
+import { MemoryStore } from '../../redis/memory-store.ts';
+import { RawClient } from '../../redis/raw-client.ts';
 import { useRedis } from './servers.ts';
 
 const seed = Number(process.env.FAST_CHECK_SEED ?? 1);

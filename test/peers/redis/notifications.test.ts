@@ -2,7 +2,7 @@
 // FAST_CHECK_SEED=N generates other random commands.
 
 import { describe, expect, test } from 'vitest';
-import { RawClient } from '../../database/redis/raw-client.ts';
+import { RawClient } from '../../redis/raw-client.ts';
 import { grammars, linesOf, randomCommands } from './random-commands.ts';
 import { useServers } from './servers.ts';
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa, execaNode } from 'execa';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { startCluster, type TestCluster } from '../../../src/lab/testing/testing.ts';
+import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
 
 const calm =
   `ioredis redis keyv cache-manager cacheable unstorage connect-redis @fastify/redis bee-queue bull

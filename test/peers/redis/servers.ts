@@ -6,9 +6,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, vi } from 'vitest';
-import { randomBlock } from '../../../src/lab/cluster/ports/port-blocks.ts';
-import { startCluster } from '../../../src/lab/testing/testing.ts';
-import { RawClient } from '../../database/redis/raw-client.ts';
+import { randomBlock } from '../../../src/harness/cluster/ports/port-blocks.ts';
+import { startCluster } from '../../../src/harness/testing/testing.ts';
+import { RawClient } from '../../redis/raw-client.ts';
 
 export const patiently = { timeout: 120_000, interval: 10 };
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { Ready } from '../../../src/core/contract.ts';
 import type { ConsensusName } from '../../../src/core/model/configuration.ts';
-import { isRoutine } from '../../../src/database/timeline/recorder.ts';
+import { isRoutine } from '../../../src/database/events/recorder.ts';
 import { packageRoot } from '../../../src/foundation/package.ts';
 import type { MachineView, Observer } from '../../../src/simulation/cluster/observers/observers.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { tick } from '../../../src/core/model/ids.ts';
-import type { Corruption, Fault } from '../../../src/database/faults/fault.ts';
+import type { Corruption, Fault } from '../../../src/foundation/faults/fault.ts';
 import type { Observer } from '../../../src/simulation/cluster/observers/observers.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';

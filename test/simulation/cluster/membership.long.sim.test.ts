@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
-import type { Fault } from '../../../src/database/faults/fault.ts';
+import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 import { Diary, node1, node3, planWith } from './plans.ts';

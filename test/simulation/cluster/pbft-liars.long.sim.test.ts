@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
 import { pbftBounds } from '../../../src/core/pbft/contract.ts';
-import { type Corruption, corruptions } from '../../../src/database/faults/fault.ts';
+import { type Corruption, corruptions } from '../../../src/foundation/faults/fault.ts';
 import type { PlannedOperation } from '../../../src/simulation/cluster/plans/plan.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 import { planWith, writes } from './plans.ts';

@@ -3,7 +3,7 @@
 import type { Input } from '../../../src/core/contract.ts';
 import { featureLevelOfThisBuild } from '../../../src/core/model/control-row.ts';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
-import type { Fault } from '../../../src/database/faults/fault.ts';
+import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import type { MachineView, Observer } from '../../../src/simulation/cluster/observers/observers.ts';
 import {
   deadNodeTimeoutMs,

@@ -5,7 +5,7 @@ import http from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 
 const name = Symbol.for('undici.globalDispatcher.1');
 const dispatcher = (): unknown => Reflect.get(globalThis, name);

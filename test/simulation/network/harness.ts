@@ -4,7 +4,7 @@
 import { type EventEmitter, once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
 import { tmpdir } from 'node:os';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 
 export type Logs = Record<string, unknown[]>;
 

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { isBuiltin } from 'node:module';
 import { expect, onTestFinished, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import {
   globals,
   listedNames,

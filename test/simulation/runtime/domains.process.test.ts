@@ -3,7 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { expectSameAsNode, run, save } from './scripts.ts';
 
 const prelude = `const domain = require('node:domain');

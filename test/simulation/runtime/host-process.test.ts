@@ -7,8 +7,8 @@ import net from 'node:net';
 import { dirname } from 'node:path';
 import imported, { env } from 'node:process';
 import { expect, test, vi } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
-import type { Program } from '../../../src/simulation/api/types.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
+import type { Program } from '../../../src/simulation/programs/types.ts';
 import { save } from './scripts.ts';
 
 const originalNextTick = process.nextTick;

@@ -3,7 +3,7 @@
 import { runInThisContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { Guest } from '../../../src/simulation/runtime/guest.ts';
 import { UseLog } from '../../../src/simulation/runtime/leftover-state.ts';
 import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';

@@ -5,7 +5,7 @@ import http from 'node:http';
 import { tmpdir } from 'node:os';
 import { type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { expect, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { bothWays } from '../network/harness.ts';
 import { expectSameAsNode } from './scripts.ts';
 

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { expectSameAsNode, run, save } from './scripts.ts';
 
 const opening = `const sqlite = require('node:sqlite'), db = new sqlite.DatabaseSync(':memory:');

@@ -3,7 +3,7 @@
 import { tmpdir } from 'node:os';
 import { deprecate } from 'node:util';
 import { expect, test } from 'vitest';
-import { simulate } from '../../../src/simulation/api/simulate.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { expectSameAsNode, run, save } from './scripts.ts';
 
 const listener = `process.on('warning', ({ name, code, message }) => console.log(name, code, message));`;

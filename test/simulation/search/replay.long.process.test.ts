@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { packageRoot } from '../../../src/foundation/package.ts';
-import { out } from '../api/outcomes.ts';
+import { out } from '../programs/outcomes.ts';
 
 function node(args: readonly string[], more = {}) {
   const env = { ...process.env, DSYS_HOME: out, ...more };
@@ -15,7 +15,7 @@ function node(args: readonly string[], more = {}) {
 
 function writeTest(body: string): void {
   writeFileSync(join(out, 'skip.json'), 'false');
-  const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/api/simulate.js'));
+  const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/programs/simulate.js'));
   const source = `import assert from 'node:assert';
     import { randomBytes } from 'node:crypto';
     import { simulate } from '${library}';

@@ -5,8 +5,8 @@ import { conflictLines } from '../../../commands/conflicts.ts';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
 import type { PeerStatus } from '../../../src/core/model/status.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
-import type { FaultReport } from '../../../src/lab/cluster/faults/faults.ts';
-import { clusterReport } from '../../../src/lab/cluster/status/report.ts';
+import type { FaultReport } from '../../../src/harness/cluster/faults/faults.ts';
+import { clusterReport } from '../../../src/harness/cluster/status/report.ts';
 import { benchLines, levelsChart, levelsLines } from '../../../src/ui/terminal/bench-view.ts';
 import { type Column, columns } from '../../../src/ui/terminal/columns.ts';
 import { failureJson, failureText } from '../../../src/ui/terminal/error-text.ts';
@@ -26,7 +26,7 @@ import {
   nodeReport,
   peerStatus,
   status,
-} from '../../lab/cluster/status/report-facts.ts';
+} from '../../harness/cluster/status/report-facts.ts';
 
 const answers = [status('node1', [1]), status('node2', [0, 2])];
 const dead = nodeReport('node3', {

@@ -2,8 +2,8 @@
 
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
-import { unpackEvents } from '../../../src/database/timeline/packed-events.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
+import { unpackEvents } from '../../../src/timeline/packed-events.ts';
 
 export interface Answer {
   readonly status: number;

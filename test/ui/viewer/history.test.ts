@@ -3,8 +3,8 @@
 import { EventEmitter } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { describe, expect, it } from 'vitest';
-import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
-import { packEvents, unpackEvents } from '../../../src/database/timeline/packed-events.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
+import { packEvents, unpackEvents } from '../../../src/timeline/packed-events.ts';
 import { History } from '../../../src/ui/viewer/history.ts';
 import { streamHistory } from '../../../src/ui/viewer/server.ts';
 

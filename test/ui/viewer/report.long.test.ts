@@ -3,10 +3,11 @@
 import { inflateRawSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import type { OperationEvent, TimelineEvent } from '../../../src/database/timeline/event.ts';
-import { offlinePage } from '../../../src/database/timeline/offline-page.ts';
-import { packEvents, unpackEvents } from '../../../src/database/timeline/packed-events.ts';
-import { operationAt, timelineOf, violationOf } from '../../database/timeline/script.ts';
+import type { OperationEvent } from '../../../src/database/events/node-events.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
+import { offlinePage } from '../../../src/timeline/offline-page.ts';
+import { packEvents, unpackEvents } from '../../../src/timeline/packed-events.ts';
+import { operationAt, timelineOf, violationOf } from '../../timeline/script.ts';
 
 const bytesMax = 2_000_000;
 

@@ -1,7 +1,7 @@
 // The server of the page: who may use it, and what each browser receives.
 
 import { afterEach, describe, expect, it } from 'vitest';
-import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { openViewer, type Viewer } from '../../../src/ui/viewer/server.ts';
 import { FakeCluster, refusal } from '../../browser/fake-cluster.ts';
 import { call, messages, open } from './browser.ts';

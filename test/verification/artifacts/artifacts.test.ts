@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { withVerdict } from '../../../src/database/timeline/verdict.ts';
+import { withVerdict } from '../../../src/timeline/verdict.ts';
 import {
   artifactsDirectory,
   type FailureReport,

@@ -3,8 +3,8 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { inflateRawSync } from 'node:zlib';
-import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
-import { unpackEvents } from '../../../src/database/timeline/packed-events.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
+import { unpackEvents } from '../../../src/timeline/packed-events.ts';
 
 /** Relative and sorted. */
 export function filesIn(directory: string): readonly string[] {

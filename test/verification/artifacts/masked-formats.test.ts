@@ -1,7 +1,7 @@
 // Masking changes the free text of timelines and replay files, and nothing that a program reads.
 
 import { expect, test } from 'vitest';
-import type { TimelineEvent } from '../../../src/database/timeline/event.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import {
   maskEvents,
   maskJsonReplay,

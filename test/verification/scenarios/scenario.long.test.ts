@@ -2,9 +2,9 @@
 // outcome in the simulator.
 
 import { describe, expect, it } from 'vitest';
-import type { PassageListener } from '../../../src/database/timeline/passage.ts';
 import { readTemplate, templateNames } from '../../../src/foundation/package.ts';
 import { scriptOf, simulateScript } from '../../../src/simulation/cluster/simulated-system.ts';
+import type { PassageListener } from '../../../src/timeline/passage.ts';
 import { playScenario } from '../../../src/verification/scenarios/player.ts';
 import { parseScenario, type Scenario } from '../../../src/verification/scenarios/scenario.ts';
 import type { StoreUnderTest } from '../../../src/verification/system-under-test.ts';

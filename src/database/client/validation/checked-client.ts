@@ -2,6 +2,22 @@
 // Ranges and limits are checked later, by `requests.ts`. A correct call is passed on synchronously,
 // so a simulated program takes the same steps with and without these checks.
 
+import {
+  aBoolean,
+  aFunction,
+  aNumber,
+  anArray,
+  anObject,
+  aString,
+  type Check,
+  isObject,
+  milliseconds,
+  type OptionChecks,
+  optional,
+  optionsOf,
+  typeCheck,
+  wrongArgument,
+} from '../../../foundation/input/arguments.ts';
 import type {
   BatchOperation,
   ConfigureOptions,
@@ -20,22 +36,6 @@ import type {
   TransactionPutOptions,
   WatchOptions,
 } from '../api.ts';
-import {
-  aBoolean,
-  aFunction,
-  aNumber,
-  anArray,
-  anObject,
-  aString,
-  type Check,
-  isObject,
-  milliseconds,
-  type OptionChecks,
-  optional,
-  optionsOf,
-  typeCheck,
-  wrongArgument,
-} from './arguments.ts';
 
 const key = aString;
 const value = typeCheck(

@@ -5,8 +5,8 @@ import { Counter, Gauge, type Histogram, Registry } from 'prom-client';
 import { controlGroup, type GroupId, type NodeId } from '../../../core/model/ids.ts';
 import type { GroupStatus, NodeStatus } from '../../../core/model/status.ts';
 import type { Node } from '../../../core/node.ts';
-import { type Activity, durationBoundsMs, timedShare } from '../../timeline/operations.ts';
-import type { Recorder } from '../../timeline/recorder.ts';
+import { type Activity, durationBoundsMs, timedShare } from '../../events/operations.ts';
+import type { Recorder } from '../../events/recorder.ts';
 import type { Loop } from '../loop.ts';
 
 export function metricsOf({

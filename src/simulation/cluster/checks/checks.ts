@@ -13,7 +13,7 @@ import {
   parseCursor,
   type WatchPosition,
 } from '../../../database/client/operations/watch.ts';
-import { corruptions } from '../../../database/faults/fault.ts';
+import { corruptions } from '../../../foundation/faults/fault.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { checkConvergence, checkHistory } from '../../../verification/checkers/check.ts';
 import { stepBudget } from '../../../verification/checkers/result.ts';

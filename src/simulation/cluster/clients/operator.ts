@@ -14,15 +14,15 @@ import {
 } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
-import { describeFault } from '../../../database/faults/description.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { describeFault } from '../../../foundation/faults/description.ts';
 import {
   type Configure,
   isMembershipFault,
   type Join,
   type Leave,
   type MembershipFault,
-} from '../../../database/faults/fault.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+} from '../../../foundation/faults/fault.ts';
 import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';

@@ -9,7 +9,7 @@ import type { GroupId } from '../../../core/model/ids.ts';
 import type { Result } from '../../../core/model/operation.ts';
 import type { LogRecord, Recovered } from '../../../core/model/records.ts';
 import type { RaftMessage } from '../../../core/raft/contract.ts';
-import { generatedFaultKinds } from '../../../database/faults/fault.ts';
+import { generatedFaultKinds } from '../../../foundation/faults/fault.ts';
 import { expectedUsage } from '../clients/clients.ts';
 import { type ConfigurationRules, membersOf } from '../invariants/configurations.ts';
 import type {

@@ -1,4 +1,4 @@
-// A simulated run as a timeline. Its nodes record themselves as real ones do (database/timeline/recorder.ts).
+// A simulated run as a timeline. Its nodes record themselves as real ones do (database/events/recorder.ts).
 
 import { viewOfReplica } from '../../../core/calls/replica-query.ts';
 import type { Input, Ready } from '../../../core/contract.ts';
@@ -6,15 +6,11 @@ import type { NodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { excerptBytes, type ReplicaState } from '../../../core/model/replica-view.ts';
 import { replicaStateOf } from '../../../database/client/replica-text.ts';
-import {
-  faultEvent,
-  type NodeCondition,
-  type TimelineEvent,
-} from '../../../database/timeline/event.ts';
-import type { Passage } from '../../../database/timeline/passage.ts';
-import { Recorder } from '../../../database/timeline/recorder.ts';
-import { ReplicaSampler } from '../../../database/timeline/replica-sampler.ts';
+import { Recorder } from '../../../database/events/recorder.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import { faultEvent, type NodeCondition, type TimelineEvent } from '../../../timeline/event.ts';
+import type { Passage } from '../../../timeline/passage.ts';
+import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
 import type { Plan, ScheduledFault } from '../plans/plan.ts';
 import type { EndReason, MachineView, Observer } from './observers.ts';
 

@@ -11,7 +11,7 @@ import {
   type MembershipFault,
   type MessageKind,
   membershipFaultKinds,
-} from '../../../database/faults/fault.ts';
+} from '../../../foundation/faults/fault.ts';
 import {
   type BasicFault,
   type BasicFaultKind,

@@ -8,7 +8,7 @@ import { tick } from '../../../core/model/ids.ts';
 import { type Bounds, limits } from '../../../core/model/limits.ts';
 import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
-import { corruptions } from '../../../database/faults/fault.ts';
+import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import {
   diskLosses,

@@ -6,9 +6,9 @@ import { compareIds, type NodeId, nodeId, tick } from '../../../core/model/ids.t
 import type { Bounds } from '../../../core/model/limits.ts';
 import { consistencies } from '../../../core/model/operation.ts';
 import { type PbftBounds, pbftBounds } from '../../../core/pbft/contract.ts';
-import { faultKinds } from '../../../database/faults/fault.ts';
-import { MalformedFault, readFault } from '../../../database/faults/file.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
+import { faultKinds } from '../../../foundation/faults/fault.ts';
+import { MalformedFault, readFault } from '../../../foundation/faults/file.ts';
 import {
   formatJsonFile,
   type JsonField,

@@ -9,7 +9,7 @@ import type { NodeId, Tick } from '../../../core/model/ids.ts';
 import type { Bounds } from '../../../core/model/limits.ts';
 import type { Consistency } from '../../../core/model/operation.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
-import type { Fault, FaultKind } from '../../../database/faults/fault.ts';
+import type { Fault, FaultKind } from '../../../foundation/faults/fault.ts';
 
 export interface Plan {
   readonly schema: 1;

@@ -2,7 +2,7 @@
 
 import type { NodeId } from '../../../core/model/ids.ts';
 import type { Bounds } from '../../../core/model/limits.ts';
-import type { Fault } from '../../../database/faults/fault.ts';
+import type { Fault } from '../../../foundation/faults/fault.ts';
 import {
   fewerFaults,
   minimize,

@@ -1,8 +1,8 @@
 // Follows what the two sides of a connection write, and turns it into messages for counterexamples and
 // injection points. It knows HTTP/1, WebSocket and Redis. It only observes, and never changes a byte.
 
-import type { Direction } from '../../../database/faults/streams/connection.ts';
-import { RequestReader, replyOf } from '../../../database/redis/resp.ts';
+import type { Direction } from '../../../foundation/faults/streams/connection.ts';
+import { RequestReader, replyOf } from '../../../redis/resp.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';

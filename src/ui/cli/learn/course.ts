@@ -1,18 +1,18 @@
 // The parts of `dsys learn` that ask nothing: the list of lessons, and the check, solution and end of a task.
 
-import type { CheckedPassage, Passage, TaskPassage } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import { templateNames } from '../../../foundation/package.ts';
-import { recordPassage } from '../../../lab/cluster/status/timelines.ts';
-import { readLesson } from '../../../lab/lessons/lesson.ts';
+import { recordPassage } from '../../../harness/cluster/status/timelines.ts';
+import { readLesson } from '../../../harness/lessons/lesson.ts';
 import {
   checkTask,
   closeLesson,
   type OpenTask,
   openTask,
-} from '../../../lab/lessons/live-lesson.ts';
-import { type Attempt, attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
+} from '../../../harness/lessons/live-lesson.ts';
+import { type Attempt, attemptAt, readProgress } from '../../../harness/lessons/progress.ts';
+import type { CheckedPassage, Passage, TaskPassage } from '../../../timeline/passage.ts';
 import { columns } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { oneLine, paletteFor } from '../../terminal/text.ts';

@@ -1,28 +1,28 @@
 // `dsys learn LESSON`: the learner sits at a terminal or in front of the page, or is a script.
 
-import type { TimelineEvent } from '../../../database/timeline/event.ts';
-import type { PassageListener, QuestionPassage } from '../../../database/timeline/passage.ts';
-import { ReplicaSampler } from '../../../database/timeline/replica-sampler.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
-import type { Cluster } from '../../../lab/cluster/cluster.ts';
-import { runDsys } from '../../../lab/cluster/processes/workers.ts';
+import type { Cluster } from '../../../harness/cluster/cluster.ts';
+import { runDsys } from '../../../harness/cluster/processes/workers.ts';
 import {
   followTimeline,
   monotonicMs,
   recordPassage,
   TimelineCollector,
-} from '../../../lab/cluster/status/timelines.ts';
-import { assertNotInterrupted, waitUntil } from '../../../lab/cluster/wait-until.ts';
-import { type Lesson, readLesson } from '../../../lab/lessons/lesson.ts';
+} from '../../../harness/cluster/status/timelines.ts';
+import { assertNotInterrupted, waitUntil } from '../../../harness/cluster/wait-until.ts';
+import { type Lesson, readLesson } from '../../../harness/lessons/lesson.ts';
 import {
   closeLesson,
   type OpenTask,
   openTask,
   runLiveLesson,
-} from '../../../lab/lessons/live-lesson.ts';
-import { attemptAt, readProgress } from '../../../lab/lessons/progress.ts';
-import { type Learner, scriptedLearner } from '../../../lab/lessons/teach.ts';
+} from '../../../harness/lessons/live-lesson.ts';
+import { attemptAt, readProgress } from '../../../harness/lessons/progress.ts';
+import { type Learner, scriptedLearner } from '../../../harness/lessons/teach.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import type { PassageListener, QuestionPassage } from '../../../timeline/passage.ts';
+import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { askText, canAsk } from '../../terminal/prompts.ts';
 import { count, paletteFor } from '../../terminal/text.ts';

@@ -2,7 +2,7 @@
 // the plan to a file, and prints the commands to reproduce it.
 
 import { dsys } from '../../../foundation/errors.ts';
-import { planPath, writePlanFile } from '../../../lab/cluster/lifecycle/up-plan.ts';
+import { planPath, writePlanFile } from '../../../harness/cluster/lifecycle/up-plan.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../simulation/cluster/outcome.ts';
 import {

@@ -1,10 +1,10 @@
 // `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
 
 import { existsSync } from 'node:fs';
-import type { SimulatedTestPlan } from '../../../lab/maelstrom/simulated/generate-faults.ts';
-import { scriptIn } from '../../../lab/maelstrom/simulated/script.ts';
-import { recordPlan } from '../../../lab/maelstrom/simulated/search.ts';
-import { replayInTest } from '../../../simulation/api/test-runner.ts';
+import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/generate-faults.ts';
+import { scriptIn } from '../../../harness/maelstrom/simulated/script.ts';
+import { recordPlan } from '../../../harness/maelstrom/simulated/search.ts';
+import { replayInTest } from '../../../simulation/programs/test-runner.ts';
 import { changedCode, firstDifferentStep } from '../../../simulation/search/fingerprints.ts';
 import {
   type ProgramReplay,

@@ -6,12 +6,12 @@ import {
   recordPlan,
   searchTestRuns,
   type TestSearchResult,
-} from '../../../lab/maelstrom/simulated/search.ts';
-import type { WantedTest } from '../../../lab/maelstrom/simulated/time-scales.ts';
-import { type TestPlan, testResult } from '../../../lab/maelstrom/test-run.ts';
-import { explainedTimeline } from '../../../lab/runs/checked-timeline.ts';
-import { historyOf } from '../../../lab/runs/history-file.ts';
-import type { Run } from '../../../lab/runs/runs.ts';
+} from '../../../harness/maelstrom/simulated/search.ts';
+import type { WantedTest } from '../../../harness/maelstrom/simulated/time-scales.ts';
+import { type TestPlan, testResult } from '../../../harness/maelstrom/test-run.ts';
+import { explainedTimeline } from '../../../harness/runs/checked-timeline.ts';
+import { historyOf } from '../../../harness/runs/history-file.ts';
+import type { Run } from '../../../harness/runs/runs.ts';
 import {
   formatProgramReplay,
   type RecordedResult,

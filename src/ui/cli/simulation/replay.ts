@@ -1,6 +1,5 @@
 // `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
 
-import { withTestName } from '../../../database/timeline/program-timeline.ts';
 import { readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
@@ -9,6 +8,7 @@ import { isAlike } from '../../../simulation/cluster/plans/shrink-plan.ts';
 import { summaryOf } from '../../../simulation/cluster/run-totals.ts';
 import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
 import { readReplayFile } from '../../../simulation/search/replay-file.ts';
+import { withTestName } from '../../../timeline/program-timeline.ts';
 import type { Scenario } from '../../../verification/scenarios/scenario.ts';
 import { failureLines, planLines, timeLine } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';

@@ -4,8 +4,8 @@ import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
-import { freshSeed } from '../../../lab/cluster/faults/target.ts';
-import { defaultWorkerCount } from '../../../lab/cluster/processes/workers.ts';
+import { freshSeed } from '../../../harness/cluster/faults/target.ts';
+import { defaultWorkerCount } from '../../../harness/cluster/processes/workers.ts';
 import type {
   GeneratorOptions,
   MemberMode,

@@ -1,9 +1,13 @@
 // Runs simulations, a single one in this process, several in worker processes.
 
 import { DsysError } from '../../../foundation/errors.ts';
-import { LineFile } from '../../../lab/cluster/processes/line-file.ts';
-import { limitInlining, ProcessPool, workerInput } from '../../../lab/cluster/processes/workers.ts';
-import { yieldToEventLoop } from '../../../lab/cluster/wait-until.ts';
+import { LineFile } from '../../../harness/cluster/processes/line-file.ts';
+import {
+  limitInlining,
+  ProcessPool,
+  workerInput,
+} from '../../../harness/cluster/processes/workers.ts';
+import { yieldToEventLoop } from '../../../harness/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
 import {

@@ -1,11 +1,10 @@
 // `dsys sim --scenario` and `--lesson`: the steps of a file instead of random faults.
 
-import type { PassageListener } from '../../../database/timeline/passage.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { readTemplate } from '../../../foundation/package.ts';
-import { simulatorWith } from '../../../lab/cluster/processes/known-bugs.ts';
-import { readLesson } from '../../../lab/lessons/lesson.ts';
-import { scriptedLearner, teach } from '../../../lab/lessons/teach.ts';
+import { simulatorWith } from '../../../harness/cluster/processes/known-bugs.ts';
+import { readLesson } from '../../../harness/lessons/lesson.ts';
+import { scriptedLearner, teach } from '../../../harness/lessons/teach.ts';
 import type { Failure, Outcome } from '../../../simulation/cluster/outcome.ts';
 import {
   type Script,
@@ -13,6 +12,7 @@ import {
   simulateScript,
 } from '../../../simulation/cluster/simulated-system.ts';
 import { runSeeds } from '../../../simulation/search/run-seeds.ts';
+import type { PassageListener } from '../../../timeline/passage.ts';
 import { type FailureReport, reportOfError } from '../../../verification/artifacts/artifacts.ts';
 import {
   parseScenario,

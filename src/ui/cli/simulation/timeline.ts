@@ -1,7 +1,5 @@
 // A run of `dsys sim` as a timeline with its verdict, for the page.
 
-import type { TimelineEvent } from '../../../database/timeline/event.ts';
-import { withVerdict } from '../../../database/timeline/verdict.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import { TimelineObserver } from '../../../simulation/cluster/observers/timeline.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
@@ -11,6 +9,8 @@ import {
   type Script,
   simulateScript,
 } from '../../../simulation/cluster/simulated-system.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import { withVerdict } from '../../../timeline/verdict.ts';
 import { count } from '../../terminal/text.ts';
 import { runPlan } from './run.ts';
 

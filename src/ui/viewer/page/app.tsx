@@ -1,6 +1,6 @@
 // The whole page. `frame` changes while something moves; everything that is expensive depends on less.
 
-import type { PageFacts } from '../../../database/timeline/packed-events.ts';
+import type { PageFacts } from '../../../timeline/packed-events.ts';
 import { CausePanel } from './cause.tsx';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type Run } from './commands.tsx';

@@ -1,7 +1,7 @@
 // Faults and failed nodes as intervals of time, in rows that do not overlap.
 
-import type { NodeCondition, TimelineEvent } from '../../../database/timeline/event.ts';
-import { faultText, isImpliedByCondition } from '../../../database/timeline/format-event.ts';
+import type { NodeCondition, TimelineEvent } from '../../../timeline/event.ts';
+import { faultText, isImpliedByCondition } from '../../../timeline/format-event.ts';
 
 export interface Band {
   readonly label: string;

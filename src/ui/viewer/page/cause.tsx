@@ -1,6 +1,6 @@
 // What has led to a violation, as a short list in order of time. Each item goes to its row of the diagram.
 
-import type { Cause } from '../../../database/timeline/explain/findings.ts';
+import type { Cause } from '../../../timeline/explain/findings.ts';
 import { timeText, visible } from './descriptions.ts';
 import { Source, stackOf } from './details.tsx';
 import type { State } from './shown-state.ts';

@@ -1,7 +1,7 @@
 // The cluster as a picture: nodes, links, messages, and the sides of a split.
 
-import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
-import type { MessageEvent } from '../../../database/timeline/event.ts';
+import type { MessageEvent } from '../../../database/events/node-events.ts';
+import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import { describeNode, sideWords, standingOf, visible } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
 import { type LabelSide, labelBox, type Picture } from './labels.ts';

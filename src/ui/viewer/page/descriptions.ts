@@ -1,11 +1,11 @@
 // The state of the cluster and of its nodes in words.
 
-import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
-import type { NodeCondition, TimelineHeader } from '../../../database/timeline/event.ts';
-import { clientLane } from '../../../database/timeline/explain/steps.ts';
-import { gatewayText, leadersText, listOf } from '../../../database/timeline/format-event.ts';
-import { clusterLane, fieldOf, shortened } from '../../../database/timeline/program-events.ts';
-import { shortText } from '../../../database/timeline/replica-event.ts';
+import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
+import type { NodeCondition, TimelineHeader } from '../../../timeline/event.ts';
+import { clientLane } from '../../../timeline/explain/steps.ts';
+import { gatewayText, leadersText, listOf } from '../../../timeline/format-event.ts';
+import { clusterLane, fieldOf, shortened } from '../../../timeline/program-events.ts';
+import { shortText } from '../../../timeline/replica-event.ts';
 import { linkStates } from './layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './shown-group.ts';
 

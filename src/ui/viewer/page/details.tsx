@@ -1,10 +1,11 @@
 // The current row of the sequence diagram in full, with its place in the user's code, and what the nodes have
 // published at that moment.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import { lossText, type Row } from '../../../database/timeline/diagram.ts';
-import type { TimelineEvent } from '../../../database/timeline/event.ts';
-import { fieldOf, type Stack } from '../../../database/timeline/program-events.ts';
+import type { Stack } from '../../../database/events/node-events.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import { lossText, type Row } from '../../../timeline/diagram.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import { fieldOf } from '../../../timeline/program-events.ts';
 import { timeText, visible } from './descriptions.ts';
 import { placeText } from './sequence.tsx';
 import type { State } from './shown-state.ts';

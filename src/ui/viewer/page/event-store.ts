@@ -4,8 +4,8 @@
 //
 //   │ state, events   │ state, events   │ state, events   … │ ◄── add
 
-import { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import type { TimelineEvent } from '../../../database/timeline/event.ts';
+import { ClusterState } from '../../../timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
 
 interface Segment {
   readonly start: ClusterState;

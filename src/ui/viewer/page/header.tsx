@@ -1,8 +1,8 @@
 // The top of the page: the name of the cluster or run, its state in one sentence, the verdict with its
 // evidence, and the choice of the view.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import type { VerdictEvent } from '../../../database/timeline/event.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import type { VerdictEvent } from '../../../timeline/event.ts';
 import { summaryOf, visible } from './descriptions.ts';
 import type { State, View } from './shown-state.ts';
 

@@ -1,10 +1,10 @@
 // The panel for one key: where it is stored, and what was done with it.
 
 import { consistencies } from '../../../core/model/operation.ts';
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import type { EntryEvent, OperationEvent } from '../../../database/timeline/event.ts';
-import { activityOf } from '../../../database/timeline/format-event.ts';
-import { shortText } from '../../../database/timeline/replica-event.ts';
+import type { EntryEvent, OperationEvent } from '../../../database/events/node-events.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import { activityOf } from '../../../timeline/format-event.ts';
+import { shortText } from '../../../timeline/replica-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';

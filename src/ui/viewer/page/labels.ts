@@ -1,7 +1,7 @@
 // Chooses for each node the side on which its name and role stand: one where they touch no other node or
 // label, and where the fewest links pass. It also finds the largest scale at which all of them fit.
 
-import type { Topology } from '../../../database/timeline/program-events.ts';
+import type { Topology } from '../../../timeline/program-events.ts';
 import { crowd, type Layout, layoutOf, type Point, type Size } from './layout.ts';
 
 export type LabelSide = 'below' | 'above' | 'right' | 'left';

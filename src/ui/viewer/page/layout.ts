@@ -1,8 +1,8 @@
 // Where the nodes stand: on a circle, or, while a split separates them, on one circle for each side. Nodes
 // that were given a topology keep their places in it.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import type { Topology } from '../../../database/timeline/program-events.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import type { Topology } from '../../../timeline/program-events.ts';
 import { placesIn } from './topology.ts';
 
 export interface Point {

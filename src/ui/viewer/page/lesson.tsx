@@ -1,7 +1,7 @@
 // The lesson or scenario beside the cluster: its passages up to the moment that is shown, and the buttons
 // with which a learner goes on.
 
-import { openingOf, type Passage } from '../../../database/timeline/passage.ts';
+import { openingOf, type Passage } from '../../../timeline/passage.ts';
 import { useEffect, useRef, useState } from './preact.ts';
 
 /** Sends the number of a choice, or another button. */

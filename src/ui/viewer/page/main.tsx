@@ -1,7 +1,7 @@
 // Starts the page: reads the events, moves the time, and draws.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import { type PageFacts, unpackEvents } from '../../../database/timeline/packed-events.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import { type PageFacts, unpackEvents } from '../../../timeline/packed-events.ts';
 import { App, showPanel } from './app.tsx';
 import { commandOf, type Result, type Run, send } from './commands.tsx';
 import { type Picture, pictureOf } from './labels.ts';

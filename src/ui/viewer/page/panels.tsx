@@ -1,9 +1,9 @@
 // The panels beside the picture: what happened, what the nodes believe, and the faults, each with its
 // commands.
 
-import type { ClusterState, ObservedNode } from '../../../database/timeline/cluster-state.ts';
-import type { TimelineEvent, TimelineHeader } from '../../../database/timeline/event.ts';
-import type { EventLine } from '../../../database/timeline/format-event.ts';
+import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
+import type { TimelineEvent, TimelineHeader } from '../../../timeline/event.ts';
+import type { EventLine } from '../../../timeline/format-event.ts';
 import { CommandRow, type Run } from './commands.tsx';
 import { standingOf, timeText, visible } from './descriptions.ts';
 import { PublishedStates } from './details.tsx';

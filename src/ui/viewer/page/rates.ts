@@ -1,7 +1,7 @@
 // Throughput and latency over the whole timeline, in a limited number of intervals: when there are too many,
 // two neighbours become one.
 
-import type { OperationEvent, RateEvent } from '../../../database/timeline/event.ts';
+import type { OperationEvent, RateEvent } from '../../../database/events/node-events.ts';
 
 interface Interval {
   done: number;

@@ -3,8 +3,8 @@
 
 import { byNumber } from '../../../core/model/ids.ts';
 import type { ReplicaState } from '../../../core/model/replica-view.ts';
-import type { TimelineEvent } from '../../../database/timeline/event.ts';
-import type { ReplicaEvent } from '../../../database/timeline/replica-event.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import type { ReplicaEvent } from '../../../timeline/replica-event.ts';
 
 export interface Sample extends ReplicaEvent {
   readonly state: ReplicaState;

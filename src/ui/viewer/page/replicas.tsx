@@ -2,7 +2,7 @@
 // the same index are in one column, as in figure 7 of the Raft paper.
 
 import type { LoggedEntry, ReplicaState, TextValue } from '../../../core/model/replica-view.ts';
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import {
   changeText,
   entryName,
@@ -10,7 +10,7 @@ import {
   shortText,
   valueText,
   versionText,
-} from '../../../database/timeline/replica-event.ts';
+} from '../../../timeline/replica-event.ts';
 import { selectKey } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import { useEffect, useRef, useState } from './preact.ts';

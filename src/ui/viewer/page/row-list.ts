@@ -1,8 +1,8 @@
 // The rows of the sequence diagram that pass the user's filter, and the current one among them. It knows
 // nothing of the browser, so tests can use it.
 
-import { lossText, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
-import { allLanes } from '../../../database/timeline/explain/steps.ts';
+import { lossText, type Row, type RowKind } from '../../../timeline/diagram.ts';
+import { allLanes } from '../../../timeline/explain/steps.ts';
 
 export interface Filter {
   /** All of its words must occur in a row, in its text or as its lanes. */

@@ -1,9 +1,9 @@
 // The sequence diagram: a lane for each node or program, and time from top to bottom. Only the rows in view
 // are drawn, so the length of a run does not matter.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import { labelOf, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
-import { allLanes } from '../../../database/timeline/explain/steps.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import { labelOf, type Row, type RowKind } from '../../../timeline/diagram.ts';
+import { allLanes } from '../../../timeline/explain/steps.ts';
 import { laneName, standingOf, timeText, visible } from './descriptions.ts';
 import { useLayoutEffect, useRef, useState } from './preact.ts';
 import type { State } from './shown-state.ts';

@@ -1,7 +1,7 @@
 // The Raft group whose roles and terms the picture shows. The control group and every partition elect their
 // own leaders, so one node can be a candidate in one group and the leader of another.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { partitionOfKey } from './key-partition.ts';
 
 export interface ShownGroup {

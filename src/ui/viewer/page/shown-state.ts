@@ -1,18 +1,14 @@
 // Everything that the page shows: the events, what follows from them, and what the user has selected. It
 // knows nothing of the browser, so tests can use it.
 
-import type { ClusterState } from '../../../database/timeline/cluster-state.ts';
-import { Diagram, type Row, type RowKind } from '../../../database/timeline/diagram.ts';
-import type {
-  PassageEvent,
-  RateEvent,
-  TimelineEvent,
-  VerdictEvent,
-} from '../../../database/timeline/event.ts';
-import { causeOf, hasCause } from '../../../database/timeline/explain/cause.ts';
-import type { Cause } from '../../../database/timeline/explain/findings.ts';
-import { EventFormatter, type EventLine } from '../../../database/timeline/format-event.ts';
-import type { Passage, TitlePassage } from '../../../database/timeline/passage.ts';
+import type { RateEvent } from '../../../database/events/node-events.ts';
+import type { ClusterState } from '../../../timeline/cluster-state.ts';
+import { Diagram, type Row, type RowKind } from '../../../timeline/diagram.ts';
+import type { PassageEvent, TimelineEvent, VerdictEvent } from '../../../timeline/event.ts';
+import { causeOf, hasCause } from '../../../timeline/explain/cause.ts';
+import type { Cause } from '../../../timeline/explain/findings.ts';
+import { EventFormatter, type EventLine } from '../../../timeline/format-event.ts';
+import type { Passage, TitlePassage } from '../../../timeline/passage.ts';
 import { Bands } from './bands.ts';
 import { EventStore } from './event-store.ts';
 import { partitionOfKey } from './key-partition.ts';

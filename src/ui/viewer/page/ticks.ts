@@ -1,6 +1,6 @@
 // Round values for the axes of the timeline.
 
-import type { TimelineHeader } from '../../../database/timeline/event.ts';
+import type { TimelineHeader } from '../../../timeline/event.ts';
 import { hasTimeOfDay, timeText } from './descriptions.ts';
 import type { Range } from './playhead.ts';
 

@@ -1,6 +1,6 @@
 // Where the nodes of a broadcast workload stand: in the grid, the line or the tree that they were given.
 
-import type { Topology } from '../../../database/timeline/program-events.ts';
+import type { Topology } from '../../../timeline/program-events.ts';
 
 /** Both coordinates are shares of the picture, from 0 to 1. */
 type Places = ReadonlyMap<string, { readonly x: number; readonly y: number }>;

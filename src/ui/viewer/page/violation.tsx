@@ -2,11 +2,11 @@
 // Time goes from left to right, but only its order is kept: every bar is wide enough for its text, and two
 // bars overlap exactly if their operations did.
 
-import type { VerdictEvent } from '../../../database/timeline/event.ts';
-import type { Cause } from '../../../database/timeline/explain/findings.ts';
-import { outageName } from '../../../database/timeline/explain/outages.ts';
-import { operationText } from '../../../database/timeline/format-event.ts';
-import { lastOf, operationsOf, startOf } from '../../../database/timeline/verdict.ts';
+import type { VerdictEvent } from '../../../timeline/event.ts';
+import type { Cause } from '../../../timeline/explain/findings.ts';
+import { outageName } from '../../../timeline/explain/outages.ts';
+import { operationText } from '../../../timeline/format-event.ts';
+import { lastOf, operationsOf, startOf } from '../../../timeline/verdict.ts';
 import { timeText, visible } from './descriptions.ts';
 import { type Interval, placeIntervals } from './intervals.ts';
 import type { State } from './shown-state.ts';

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { tick } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
-import type { ClientFault } from '../../../../src/database/faults/fault.ts';
+import type { ClientFault } from '../../../../src/foundation/faults/fault.ts';
 import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
 import { inCluster } from '../simulated.ts';
 

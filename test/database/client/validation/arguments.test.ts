@@ -7,9 +7,9 @@ import { recordedDb } from '../../../../src/database/client/recording-client.ts'
 import { withCallerErrors } from '../../../../src/database/client/validation/caller-errors.ts';
 import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
 import { DsysError } from '../../../../src/foundation/errors.ts';
-import { expectNode } from '../../../../src/lab/cluster/faults/target.ts';
-import { delayOf } from '../../../../src/lab/testing/parameters.ts';
-import { startCluster } from '../../../../src/lab/testing/testing.ts';
+import { expectNode } from '../../../../src/harness/cluster/faults/target.ts';
+import { delayOf } from '../../../../src/harness/testing/parameters.ts';
+import { startCluster } from '../../../../src/harness/testing/testing.ts';
 import { type FakeCluster, startCluster as startFakeCluster } from '../fake-cluster.ts';
 import { refused } from '../responses.ts';
 import { inCluster } from '../simulated.ts';

@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest';
 import { connectionId } from '../../../../src/core/model/ids.ts';
 import type { Operation, Result } from '../../../../src/core/model/operation.ts';
+import { timedShare } from '../../../../src/database/events/operations.ts';
 import { formatMetrics, metricsOf } from '../../../../src/database/node/monitoring/metrics.ts';
-import { timedShare } from '../../../../src/database/timeline/operations.ts';
 import { monitoredNode } from './monitored-node.ts';
 
 const connection = connectionId('c1');

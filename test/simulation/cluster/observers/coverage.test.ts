@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { incarnation, tick } from '../../../../src/core/model/ids.ts';
-import { generatedFaultKinds } from '../../../../src/database/faults/fault.ts';
+import { generatedFaultKinds } from '../../../../src/foundation/faults/fault.ts';
 import {
   CoverageCounter,
   expectedCoverage,

@@ -1,7 +1,7 @@
 // The ticks of the timeline, and the places of the labels in the picture of the cluster.
 
 import { expect, it } from 'vitest';
-import type { TimelineHeader } from '../../../../src/database/timeline/event.ts';
+import type { TimelineHeader } from '../../../../src/timeline/event.ts';
 import { labelBox, pictureOf } from '../../../../src/ui/viewer/page/labels.ts';
 import { roundMax, timeTicks } from '../../../../src/ui/viewer/page/ticks.ts';
 

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { logColumns, ReplicaHistory } from '../../../../src/ui/viewer/page/replica-history.ts';
-import { put, sample, stateOf } from '../../../database/timeline/replica-samples.ts';
+import { put, sample, stateOf } from '../../../timeline/replica-samples.ts';
 
 const holding = (key: string, index: number) => stateOf([put(index, 1, key, `v${index}`)]);
 

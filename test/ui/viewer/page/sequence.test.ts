@@ -2,11 +2,11 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { neighborsOf } from '../../../../src/lab/maelstrom/workloads.ts';
+import { neighborsOf } from '../../../../src/harness/maelstrom/workloads.ts';
 import { placeIntervals } from '../../../../src/ui/viewer/page/intervals.ts';
 import { State } from '../../../../src/ui/viewer/page/shown-state.ts';
 import { placesIn } from '../../../../src/ui/viewer/page/topology.ts';
-import { operationAt, timelineOf, violationOf } from '../../../database/timeline/script.ts';
+import { operationAt, timelineOf, violationOf } from '../../../timeline/script.ts';
 
 function failedRun(): State {
   const state = new State({ now: () => 0, autoplay: true });

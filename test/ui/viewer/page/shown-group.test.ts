@@ -1,8 +1,9 @@
 // The picture of five nodes tells the control group from the partition of the selected key.
 
 import { expect, it } from 'vitest';
-import { clusterStateAt } from '../../../../src/database/timeline/cluster-state.ts';
-import type { Role, TimelineEvent } from '../../../../src/database/timeline/event.ts';
+import type { Role } from '../../../../src/database/events/node-events.ts';
+import { clusterStateAt } from '../../../../src/timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../../../src/timeline/event.ts';
 import { describeNode, sideWords, summaryOf } from '../../../../src/ui/viewer/page/descriptions.ts';
 import { controlGroup, groupToShow } from '../../../../src/ui/viewer/page/shown-group.ts';
 

@@ -1,9 +1,9 @@
 // What the page concludes from events, without a browser.
 
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ClusterState } from '../../../../src/database/timeline/cluster-state.ts';
-import type { TimelineEvent } from '../../../../src/database/timeline/event.ts';
 import { groupOfKey } from '../../../../src/foundation/wire/key-hash.ts';
+import { ClusterState } from '../../../../src/timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../../../src/timeline/event.ts';
 import { summaryOf } from '../../../../src/ui/viewer/page/descriptions.ts';
 import { EventStore } from '../../../../src/ui/viewer/page/event-store.ts';
 import { partitionOfKey } from '../../../../src/ui/viewer/page/key-partition.ts';

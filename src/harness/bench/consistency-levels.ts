@@ -1,0 +1,170 @@
+// Measures what a consistency level costs: the same load at `one`, `quorum` and `all`, first on a quiet
+// cluster, then during the same faults.
+
+import { nodeId } from '../../core/model/ids.ts';
+import type { Db } from '../../database/client/api.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { type Cluster, kindOf } from '../cluster/cluster.ts';
+import { connectTo, withConnection } from '../cluster/connection.ts';
+import { endFaults, startFaults } from '../cluster/faults/faults.ts';
+import { findLeader } from '../cluster/status/probe.ts';
+import { pause, type WaitProgress } from '../cluster/wait-until.ts';
+import { type LatencySummary, latencyRecorder } from './bench.ts';
+export const levels = ['one', 'quorum', 'all'] as const;
+type Level = (typeof levels)[number];
+
+export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {
+  readonly level: Level;
+  readonly isQuiet: boolean;
+  /** Successful operations per second. */
+  readonly throughput: number;
+  readonly failed: number;
+  readonly unknown: number;
+  /** Reads that returned less than what was acknowledged before they started. */
+  readonly stale: number;
+  /** Concurrent writes of which one was lost. */
+  readonly conflicts: number;
+}
+
+interface LevelsPlan {
+  readonly clients: number;
+  /** For each level, quiet and with faults. */
+  readonly seconds: number;
+}
+
+/** What happens during a measurement with faults, in shares of its time. */
+const schedule: readonly {
+  readonly from: number;
+  readonly to: number;
+  readonly what: 'cut' | 'slow';
+}[] = [
+  { from: 0.15, to: 0.45, what: 'cut' },
+  { from: 0.6, to: 0.85, what: 'slow' },
+];
+const slowMs = 50;
+/** How often a client writes the key that all of them write. */
+const sharedEvery = 10;
+const settleMs = 1500;
+
+export async function compareLevels(
+  cluster: Cluster,
+  plan: LevelsPlan,
+  { signal, progress }: { readonly signal: AbortSignal; readonly progress: WaitProgress },
+): Promise<readonly LevelResult[]> {
+  expectCapability(kindOf(cluster), 'levels');
+  const results: LevelResult[] = [];
+  for (const isQuiet of [true, false]) {
+    for (const level of levels) {
+      if (signal.aborted) return results;
+      progress.begin(`${level}, ${isQuiet ? 'quiet' : 'with faults'}`);
+      results.push(await measure(cluster, { ...plan, level, isQuiet }, signal));
+      await pause(settleMs);
+    }
+  }
+  return results;
+}
+
+interface Measurement extends LevelsPlan {
+  readonly level: Level;
+  readonly isQuiet: boolean;
+}
+
+async function measure(
+  cluster: Cluster,
+  measurement: Measurement,
+  signal: AbortSignal,
+): Promise<LevelResult> {
+  const { clients, seconds, level, isQuiet } = measurement;
+  const before = await conflictsOf(cluster);
+  const latencies = await latencyRecorder();
+  const counts = { failed: 0, unknown: 0, stale: 0 };
+  /** The last acknowledged number of each client's key. */
+  const written: number[] = Array.from({ length: clients }, () => 0);
+  const connections = await Promise.all(written.map(() => connectTo(cluster)));
+  const startedAt = monotonicMs();
+  const isOver = (): boolean => signal.aborted || monotonicMs() - startedAt >= seconds * 1000;
+  const timed = async (work: () => Promise<void>): Promise<void> => {
+    const begin = monotonicMs();
+    try {
+      await work();
+      latencies.record(monotonicMs() - begin);
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      counts[cause.outcome] += 1;
+    }
+  };
+  const work = async (db: Db, own: number): Promise<void> => {
+    // Each client talks to one node, as if it were close to it.
+    const via = cluster.nodes[own % cluster.nodes.length] ?? '';
+    const options = { consistency: level, via };
+    for (let number = 1; !isOver(); number++) {
+      await timed(async () => {
+        await db.put(`levels/${own}`, String(number), options);
+        written[own] = number;
+      });
+      if (number % sharedEvery === 0)
+        await timed(async () => void (await db.put('levels/shared', `${own}/${number}`, options)));
+      // The key of another client: a client always sees its own writes.
+      const other = (own + number) % clients;
+      const least = written[other] ?? 0;
+      await timed(async () => {
+        const { text } = await db.get(`levels/${other}`, options);
+        if (Number(text ?? 0) < least) counts.stale += 1;
+      });
+    }
+  };
+  const faults = isQuiet ? Promise.resolve() : playSchedule(cluster, seconds, isOver);
+  try {
+    await Promise.all([...connections.map(work), faults]);
+  } finally {
+    const remove = async (db: Db, own: number): Promise<void> => {
+      for (const key of [`levels/${own}`, 'levels/shared']) await db.del(key).catch(() => null);
+    };
+    await Promise.all(connections.map((db, own) => remove(db, own).then(() => db.close())));
+  }
+  const elapsedMs = monotonicMs() - startedAt;
+  const { count, p50Ms, p99Ms } = latencies.summary();
+  const throughput = Math.round((1000 * count) / elapsedMs);
+  const conflicts = (await conflictsOf(cluster)) - before;
+  return { level, isQuiet, throughput, p50Ms, p99Ms, ...counts, conflicts };
+}
+
+/** Cuts off the leader, later slows down another node. */
+async function playSchedule(
+  cluster: Cluster,
+  seconds: number,
+  isOver: () => boolean,
+): Promise<void> {
+  const startedAt = monotonicMs();
+  const leader = (await findLeader(cluster)) ?? cluster.nodes[0] ?? '';
+  const other = cluster.nodes.find((node) => node !== leader) ?? leader;
+  for (const { from, to, what } of schedule) {
+    const dueMs = startedAt + from * seconds * 1000;
+    while (!isOver() && monotonicMs() < dueMs) await pause(20);
+    if (isOver()) return;
+    const effect: LiveEffect =
+      what === 'cut'
+        ? { kind: 'isolate', node: nodeId(leader), breaks: false }
+        : {
+            kind: 'slow',
+            from: [nodeId(other)],
+            to: [],
+            oneWay: false,
+            delayMs: slowMs,
+            jitterMs: 0,
+          };
+    const { started } = await startFaults(cluster, [effect], (to - from) * seconds * 1000);
+    while (!isOver() && monotonicMs() < startedAt + to * seconds * 1000) await pause(20);
+    for (const { id } of started) await endFaults(cluster, id).catch(() => undefined);
+  }
+}
+
+function conflictsOf(cluster: Cluster): Promise<number> {
+  return withConnection(cluster, async (db) => {
+    const answers = await db.status({ timeoutMs: 1000 });
+    return Math.max(0, ...answers.map((each) => (each.ok ? each.answer.conflicts : 0)));
+  });
+}

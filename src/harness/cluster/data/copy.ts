@@ -1,0 +1,171 @@
+// Writes keys of one store to another. Keys of the same partition are written together, which is about
+// twice as fast as one by one.
+
+import type { BatchOperation, Db, Entry } from '../../../database/client/api.ts';
+import { can } from '../../../database/client/capabilities.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { readJump } from '../../../foundation/home/clock-file.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import type { ClusterFile } from '../../../foundation/wire/cluster-file.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import { isInternal, registrationPrefix } from '../../../redis/storage/effect-log.ts';
+import { decodeHead } from '../../../redis/storage/encoding.ts';
+import { type ExportedEntry, exportEntries } from '../../../redis/storage/export.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { withConnection } from '../connection.ts';
+
+export type CopiedEntry = Pick<Entry, 'key' | 'value' | 'expiresAt' | 'siblings'>;
+
+const batchKeysMax = 100;
+const batchesMax = 64;
+/** Larger values are written alone, because the size of a batch is limited. */
+const batchedBytesMax = 8 << 10;
+/** The nodes may be busy for a while. */
+const timeoutMs = 30_000;
+
+type Put = Extract<BatchOperation, { put: string }>;
+
+interface Destination {
+  readonly db: Db;
+  /** Of the cluster. */
+  readonly file: ClusterFile;
+}
+
+/** Returns the number of keys. Values whose time has passed are left out. */
+export async function copyEntries(
+  entries: AsyncIterable<CopiedEntry>,
+  destination: Destination,
+): Promise<number> {
+  const copy = new Copy(destination);
+  let count = 0;
+  const registrations: CopiedEntry[] = [];
+  for await (const entry of entries) {
+    // The parts of a large Redis collection must arrive in their order (redis/storage/export.ts).
+    if (decodeHead(entry.value) !== null) await copy.flush();
+    if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
+    else if ((await copy.add(entry)) && !isInternal(entry.key)) count += 1;
+  }
+  await copy.flush();
+  for (const entry of registrations) await copy.add(entry);
+  await copy.flush();
+  return count;
+}
+
+class Copy {
+  readonly #destination: Destination;
+  readonly #batches = new Map<number, Put[]>();
+  readonly #open = new Set<Promise<void>>();
+  #failure: { readonly cause: unknown } | null = null;
+
+  constructor(destination: Destination) {
+    this.#destination = destination;
+  }
+
+  /** Rejects if an earlier write has failed. Returns false if the time of the value has passed. */
+  async add(entry: CopiedEntry): Promise<boolean> {
+    const { db, file } = this.#destination;
+    const put = putOf(entry);
+    if (put === null) return false;
+    const isLarge = entry.value.length > batchedBytesMax;
+    const hasBatches = can(kindOf({ file }), 'transactions');
+    if (entry.siblings !== undefined || isLarge || !hasBatches) {
+      await this.#start(putAlone(db, put, entry));
+      return true;
+    }
+    const partition = groupOfKey(entry.key, file.settings.partitions);
+    const batch = this.#batches.get(partition) ?? [];
+    this.#batches.set(partition, batch);
+    if (batch.push(put) < batchKeysMax) return true;
+    this.#batches.delete(partition);
+    await this.#start(db.batch(batch, { timeoutMs }));
+    return true;
+  }
+
+  async flush(): Promise<void> {
+    const { db } = this.#destination;
+    for (const batch of this.#batches.values()) await this.#start(db.batch(batch, { timeoutMs }));
+    this.#batches.clear();
+    await Promise.all(this.#open);
+    if (this.#failure !== null) throw this.#failure.cause;
+  }
+
+  async #start(write: Promise<unknown>): Promise<void> {
+    const ended: Promise<void> = write.then(
+      () => void this.#open.delete(ended),
+      (cause) => {
+        this.#failure ??= { cause };
+        this.#open.delete(ended);
+      },
+    );
+    this.#open.add(ended);
+    if (this.#open.size >= batchesMax) await Promise.race(this.#open);
+    if (this.#failure !== null) throw this.#failure.cause;
+  }
+}
+
+/** null: its time has passed. */
+function putOf({ key, value, expiresAt }: CopiedEntry): Put | null {
+  if (expiresAt === undefined) return { put: key, value };
+  const ttlMs = expiresAt.getTime() - wallMs();
+  return ttlMs < 1 ? null : { put: key, value, ttlMs };
+}
+
+async function putAlone(db: Db, { put: key, ...first }: Put, entry: CopiedEntry): Promise<void> {
+  const { value, ...ttl } = first;
+  await db.put(key, value, { timeoutMs, ...ttl });
+  for (const sibling of entry.siblings?.slice(1) ?? []) {
+    // A writer that has seen nothing does not replace the other values.
+    if (sibling.value !== null)
+      await db.put(key, sibling.value, { timeoutMs, consistency: 'one', context: {} });
+  }
+}
+
+// `dsys copy`: copies keys between clusters, whatever their engines are.
+
+/** Returns their number. */
+export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Promise<number> {
+  if (from.paths.root === to.paths.root)
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: `${from.paths.name} cannot be copied to itself`,
+      hint: advice`name two clusters; ${dsys`ls`} lists them`,
+    });
+  const { file } = to;
+  const hasSiblings = can(kindOf(to), 'siblings');
+  const copy = (source: Db) => (db: Db) => {
+    const entries = onMachineTime(from, exportEntries(source, prefix));
+    return copyEntries(hasSiblings ? entries : withoutSiblings(entries), { db, file });
+  };
+  return withConnection(from, (source) => withConnection(to, copy(source)));
+}
+
+/** The time of the cluster may have jumped. In a copy, each value keeps the time that it has left. */
+export async function* onMachineTime(
+  { paths }: Cluster,
+  entries: AsyncIterable<ExportedEntry>,
+): AsyncGenerator<ExportedEntry> {
+  const { aheadMs } = readJump(paths.root);
+  for await (const entry of entries) {
+    const { expiresAt } = entry;
+    yield expiresAt === undefined
+      ? entry
+      : { ...entry, expiresAt: new Date(expiresAt.getTime() - aheadMs) };
+  }
+}
+
+async function* withoutSiblings(
+  entries: AsyncIterable<ExportedEntry>,
+): AsyncGenerator<ExportedEntry> {
+  for await (const entry of entries) {
+    if (entry.siblings !== undefined)
+      throw new DsysError({
+        code: 'unsupported',
+        message: `${entry.key} has ${entry.siblings.length} values, but the other cluster can store only one`,
+        hint: [
+          advice`decide for one, then copy again: ${dsys`get ${entry.key}`}; `,
+          advice`${dsys`put ${entry.key} VALUE`}`,
+        ],
+      });
+    yield entry;
+  }
+}

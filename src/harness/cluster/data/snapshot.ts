@@ -1,0 +1,273 @@
+// `dsys snapshot`: the settings and keys of a cluster in one file (snapshot-file.ts), from which a new
+// cluster is made. A snapshot has a name in DSYS_HOME, or is a file anywhere else.
+
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { Db } from '../../../database/client/api.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
+import { didYouMean } from '../../../foundation/did-you-mean.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import {
+  type ClusterPaths,
+  clusterNames,
+  clusterPaths,
+  snapshotDirectory,
+} from '../../../foundation/home/home.ts';
+import type { ClusterConfig } from '../../../foundation/home/settings.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import { isInternal } from '../../../redis/storage/effect-log.ts';
+import { exportEntries } from '../../../redis/storage/export.ts';
+import { allClusters, type Cluster, kindOf, knownBlocks, readCluster } from '../cluster.ts';
+import { withConnection } from '../connection.ts';
+import { makeHome } from '../lifecycle/create.ts';
+import { assertStopped, deleteCluster, stopNodes } from '../lifecycle/down.ts';
+import { executePlan } from '../lifecycle/up.ts';
+import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
+import { withUpLock } from '../lock-files.ts';
+import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
+import { LineFile } from '../processes/line-file.ts';
+import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import { copyEntries, onMachineTime } from './copy.ts';
+import {
+  formatEntry,
+  formatHeader,
+  type Header,
+  readEntries,
+  readHeader,
+  validateSnapshot,
+} from './snapshot-file.ts';
+
+const extension = '.jsonl';
+const stopMsMax = 10_000;
+
+export interface Snapshot {
+  readonly name: string;
+  readonly cluster: string;
+  readonly keys: number;
+  /** ISO 8601, UTC. */
+  readonly savedAt: string;
+  readonly bytes: number;
+}
+
+/** The keys are read one after the other, so programs should not write meanwhile. */
+export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snapshot> {
+  const path = pathOf(name);
+  if (existsSync(path)) throw exists(name);
+  if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
+  else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
+    throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
+  const draft = `${path}.${process.pid}.tmp`;
+  try {
+    const { lines, keys } = await withConnection(cluster, (db) => linesOf(cluster, db));
+    const header: Header = {
+      cluster: cluster.paths.name,
+      keys,
+      savedAt: new Date(wallMs()).toISOString(),
+      settings: settingsOf(cluster),
+      basePort: cluster.file.basePort,
+    };
+    const file = new LineFile(draft);
+    for (const line of [formatHeader(header), ...lines]) file.write(line);
+    file.close();
+    renameSync(draft, path);
+  } catch (cause) {
+    rmSync(draft, { force: true });
+    throw cause;
+  }
+  return describe(name);
+}
+
+async function linesOf(cluster: Cluster, db: Db): Promise<{ lines: string[]; keys: number }> {
+  const lines: string[] = [];
+  let keys = 0;
+  for await (const entry of onMachineTime(cluster, exportEntries(db))) {
+    lines.push(formatEntry(entry));
+    if (!isInternal(entry.key)) keys += 1;
+  }
+  return { lines, keys };
+}
+
+/** For a cluster with the same shape as this one has now. */
+function settingsOf({ file, nodes }: Cluster): ClusterConfig {
+  const { replicationFactor, partitions, leaders, deadNodeTimeoutMs } = file.settings;
+  if (file.etcd !== undefined) return { nodes: nodes.length, engine: 'etcd' };
+  const { conflicts, pbft } = file.birth;
+  if (pbft !== undefined) return { nodes: nodes.length, consensus: 'pbft' };
+  const zones = file.members.map(({ zone }) => zone).filter((zone) => zone !== '');
+  return {
+    nodes: nodes.length,
+    replication: replicationFactor,
+    partitions,
+    deadNodeTimeout: deadNodeTimeoutMs,
+    ...(leaders && { leaders }),
+    ...(conflicts && { conflicts }),
+    ...(zones.length === nodes.length && { zones }),
+  };
+}
+
+/** A valid snapshot, and the cluster that is made of it. */
+interface RestorePlan {
+  readonly path: string;
+  readonly header: Header;
+  readonly name: string;
+  /** True if a stopped cluster is replaced. */
+  readonly exists: boolean;
+}
+
+/** Changes nothing. Rejects if the file has an error or the cluster is running. `name`: default as saved. */
+export async function planRestore(
+  snapshot: string,
+  name: string | undefined,
+): Promise<RestorePlan> {
+  const path = expectSnapshot(snapshot);
+  const header = await validateSnapshot(path);
+  const paths = clusterPaths(name ?? header.cluster);
+  const exists = clusterNames().includes(paths.name);
+  if (exists) {
+    expectCapability(kindOf(readCluster(paths)), 'processes');
+    assertStopped(paths);
+  }
+  return { path, header, name: paths.name, exists };
+}
+
+/**
+ * Creates the cluster with new ids and keys, and deletes a stopped one with this name first. Returns the
+ * number of keys.
+ */
+export async function restoreSnapshot(
+  { path, header, name }: RestorePlan,
+  { limit, progress }: Restoration,
+): Promise<number> {
+  const { settings, basePort } = header;
+  const paths = clusterPaths(name);
+  makeHome(paths);
+  return withUpLock(paths, limit, async () => {
+    const ports = [portOf(paths), basePort];
+    const options: UpOptions = { wait: 'ready', limit };
+    if (clusterNames().includes(name)) {
+      // The settings may contradict each other, or need an etcd that is not installed here.
+      await planCreate(name, settings, options);
+      deleteCluster(paths);
+    }
+    const again = async () => {
+      const same = await firstFree(ports, nodesOf(settings));
+      return planCreate(name, { ...settings, ...(same && { basePort: same }) }, options);
+    };
+    await executePlan(await again(), { options, progress, again });
+    const cluster = readCluster(paths);
+    try {
+      progress.begin('writing the keys');
+      const keys = await withConnection(cluster, (db) =>
+        copyEntries(readEntries(path, header), { db, file: cluster.file }),
+      );
+      progress.done(`keys written: ${keys}`);
+      return keys;
+    } catch (cause) {
+      await stopNodes(cluster, [], stopMsMax);
+      deleteCluster(paths);
+      throw cause;
+    }
+  });
+}
+
+/** undefined: there is no such cluster, or its file is damaged. */
+function portOf({ name }: ClusterPaths): number | undefined {
+  return allClusters().find(({ paths }) => paths.name === name)?.file.basePort;
+}
+
+/** Programs keep the addresses of a cluster that is restored, so it gets its former ports if it can. */
+async function firstFree(
+  ports: readonly (number | undefined)[],
+  nodes: number,
+): Promise<number | undefined> {
+  for (const basePort of ports) {
+    if (basePort === undefined) continue;
+    const isReserved = knownBlocks().some((other) => blocksOverlap({ basePort, nodes }, other));
+    if (!isReserved && (await busyPorts(blockPorts(basePort, nodes))).length === 0) return basePort;
+  }
+  return undefined;
+}
+
+interface Restoration {
+  readonly limit: WaitLimit;
+  readonly progress: WaitProgress;
+}
+
+/** Sorted by name. Files that are no snapshots are left out. */
+export async function listSnapshots(): Promise<Snapshot[]> {
+  const known = await Promise.allSettled(snapshotNames().map(describe));
+  return known.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+}
+
+export function removeSnapshot(name: string): void {
+  if (isPath(name))
+    throw unusable(
+      `${name} is a path, not the name of a snapshot`,
+      'delete it like any other file',
+    );
+  rmSync(expectSnapshot(name));
+}
+
+async function describe(name: string): Promise<Snapshot> {
+  const { cluster, keys, savedAt } = await readHeader(pathOf(name));
+  return { name, cluster, keys, savedAt, bytes: statSync(pathOf(name)).size };
+}
+
+function snapshotNames(): string[] {
+  if (!existsSync(snapshotDirectory())) return [];
+  const files = readdirSync(snapshotDirectory()).filter((file) => file.endsWith(extension));
+  return files.map((file) => file.slice(0, -extension.length)).sort();
+}
+
+/** Names have neither dots nor slashes. */
+function isPath(word: string): boolean {
+  return /[./]/.test(word);
+}
+
+function pathOf(name: string): string {
+  if (isPath(name)) return name;
+  if (/^[a-z0-9][a-z0-9_-]{0,63}$/i.test(name))
+    return join(snapshotDirectory(), `${name}${extension}`);
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `${JSON.stringify(name)} is not a valid name: use 1 to 64 letters, digits, "-" or "_"`,
+    hint: advice`choose another name: ${dsys`snapshot save prepared`}`,
+  });
+}
+
+function expectSnapshot(name: string): string {
+  const path = pathOf(name);
+  // It is read twice, so a pipe will not do.
+  if (existsSync(path) && statSync(path).isFile()) return path;
+  if (isPath(name))
+    throw new DsysError({
+      code: 'snapshot-not-found',
+      message: `${path} ${existsSync(path) ? 'is not a regular file' : 'does not exist'}`,
+      hint: 'use the path of a snapshot file',
+    });
+  const names = snapshotNames();
+  const similar = existsSync(name) ? `./${name}` : didYouMean(name, names);
+  const there = names.length === 0 ? '' : `; existing ones: ${names.join(', ')}`;
+  throw new DsysError({
+    code: 'snapshot-not-found',
+    message: `snapshot ${name} does not exist${there}`,
+    hint:
+      similar === null
+        ? advice`save one: ${dsys`snapshot save ${name}`}`
+        : `did you mean ${similar}?`,
+  });
+}
+
+function exists(name: string): DsysError {
+  return new DsysError({
+    code: 'already-exists',
+    message: `snapshot ${name} already exists`,
+    hint: isPath(name)
+      ? 'delete the file first, or use another name'
+      : advice`delete it first: ${dsys`snapshot rm ${name}`}; or use another name`,
+  });
+}
+
+function unusable(message: string, hint: string): DsysError {
+  return new DsysError({ code: 'invalid-argument', message, hint });
+}

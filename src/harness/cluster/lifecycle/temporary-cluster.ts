@@ -1,0 +1,87 @@
+// A cluster for a short while: for a test, a scenario, a lesson or the demo. It takes any free ports,
+// whatever dsys.yaml says, and is removed with all its processes when the work ends, however that
+// happens.
+
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { DsysError } from '../../../foundation/errors.ts';
+import { type ClusterPaths, clusterPaths } from '../../../foundation/home/home.ts';
+import type { ClusterConfig } from '../../../foundation/home/settings.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { serverNodes } from '../../servers/layout.ts';
+import { type Cluster, readCluster } from '../cluster.ts';
+import { blockSize, randomBlock } from '../ports/port-blocks.ts';
+import { type Reaper, spawnReaper } from '../processes/child-process.ts';
+import { assertNodeVersion } from '../processes/node-process.ts';
+import { noProgress, type WaitProgress } from '../wait-until.ts';
+import { executePlan, type UpResult } from './up.ts';
+import { nodesOf, planCreate, type UpOptions, type UpPlan } from './up-plan.ts';
+
+const triesMax = 10;
+
+export interface TemporaryClusterOptions
+  extends Pick<UpOptions, 'basePort' | 'servers' | 'home' | 'seed' | 'bug' | 'limit'> {
+  readonly servesRedis?: boolean | undefined;
+  readonly progress?: WaitProgress;
+}
+
+export function temporaryName(purpose: string): string {
+  return `${purpose}-${randomBytes(3).toString('hex')}`;
+}
+
+/** `purpose`: the name begins with it. `startedMs`: how long the start took. */
+export async function withTemporaryCluster<Result>(
+  purpose: string,
+  wanted: ClusterConfig,
+  options: TemporaryClusterOptions,
+  work: (cluster: Cluster, startedMs: number) => Promise<Result>,
+): Promise<Result> {
+  const paths = clusterPaths(temporaryName(purpose));
+  const reaper = reapOnExit(paths);
+  try {
+    const { elapsedMs } = await startTemporaryCluster(paths.name, wanted, options);
+    return await work(readCluster(paths), elapsedMs);
+  } finally {
+    await reaper.end();
+  }
+}
+
+/** Resolves when every partition has a leader. */
+export async function startTemporaryCluster(
+  name: string,
+  config: ClusterConfig,
+  { servesRedis, progress = noProgress, ...given }: TemporaryClusterOptions,
+): Promise<UpResult> {
+  assertNodeVersion();
+  const wanted = given.servers ? { ...config, nodes: serverNodes(given.servers).length } : config;
+  const options = { ...given, wait: 'ready' } as const;
+  const plan = async (tries = 1): Promise<UpPlan> => {
+    const size = blockSize(nodesOf(wanted));
+    const basePort = given.basePort ?? (await randomBlock(size + 1));
+    const port = servesRedis ? { redis: basePort + size } : {};
+    try {
+      return await planCreate(name, { ...wanted, basePort, ...port }, options);
+    } catch (cause) {
+      // Another program may have checked the same ports at this moment.
+      const isBusy = cause instanceof DsysError && cause.code === 'port-busy';
+      if (!isBusy || tries === triesMax) throw cause;
+      return plan(tries + 1);
+    }
+  };
+  return executePlan(await plan(), { options, progress, again: () => plan() });
+}
+
+/** When the reaper or this process ends, the nodes in the directory are killed, and it is deleted. */
+export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
+  const reaper = newReaper();
+  reaper.watchDirectory(root);
+  return reaper;
+}
+
+export function newReaper(): Reaper {
+  return spawnReaper([join(packageRoot(), 'dist/src/harness/cluster/processes/reaper.js')]);
+}
+
+export function destroyCluster(paths: ClusterPaths): Promise<void> {
+  return reapOnExit(paths).end();
+}

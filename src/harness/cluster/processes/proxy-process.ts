@@ -1,0 +1,291 @@
+// The process in front of the servers of etcd and of `dsys run` (src/harness/proxy), and its ports. It runs
+// while a node runs. It listens at the addresses in cluster.json, so these stay what they are without it; the
+// ports behind it are a block of their own, which is noted in its directory.
+
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { assert } from '../../../core/model/assert.ts';
+import { type NodeId, nodeId } from '../../../core/model/ids.ts';
+import {
+  readJsonObjectIfAny,
+  readTextIfAny,
+  writeFileWhole,
+} from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
+import { nodesOfService, serviceOf, upstreamOf } from '../../servers/layout.ts';
+import type { NodePort } from '../../servers/placeholders.ts';
+import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
+import { withStartLock } from '../lock-files.ts';
+import {
+  assertPortsFree,
+  busyPorts,
+  portsFrom,
+  portsOfAddresses,
+  randomBlock,
+} from '../ports/port-blocks.ts';
+import { waitUntil } from '../wait-until.ts';
+import { lastLines } from './logs.ts';
+import { killProcess, liveProcess, signalProcess } from './node-process.ts';
+import { hasEnded, type PidRecord, readPidRecord, readSeenFaults } from './processes.ts';
+import { startSidecar } from './sidecar.ts';
+
+/** What arrives at `port` is passed on to `target`, where the node `to` listens. */
+export interface Route {
+  readonly port: number;
+  /** Who is given this port. */
+  readonly from: 'clients' | 'peers' | { readonly node: NodeId };
+  readonly to: NodeId;
+  readonly target: number;
+  /** Of an upstream. Default: this machine. */
+  readonly host?: string;
+}
+
+/** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
+export type Call = Omit<Route, 'port'>;
+
+/** What the running proxy tells commands. */
+export interface ProxyState {
+  readonly pid: number;
+  /** The nodes whose addresses are closed because their servers have ended. */
+  readonly down: readonly NodeId[];
+  /** It should listen at their ports, but cannot. */
+  readonly lostRoutes: readonly Route[];
+  /** Without duplicates. Connections that are still open are included once a fault may affect them. */
+  readonly calls: readonly Call[];
+  /** Where it has applied the active faults to a connection without knowing the caller. */
+  readonly guesses: readonly {
+    readonly to: NodeId;
+    readonly asClient: boolean;
+    readonly reason: string;
+  }[];
+  /** The effects of the active faults that have changed a connection. Absent in earlier versions. */
+  readonly matched?: readonly object[];
+}
+
+interface ServerPorts {
+  readonly client: number;
+  readonly peer: number;
+}
+
+export const proxyName = 'tcp.proxy';
+const program = 'dist/src/harness/proxy/main.js';
+const shownLines = 8;
+const pollMs = 5;
+/** The proxy answers within milliseconds; more on a very busy machine. */
+const confirmMsMax = 10_000;
+
+export function hasProxy(cluster: Pick<Cluster, 'file'>): boolean {
+  return ['etcd', 'servers'].includes(kindOf(cluster));
+}
+
+/** An earlier version of dsys has started its servers, directly at their addresses. */
+export function runsWithoutProxy(cluster: Cluster): boolean {
+  return hasProxy(cluster) && firstPort(cluster.paths) === null && !isIdle(cluster);
+}
+
+/** Nodes run, but nobody can reach them. */
+export function hasLostProxy(cluster: Cluster): boolean {
+  const { paths } = cluster;
+  return firstPort(paths) !== null && liveProcess(paths, proxyName) === null && !isIdle(cluster);
+}
+
+/** Where others connect to the node. */
+export function publicPorts({ file }: Cluster, node: string): ServerPorts {
+  const member = file.members.find((each) => each.node === node);
+  assert(member !== undefined, () => `${node} is not a member`);
+  const [peer = 0, client = 0] = portsOfAddresses(member.addresses);
+  return { client, peer };
+}
+
+/** Where the node itself listens. */
+export function ownPorts(cluster: Cluster, node: string): ServerPorts {
+  const client = firstPortOf(cluster, node);
+  if (client === null) return publicPorts(cluster, node);
+  return { client, peer: portNamesOf(cluster, node).length > 1 ? client + 1 : client };
+}
+
+export function namedPorts(cluster: Cluster, node: string): readonly NodePort[] {
+  const [outer, own] = [publicPorts(cluster, node), ownPorts(cluster, node)];
+  const { listening, links } = portCounts(cluster, node);
+  const proxiedAt = (at: number) => own.client + listening + links + at - 2;
+  return portNamesOf(cluster, node).map((name, at) => {
+    return { name, own: own.client + at, proxied: [outer.client, outer.peer][at] ?? proxiedAt(at) };
+  });
+}
+
+/** Where `from` reaches `to`, another node of its service. */
+export function linkPort(cluster: Cluster, from: string, to: string): number {
+  const first = ownPorts(cluster, to).client + portCounts(cluster, to).listening;
+  return first + linkedNodes(cluster, to).indexOf(from);
+}
+
+export function routesOf(cluster: Cluster): readonly Route[] {
+  return cluster.file.members.flatMap(({ node: to }): Route[] => {
+    const [outer, own] = [publicPorts(cluster, to), ownPorts(cluster, to)];
+    const ports = namedPorts(cluster, to);
+    if (ports.length === 0) return [];
+    const { host, port: target } = upstreamOf(cluster, to) ?? {};
+    if (host && target) return [{ port: outer.client, from: 'clients', to, target, host }];
+    return [
+      { port: outer.client, from: 'clients', to, target: own.client },
+      { port: outer.peer, from: 'peers', to, target: own.peer },
+      ...ports.slice(2).map(({ proxied: port, own: target }): Route => {
+        return { port, from: 'peers', to, target };
+      }),
+      ...linkedNodes(cluster, to).map((node): Route => {
+        return {
+          port: linkPort(cluster, node, to),
+          from: { node: nodeId(node) },
+          to,
+          target: own.peer,
+        };
+      }),
+    ];
+  });
+}
+
+function portNamesOf(cluster: Cluster, node: string): readonly string[] {
+  return serviceOf(cluster, node)?.ports ?? ['client', 'peer'];
+}
+
+/** The other nodes of its service. etcd cannot use an address for each link. */
+function linkedNodes(cluster: Cluster, node: string): readonly string[] {
+  const service = serviceOf(cluster, node);
+  return service === undefined ? [] : nodesOfService(service).filter((each) => each !== node);
+}
+
+/**
+ * The part of the block that belongs to a node: the ports at which it listens, one for the link from each
+ * other node, and the addresses of its ports after the two that are in cluster.json.
+ */
+function portCounts(cluster: Cluster, node: string) {
+  const listening = Math.max(2, portNamesOf(cluster, node).length);
+  const links = linkedNodes(cluster, node).length;
+  return { listening, links, all: listening + links + (listening - 2) };
+}
+
+function countPorts(cluster: Cluster, nodes: readonly string[]): number {
+  return nodes.reduce((sum, node) => sum + portCounts(cluster, node).all, 0);
+}
+
+function firstPortOf(cluster: Cluster, node: string): number | null {
+  const [first, { nodes }] = [firstPort(cluster.paths), cluster];
+  return first === null ? null : first + countPorts(cluster, nodes.slice(0, nodes.indexOf(node)));
+}
+
+/** Resolves when it listens and plays the active faults. The caller holds the start lock. */
+export async function startProxy(cluster: Cluster): Promise<void> {
+  if (!hasProxy(cluster) || runsWithoutProxy(cluster)) return;
+  const { paths } = cluster;
+  if (isIdle(cluster)) {
+    // One that has outlived the nodes may listen at former addresses.
+    await killProcess(liveProcess(paths, proxyName));
+    await choosePorts(cluster);
+  }
+  if (liveProcess(paths, proxyName) === null) await spawnProxy(paths);
+}
+
+export async function restartLostProxy(cluster: Cluster): Promise<void> {
+  if (hasLostProxy(cluster)) await withStartLock(cluster.paths, () => startProxy(cluster));
+}
+
+/** True if the node was started and has ended. */
+export function isDown(paths: ClusterPaths, node: string): boolean {
+  const record = readPidRecord(nodePaths(paths, node));
+  return record !== null && hasEnded(record);
+}
+
+/**
+ * Waits until the addresses of these nodes refuse connections if their servers have ended, and accept them
+ * otherwise. Rejects with `port-busy` if another program has taken one of them meanwhile.
+ */
+export async function confirmAddresses(
+  paths: ClusterPaths,
+  nodes: readonly string[],
+): Promise<void> {
+  const proxy = liveProcess(paths, proxyName);
+  if (proxy === null || readProxyState(paths) === null) return;
+  signalProcess(proxy, 'SIGUSR2');
+  const ask = (): readonly Route[] | null => {
+    const state = readProxyState(paths);
+    if (state === null) return [];
+    const isCurrent = nodes.every(
+      (node) => state.down.some((each) => each === node) === isDown(paths, node),
+    );
+    return isCurrent ? state.lostRoutes.filter(({ to }) => nodes.includes(to)) : null;
+  };
+  const lost = await waitUntil({ ask, everyMs: pollMs, timeoutMs: confirmMsMax });
+  await assertPortsFree((lost ?? []).map(({ port }) => port));
+}
+
+/** null: there is no proxy, or it is that of an earlier version. */
+export function readProxyState(paths: ClusterPaths): ProxyState | null {
+  const state = readJsonObjectIfAny(stateFile(paths));
+  const isCurrent = state !== null && state.pid === liveProcess(paths, proxyName)?.pid;
+  return isCurrent ? (state as unknown as ProxyState) : null;
+}
+
+export function writeProxyState(paths: ClusterPaths, state: ProxyState): void {
+  writeFileWhole(stateFile(paths), `${JSON.stringify(state)}\n`);
+}
+
+function stateFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, proxyName).root, 'state.json');
+}
+
+/** A cluster without running nodes has no process and no open port. */
+export async function stopIdleProxy(cluster: Proxied): Promise<void> {
+  const { paths } = cluster;
+  if (liveProcess(paths, proxyName) === null || !isIdle(cluster)) return;
+  const stop = () => killProcess(isIdle(cluster) ? liveProcess(paths, proxyName) : null);
+  // On a full disk the lock cannot be created.
+  await withStartLock(paths, stop).catch(stop);
+}
+
+/** Without `file`, only the processes of the nodes count. */
+type Proxied = Pick<Cluster, 'paths' | 'nodes'> & Partial<Pick<Cluster, 'file'>>;
+
+function isIdle({ paths, nodes, file }: Proxied): boolean {
+  return nodes.every(
+    (node) => liveProcess(paths, file ? processOf({ file }, node) : node) === null,
+  );
+}
+
+/** The name of the process that stands for a node. For dsys, an upstream runs as long as its proxy does. */
+export function processOf(cluster: Pick<Cluster, 'file'>, node: string): string {
+  return upstreamOf(cluster, node) === null ? node : proxyName;
+}
+
+function firstPort(paths: ClusterPaths): number | null {
+  return Number(readTextIfAny(portFile(paths))) || null;
+}
+
+function portFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, proxyName).root, 'first-port');
+}
+
+/** Keeps the former ports if they are free: servers may have stored the addresses of their peers. */
+async function choosePorts(cluster: Cluster): Promise<void> {
+  const { paths, file, nodes } = cluster;
+  const size = countPorts(cluster, nodes);
+  const former = firstPort(paths);
+  if (former !== null && (await busyPorts(portsFrom(former, size))).length === 0) return;
+  const own = { basePort: file.basePort, nodes: nodes.length };
+  const first = await randomBlock(size, [own, ...knownBlocks()]);
+  mkdirSync(nodePaths(paths, proxyName).root, { recursive: true, mode: 0o700 });
+  writeFileWhole(portFile(paths), `${first}\n`);
+}
+
+async function spawnProxy(paths: ClusterPaths): Promise<void> {
+  const files = nodePaths(paths, proxyName);
+  const isReady = (record: PidRecord) => readSeenFaults(files, record) !== null;
+  if ((await startSidecar(paths, { name: proxyName, program, isReady })) !== null) return;
+  const lines = lastLines(files.log, shownLines);
+  throw new DsysError({
+    code: 'start-failed',
+    message: `the proxy did not start:${lines.map((line) => `\n    ${line}`).join('')}`,
+    hint: advice`try again; ${dsys`doctor`} checks this machine`,
+    details: { exit: lines.at(-1)?.includes('EADDRINUSE') ? { code: 'port-busy' } : null },
+  });
+}

@@ -1,0 +1,155 @@
+// The process that serves a cluster to Redis clients (gateways/redis). Its files are in a directory beside
+// those of the nodes, with a name that no node can have, so it is found and stopped like a node.
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expectCapability } from '../../../database/client/capabilities.ts';
+import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { withStartLock } from '../lock-files.ts';
+import { assertPortsFree } from '../ports/port-blocks.ts';
+import { type GatewayReport, nodeState } from '../status/report.ts';
+import { lastLines } from './logs.ts';
+import { liveProcess, stopNode } from './node-process.ts';
+import {
+  isFromBeforeBoot,
+  type PidRecord,
+  processCommand,
+  readLastAction,
+  readPidRecord,
+  readSeenFaults,
+  recordedProcess,
+} from './processes.ts';
+import { gatewayName, startSidecar } from './sidecar.ts';
+
+interface RedisGateway {
+  readonly port: number;
+  readonly pid: number;
+}
+
+const program = 'dist/src/redis/main.js';
+const stopMsMax = 5000;
+
+/** The name of its process among those of the nodes; empty if the cluster has none. */
+export function gatewayOf(paths: ClusterPaths): readonly string[] {
+  return gatewayPort(paths) === null ? [] : [gatewayName];
+}
+
+/** Also while it does not run: it comes back with the cluster, until `dsys redis --stop`. */
+export function gatewayPort(paths: ClusterPaths): number | null {
+  const saved = Number(readTextIfAny(portFile(paths)));
+  return runningGateway(paths)?.port ?? (saved > 0 ? saved : null);
+}
+
+function portFile(paths: ClusterPaths): string {
+  return join(nodePaths(paths, gatewayName).root, 'port');
+}
+
+export function gatewayReport(paths: ClusterPaths): GatewayReport | null {
+  const port = gatewayPort(paths);
+  if (port === null) return null;
+  const files = nodePaths(paths, gatewayName);
+  const record = readPidRecord(files);
+  const condition = record === null ? 'gone' : recordedProcess(record).condition;
+  const ageMs = record === null ? 0 : Math.max(0, wallMs() - record.startedAt);
+  const state = nodeState({
+    record,
+    condition,
+    ageMs,
+    lastAction: readLastAction(files),
+    exit: null,
+    beforeBoot: record !== null && isFromBeforeBoot(record),
+    // It has no peers that could doubt it.
+    ...{ answered: true, observers: 0, suspectedBy: 0 },
+  });
+  const isLive = condition !== 'gone' && record !== null;
+  return {
+    name: gatewayName,
+    state,
+    address: `127.0.0.1:${port}`,
+    pid: isLive ? record.pid : null,
+    uptimeMs: isLive ? ageMs : null,
+  };
+}
+
+/** null: the cluster has none. */
+export function runningGateway(paths: ClusterPaths): RedisGateway | null {
+  const record = liveProcess(paths, gatewayName);
+  const command = record === null ? null : processCommand(record.pid);
+  const port = /--port (\d+)/.exec(command ?? '')?.[1];
+  return record === null || port === undefined ? null : { port: Number(port), pid: record.pid };
+}
+
+/** Rejects if another program uses the port, or if the cluster has a gateway at another one. */
+export async function assertGatewayFits(paths: ClusterPaths, port: number): Promise<void> {
+  const running = runningGateway(paths);
+  const move = advice`use another port: ${dsys`up --redis ${port + 1} --name ${paths.name}`}`;
+  const leaveOut = advice`or do without Redis clients: ${dsys`redis --stop --name ${paths.name}`}`;
+  if (running === null) await assertPortsFree([port], advice`${move}; ${leaveOut}`);
+  else if (running.port !== port) throw otherPort(paths, running, port);
+}
+
+/** Resolves when it accepts clients, or at once if it runs already. */
+export async function startGateway(cluster: Cluster, port: number): Promise<RedisGateway> {
+  expectCapability(kindOf(cluster), 'redis');
+  const { paths, nodes } = cluster;
+  if (nodes.every((node) => liveProcess(paths, node) === null)) throw notRunning(paths);
+  return withStartLock(paths, async () => {
+    await assertGatewayFits(paths, port);
+    const running = runningGateway(paths);
+    if (running !== null) return running;
+    const files = nodePaths(paths, gatewayName);
+    const isReady = (started: PidRecord): boolean => readSeenFaults(files, started) !== null;
+    const args = ['--port', String(port)];
+    const record = await startSidecar(paths, { name: gatewayName, program, args, isReady });
+    if (record === null) throw notStarted(files.log);
+    writeFileWhole(portFile(paths), `${port}\n`);
+    return { port, pid: record.pid };
+  });
+}
+
+/** Starts it again at its port. */
+export async function resumeGateway(cluster: Cluster): Promise<RedisGateway | null> {
+  const port = gatewayPort(cluster.paths);
+  return port === null ? null : startGateway(cluster, port);
+}
+
+/** It does not come back with the cluster. Returns false if it was not running. */
+export async function stopGateway(paths: ClusterPaths): Promise<boolean> {
+  rmSync(portFile(paths), { force: true });
+  if (liveProcess(paths, gatewayName) === null) return false;
+  await stopNode({ paths }, gatewayName, stopMsMax);
+  return true;
+}
+
+function notRunning({ name }: ClusterPaths): DsysError {
+  return new DsysError({
+    code: 'not-running',
+    message: `cluster ${name} is not running`,
+    hint: advice`start it: ${dsys`up --name ${name}`}`,
+  });
+}
+
+function otherPort({ name }: ClusterPaths, { port }: RedisGateway, wanted: number): DsysError {
+  return new DsysError({
+    code: 'still-running',
+    message: `cluster ${name} already has a Redis gateway at port ${port}`,
+    hint: [
+      advice`use it, or move it: ${dsys`redis --stop --name ${name}`}; `,
+      advice`${dsys`redis --port ${wanted} --name ${name}`}`,
+    ],
+    details: { port },
+  });
+}
+
+function notStarted(log: string): DsysError {
+  const lines = lastLines(log, 8);
+  return new DsysError({
+    code: 'start-failed',
+    message: `the Redis gateway did not start:${lines.map((line) => `\n    ${line}`).join('')}`,
+    hint: advice`see ${log}; ${dsys`doctor`} checks this machine`,
+  });
+}

@@ -1,0 +1,79 @@
+// `dsys explain`: collects what is known of a key, and explains it.
+
+import type { Db, ReadResult } from '../../../database/client/api.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import { explainElection } from '../../../timeline/explain/election.ts';
+import { type Explanation, explainFailure, explainKey } from '../../../timeline/explain/explain.ts';
+import type { FailedOperation, KeyFacts } from '../../../timeline/explain/steps.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { withConnection } from '../connection.ts';
+import { readFailures } from './failed-operations.ts';
+import { pastEventsOf } from './timelines.ts';
+
+const readMs = 500;
+
+function onClockOf(events: readonly TimelineEvent[], failed: FailedOperation): FailedOperation {
+  const opening = events.find((event) => event.kind === 'opening');
+  const epochMs = opening?.epochMs ?? 0;
+  return { ...failed, began: failed.began - epochMs, ended: failed.ended - epochMs };
+}
+
+/**
+ * `subject`: a key, or the id of an operation that has failed. If there is no such key, a node or `leader`
+ * stands for the last election that it has won.
+ */
+export async function explain(cluster: Cluster, subject: string): Promise<Explanation> {
+  expectCapability(kindOf(cluster), 'memory');
+  const stored = readFailures(cluster.paths).find(({ id }) => id === subject);
+  const events = await pastEventsOf(cluster);
+  const failed = stored && onClockOf(events, stored);
+  return withConnection(cluster, async (db) => {
+    const facts = await factsOf(db, cluster, failed?.key ?? subject);
+    if (failed !== undefined) return explainFailure(failed, facts, events);
+    const election = facts.version === null ? explainElection(subject, events) : null;
+    return election ?? explainKey(facts, events);
+  });
+}
+
+async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts> {
+  const partition = groupOfKey(key, cluster.file.settings.partitions);
+  const options = { timeoutMs: readMs };
+  const [topology, read, conflicts] = await Promise.all([
+    db.topology(options),
+    readKey(db, key),
+    db.conflicts({ key, ...options }).catch(() => []),
+  ]);
+  return {
+    key,
+    partition,
+    replicas: topology.groups[partition]?.replicas ?? [],
+    version: read?.version?.index ?? null,
+    isRead: read !== null,
+    conflicts: conflicts.map(({ winner, loser }) => ({
+      winner: valueWords(winner.text),
+      loser: valueWords(loser.text),
+    })),
+  };
+}
+
+/** null: no replica answered. */
+async function readKey(db: Db, key: string): Promise<ReadResult | null> {
+  for (const consistency of ['quorum', 'one'] as const) {
+    const read = await db.get(key, { consistency, timeoutMs: readMs }).catch((cause: unknown) => {
+      if (cause instanceof DsysError) return null;
+      throw cause;
+    });
+    if (read !== null) return read;
+  }
+  return null;
+}
+
+const shownMax = 40;
+
+function valueWords(text: string | null): string {
+  if (text === null) return 'a deletion or binary value';
+  return JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}…` : text);
+}

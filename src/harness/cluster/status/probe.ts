@@ -1,0 +1,487 @@
+// Queries all nodes of a cluster in parallel and checks their processes. Nothing is cached.
+
+import type { NodeStatus } from '../../../core/model/status.ts';
+import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.ts';
+import { can, expectCapability } from '../../../database/client/capabilities.ts';
+import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
+import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
+import { readTextIfAny } from '../../../foundation/atomic-files.ts';
+import {
+  type Advice,
+  advice,
+  adviceText,
+  DsysError,
+  dsys,
+  piecesOf,
+} from '../../../foundation/errors.ts';
+import { describeEffect } from '../../../foundation/faults/description.ts';
+import type { ActiveFault } from '../../../foundation/faults/file.ts';
+import { followJumps } from '../../../foundation/home/clock-file.ts';
+import { nodePaths } from '../../../foundation/home/home.ts';
+import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
+import { askRoles } from '../../servers/adapters/roles.ts';
+import { upstreamOf } from '../../servers/layout.ts';
+import { isServing, readyServers } from '../../servers/readiness.ts';
+import { errorLines, exitOf, outputOf } from '../../servers/server-exit.ts';
+import { serverReport } from '../../servers/server-report.ts';
+import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from '../cluster.ts';
+import { withConnection, withRunningNodes } from '../connection.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
+import { areCut, networkMark } from '../faults/fault-effects.ts';
+import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
+import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
+import { isAllInPlace, isOutdated, movesOf, readPlacement } from '../membership/pending-moves.ts';
+import { bugOf } from '../processes/known-bugs.ts';
+import { lastLines } from '../processes/logs.ts';
+import { liveProcess } from '../processes/node-process.ts';
+import {
+  isFromBeforeBoot,
+  readExitRecord,
+  readLastAction,
+  readPidRecord,
+  recordedProcess,
+} from '../processes/processes.ts';
+import { hasLostProxy, processOf } from '../processes/proxy-process.ts';
+import { gatewayReport } from '../processes/redis-gateway.ts';
+import { waitUntil } from '../wait-until.ts';
+import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
+import {
+  type ClusterReport,
+  type CrashReport,
+  clusterReport,
+  isDoubted,
+  type NodeReport,
+  type NodeState,
+  nodeState,
+  type StateFacts,
+} from './report.ts';
+
+/** An idle node answers in a few milliseconds. */
+const firstTryMs = 150;
+/** Second attempt for running nodes that did not answer, for busy machines. */
+const retryMs = 1500;
+const crashLines = 5;
+const refusals: readonly string[] = ['unauthorized', 'protocol-mismatch'];
+
+/** With a connection of its own. */
+export function probeOnce(cluster: Cluster): Promise<ClusterReport> {
+  if (!can(kindOf(cluster), 'store')) return probeCluster(cluster, null);
+  return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
+}
+
+/** Without `db`, the nodes are servers of the user, which are asked for their readiness and their roles. */
+export async function probeCluster(cluster: Cluster, db: Db | null): Promise<ClusterReport> {
+  if (db === null)
+    return serverReport(cluster, async () =>
+      reportFrom(cluster, new Map(), null, await readyServers(cluster)),
+    );
+  const [answers, control] = await Promise.all([
+    askNodes(cluster, db, firstTryMs),
+    askControl(cluster, db, firstTryMs),
+  ]);
+  if (silentNodes(cluster, answers).length === 0 && (control !== null || answers.size === 0))
+    return reportFrom(cluster, answers, control);
+  const [later, laterControl] = await Promise.all([
+    askNodes(cluster, db, retryMs),
+    control ?? askControl(cluster, db, retryMs),
+  ]);
+  return reportFrom(cluster, new Map([...answers, ...later]), laterControl);
+}
+
+/** Running nodes that did not answer. */
+function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>): string[] {
+  return cluster.nodes.filter(
+    (name) => !answers.has(name) && processState(cluster, name).condition === 'running',
+  );
+}
+
+/** Builds the report from answers that are already known; asks only the control group. */
+export async function reportOfResponses(
+  cluster: Cluster,
+  db: Db,
+  answers: readonly NodeStatus[],
+): Promise<ClusterReport> {
+  const byName = new Map(answers.map((status) => [status.node as string, status]));
+  return reportFrom(cluster, byName, await askControl(cluster, db, firstTryMs));
+}
+
+/** Statuses by node name. If every running node refuses this client, the refusal is thrown. */
+async function askNodes(
+  cluster: Cluster,
+  db: Db,
+  timeoutMs: number,
+): Promise<Map<string, NodeStatus>> {
+  if (!hasRunningNodes(cluster)) return new Map();
+  const answers = await db.status({ timeoutMs });
+  if (!answers.some((answer) => answer.ok)) assertNotRefused(answers);
+  // An address of etcd may lead to another server than before, for example behind a load balancer.
+  return new Map(
+    answers.flatMap((each) => (each.ok ? [[each.answer.node as string, each.answer]] : [])),
+  );
+}
+
+/** null if no node answers. */
+async function askControl(
+  cluster: Cluster,
+  db: Db,
+  timeoutMs: number,
+): Promise<ControlState | null> {
+  if (!hasRunningNodes(cluster)) return null;
+  return db.control({ timeoutMs }).catch((cause: unknown) => {
+    if (cause instanceof DsysError) return null;
+    throw cause;
+  });
+}
+
+function hasRunningNodes(cluster: Cluster): boolean {
+  return cluster.nodes.some((name) => processState(cluster, name).condition === 'running');
+}
+
+function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
+  for (const answer of answers) {
+    if (!answer.ok && refusals.includes(answer.error.code)) throw answer.error;
+  }
+}
+
+/** Checks the processes after the responses, so that a node that has just died is not shown as up. */
+function reportFrom(
+  cluster: Cluster,
+  answered: ReadonlyMap<string, NodeStatus>,
+  control: ControlState | null,
+  ready: readonly string[] = [],
+): ClusterReport {
+  const running = [...answered].filter(
+    ([name]) => processState(cluster, name).condition === 'running',
+  );
+  const answers = new Map(running);
+  const { faults, problem } = knownFaults(cluster);
+  const effects = faults.map(({ effect }) => effect);
+  const warnings = faultWarnings(cluster);
+  const nodes = cluster.nodes.map((name) => {
+    const [mark, doubt] = [networkMark(effects, name, cluster.nodes), warningMark(warnings, name)];
+    return {
+      ...nodeReport(cluster, name, answers, ready.includes(name)),
+      disturbances: mark !== '' && doubt !== '' ? `${mark} (${doubt})` : mark || doubt,
+    };
+  });
+  const { settings, name, clusterId, members, etcd, servers } = cluster.file;
+  const { replicationFactor, partitions } = settings;
+  const facts = {
+    name,
+    id: clusterId,
+    nodes: cluster.nodes.length,
+    replicationFactor,
+    partitions,
+    bug: bugOf(cluster.paths),
+    ...(servers && {
+      command: servers.services[0]?.command ?? [],
+      partitions: 0,
+      replicationFactor: 0,
+    }),
+    ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
+  };
+  // The members of etcd have other ids than those in cluster.json.
+  const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
+  const row = isOld ? null : (control?.row ?? null);
+  return clusterReport({
+    cluster: facts,
+    algorithm: consensusOf(cluster),
+    nodes,
+    answers: [...answers.values()],
+    control: row,
+    locks: control?.locks ?? [],
+    faults: faults.map(faultReport),
+    faultsProblem: problem,
+    warnings,
+    aheadMs: followJumps(cluster.paths.root, wallMs)(),
+    // Etcd reads the locks only with a quorum.
+    hasQuorum: etcd !== undefined && control !== null,
+    areCut: etcd && ((one, other) => areCut(effects, one, other)),
+    redis: gatewayReport(cluster.paths),
+  });
+}
+
+function endpointOf(address: string): string {
+  return address.replace('tcp://', '');
+}
+
+function knownFaults(cluster: Cluster): {
+  readonly faults: readonly ActiveFault[];
+  readonly problem: string | null;
+} {
+  try {
+    const lost = advice`the proxy has ended; start it: ${dsys`up --name ${cluster.paths.name}`}`;
+    return {
+      faults: activeFaults(cluster),
+      problem: hasLostProxy(cluster) ? adviceText(lost) : null,
+    };
+  } catch (cause) {
+    if (cause instanceof DsysError)
+      return { faults: [], problem: `${cause.message}; ${cause.hint}` };
+    throw cause;
+  }
+}
+
+function processState(cluster: Cluster, name: string): Pick<StateFacts, 'condition' | 'record'> {
+  if (!can(kindOf(cluster), 'processes')) return { record: null, condition: 'running' };
+  if (upstreamOf(cluster, name) !== null)
+    return { record: null, condition: isServing(cluster, name) ? 'running' : 'gone' };
+  const record = readPidRecord(nodePaths(cluster.paths, name));
+  return { record, condition: record === null ? 'gone' : recordedProcess(record).condition };
+}
+
+/** Looks only at the processes. */
+export function crashedNodes(cluster: Cluster): readonly Pick<NodeReport, 'name' | 'crash'>[] {
+  const nodes = cluster.nodes.map((name) => nodeReport(cluster, name, new Map(), false));
+  return nodes.filter(({ crash }) => crash !== null);
+}
+
+function nodeReport(
+  cluster: Cluster,
+  name: string,
+  answers: ReadonlyMap<string, NodeStatus>,
+  isReady: boolean,
+): Omit<NodeReport, 'disturbances'> {
+  const facts = { ...stateFacts(cluster, name, answers), ...(isReady && { answered: true }) };
+  const state = nodeState(facts);
+  const answer = answers.get(name);
+  const gone = facts.condition === 'gone';
+  const metrics = metricsAddress(cluster, name);
+  const member = cluster.file.members.find((one) => one.node === name);
+  return {
+    name,
+    state,
+    pid: gone ? null : (facts.record?.pid ?? null),
+    address: member?.addresses.client ?? '',
+    metrics: gone || metrics === null ? null : `http://${metrics}`,
+    zone: member?.zone ?? '',
+    uptimeMs: gone || facts.record === null ? null : facts.ageMs,
+    keys: (answer as EtcdStatus | undefined)?.hidesKeys ? null : (answer?.keys ?? null),
+    leads: answer?.leads ?? null,
+    incarnation: answer?.incarnation ?? null,
+    silentPeers: silentPeersOf(cluster, answer),
+    crash: crashOf(cluster, { name, state, facts }),
+  };
+}
+
+/** Running peers to which the node has no connection. */
+function silentPeersOf(cluster: Cluster, answer: NodeStatus | undefined): string[] {
+  return (answer?.peers ?? [])
+    .filter((peer) => !peer.connected && processState(cluster, peer.node).condition !== 'gone')
+    .map((peer) => peer.node);
+}
+
+function stateFacts(
+  cluster: Cluster,
+  name: string,
+  answers: ReadonlyMap<string, NodeStatus>,
+): StateFacts {
+  const paths = nodePaths(cluster.paths, name);
+  const { record, condition } = processState(cluster, name);
+  const observers = [...answers].filter(([observer]) => observer !== name);
+  const suspecting = observers.filter(([, status]) =>
+    status.peers.some((peer) => peer.node === name && isDoubted(peer)),
+  );
+  return {
+    condition,
+    record,
+    lastAction: readLastAction(paths),
+    exit: readExitRecord(paths),
+    answered: answers.has(name),
+    // Nobody knows when a server was started that does not belong to dsys.
+    ageMs: record === null ? Number.POSITIVE_INFINITY : Math.max(0, wallMs() - record.startedAt),
+    beforeBoot: record !== null && isFromBeforeBoot(record),
+    observers: observers.length,
+    suspectedBy: suspecting.length,
+  };
+}
+
+function crashOf(
+  cluster: Cluster,
+  node: { readonly name: string; readonly state: NodeState; readonly facts: StateFacts },
+): CrashReport | null {
+  if (node.state !== 'crashed') return null;
+  const { exit, record } = node.facts;
+  if (cluster.file.servers) return serverCrash(cluster, node.name, record?.pid);
+  const { log, root } = nodePaths(cluster.paths, node.name);
+  const ending = lastLines(log, reasonLines);
+  const reason = exit !== null && exit.pid === record?.pid ? exit : exitReason(ending, root);
+  return {
+    exitCode: reason?.exitCode ?? null,
+    code: reason?.code ?? null,
+    message: reason?.message ?? `process ${record?.pid} exited without a message; possibly killed`,
+    hint: adviceText(crashHint(cluster, node.name, reason)),
+    log,
+    lastLines: readableLines(ending, crashLines),
+  };
+}
+
+/** The node does not know the id of the fault that has filled its disk, nor whether it has ended since. */
+function crashHint(
+  cluster: Cluster,
+  node: string,
+  reason: { readonly code: string | null; readonly message: string; readonly hint: Advice } | null,
+): Advice {
+  const restart = advice`restart it: ${dsys`start ${node}`}`;
+  const isInjected = piecesOf(reason?.hint ?? '').some(
+    (piece) => typeof piece !== 'string' && piece.dsys[0] === 'heal',
+  );
+  if (reason?.code !== 'disk-full' || !isInjected) return reason?.hint || restart;
+  const fault = faultsIfReadable(cluster).find(
+    ({ effect }) => effect.kind === 'disk-full' && effect.node === node,
+  );
+  if (fault === undefined) return restart;
+  const name = `${fault.id} (${describeEffect(fault.effect)})`;
+  return advice`end the fault ${name}: ${dsys`heal ${fault.id}`}; then ${restart}`;
+}
+
+function serverCrash({ paths }: Cluster, node: string, pid: number | undefined): CrashReport {
+  const files = nodePaths(paths, node);
+  const { exitCode, signal, text } = exitOf(files);
+  const output = outputOf(files);
+  const reason = exitReason(output.slice(-reasonLines), files.root);
+  return {
+    exitCode,
+    signal,
+    code: reason?.code ?? null,
+    message: `process ${pid} ${text}${reason === null ? '' : `: ${reason.message}`}`,
+    // Unlike `dsys up`, `dsys run` does not select its cluster.
+    hint: adviceText(advice`restart it: ${dsys`start ${node} --name ${paths.name}`}`),
+    log: files.log,
+    lastLines: errorLines(output),
+  };
+}
+
+/** Such as `127.0.0.1:7430`; null if the node has never served metrics. */
+export function metricsAddress({ paths }: Cluster, node: string): string | null {
+  const port = readTextIfAny(nodePaths(paths, node).metricsPort)?.trim();
+  return port ? `127.0.0.1:${port}` : null;
+}
+
+// Lists clusters without contacting their nodes, for `dsys ls` and `dsys doctor`.
+
+export interface ListedCluster {
+  readonly name: string;
+  readonly id: string;
+  readonly nodes: number;
+  /** Nodes with a live process; null: they belong to somebody else. */
+  readonly running: number | null;
+  readonly basePort: number;
+  readonly createdAt: string;
+  readonly directory: string;
+  /** True for the cluster that commands use here. */
+  readonly used: boolean;
+}
+
+/** `selected`: what commands use here; null: nothing. */
+export function clusterList(selected: string | null): ListedCluster[] {
+  return allClusters().map(({ paths, file, nodes }) => ({
+    name: paths.name,
+    id: file.clusterId,
+    nodes: nodes.length,
+    running: can(kindOf({ file }), 'processes')
+      ? nodes.filter((node) => liveProcess(paths, processOf({ file }, node)) !== null).length
+      : null,
+    basePort: file.basePort,
+    createdAt: file.createdAt,
+    directory: paths.root,
+    used: paths.name === selected,
+  }));
+}
+
+// `dsys wait` waits for a condition. A cluster has converged when every node answers, every replica
+// is in place, and all replicas of a group have the same state hash at the same applied index.
+
+export const waitGoals = ['leader', 'all-up', 'converged'] as const;
+export type WaitGoal = (typeof waitGoals)[number];
+
+const pollMs = 25;
+const hashesDeadlineMs = 2000;
+
+/** Resolves to the elapsed milliseconds; rejects with `not-ready` and what is missing. */
+export async function waitForGoal(
+  cluster: Cluster,
+  goal: WaitGoal,
+  timeoutMs: number,
+): Promise<number> {
+  const startedAt = monotonicMs();
+  const wait = async (look: (now: Cluster) => Promise<Lack>): Promise<number> => {
+    let lack: Lack = { missing: '' };
+    const ask = async (): Promise<true | null> => {
+      // Reads cluster.json each time, because members may change.
+      lack = await look(readCluster(cluster.paths));
+      return lack.missing === '' || null;
+    };
+    if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) {
+      return monotonicMs() - startedAt;
+    }
+    const { missing } = lack;
+    const late = new DsysError({
+      code: 'not-ready',
+      message: `--for ${goal}: not reached after ${timeoutMs / 1000} s: ${missing}`,
+      hint: advice`see ${dsys`status`}; --timeout waits longer`,
+      libraryWording: {
+        message: `waitFor('${goal}'): not reached after ${timeoutMs / 1000} s: ${missing}`,
+        hint: 'a larger timeoutMs waits longer',
+      },
+      details: { goal, ...lack },
+    });
+    throw diagnosed(cluster, late);
+  };
+  const kind = kindOf(cluster);
+  if (goal === 'leader' && !can(kind, 'store'))
+    return wait(async (now) => ({
+      missing: (await findLeader(now)) === null ? 'no node leads' : '',
+    }));
+  if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
+  return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
+}
+
+interface Lack {
+  /** Empty when the goal is reached. */
+  readonly missing: string;
+  /** Set if only these nodes keep it from being reached. */
+  readonly nodes?: readonly string[];
+}
+
+async function nodesNotUp(cluster: Cluster, db: Db | null): Promise<Lack> {
+  const { nodes } = await probeCluster(cluster, db);
+  const others = nodes.filter((node) => node.state !== 'up');
+  const missing = others.map((node) => `${node.name} is ${node.state}`).join(', ');
+  return { missing, nodes: others.map(({ name }) => name) };
+}
+
+type Missing = (cluster: Cluster, db: Db) => Promise<Lack>;
+
+const missingFor: Readonly<Record<WaitGoal, Missing>> = {
+  leader: async (cluster, db) => {
+    const { consensus, data } = await probeCluster(cluster, db);
+    if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
+    return {
+      missing: data.unavailable === 0 ? '' : `${data.unavailable} partitions are unavailable`,
+    };
+  },
+  'all-up': nodesNotUp,
+  converged: async (cluster, db) => {
+    const down = await nodesNotUp(cluster, db);
+    if (down.missing !== '') return down;
+    const moving = await stillMoving(db);
+    if (moving !== '') return { missing: moving };
+    return { missing: disagreement(await db.hashes({ timeoutMs: hashesDeadlineMs })) };
+  },
+};
+
+async function stillMoving(db: Db): Promise<string> {
+  const { row, views } = await readPlacement(db);
+  if (isAllInPlace(row, views)) return '';
+  const { remaining, surplus } = movesOf(row, views);
+  return `${remaining} replicas are still to be added and ${surplus} to be removed`;
+}
+
+export async function findLeader(cluster: Cluster): Promise<string | null> {
+  const roles = await askRoles(cluster);
+  if (roles !== null) return roles.leaders[0] ?? null;
+  expectCapability(kindOf(cluster), 'roles');
+  const report = await probeOnce(cluster);
+  return report.consensus.control.leader;
+}

@@ -1,0 +1,564 @@
+// Builds the output of `dsys status --json` from the nodes' answers. Schema 1: fields may be added,
+// but not renamed or removed. Only a node that reports itself as leader is shown as one.
+
+import { assert } from '../../../core/model/assert.ts';
+import { type ConsensusName, liarsMax, quorumOf } from '../../../core/model/configuration.ts';
+import type { ControlRow } from '../../../core/model/control-row.ts';
+import { limits } from '../../../core/model/limits.ts';
+import type {
+  BeliefState,
+  GroupStatus,
+  NodeStatus,
+  OpenTransaction,
+  PeerStatus,
+} from '../../../core/model/status.ts';
+import type { LockInfo } from '../../../database/client/api.ts';
+import type { FaultWarning } from '../../../foundation/faults/warning.ts';
+import type { NodeCondition } from '../../../timeline/event.ts';
+import type { FaultReport } from '../faults/faults.ts';
+import {
+  type Departing,
+  type GroupView,
+  groupViews,
+  type Moves,
+  movesOf,
+  type NodeMoves,
+  reached,
+  withNamedLeader,
+} from '../membership/pending-moves.ts';
+import type {
+  ExitRecord,
+  LastAction,
+  PidRecord,
+  ProcessCondition,
+} from '../processes/processes.ts';
+
+export interface NodeReport {
+  readonly name: string;
+  readonly state: NodeState;
+  readonly pid: number | null;
+  readonly address: string;
+  /** Where the running node serves its metrics, such as `http://127.0.0.1:7430`. */
+  readonly metrics: string | null;
+  /** May be empty. */
+  readonly zone: string;
+  readonly uptimeMs: number | null;
+  readonly keys: number | null;
+  readonly leads: number | null;
+  readonly incarnation: number | null;
+  /** Running peers to which the node has no connection. */
+  readonly silentPeers: readonly string[];
+  /** How the active faults disturb its connections, and what they miss; may be empty. */
+  readonly disturbances: string;
+  /** Set if the node crashed. */
+  readonly crash: CrashReport | null;
+  /** Only for servers of the user, like the next fields. */
+  readonly service?: string;
+  /** `HOST:PORT` by the name of the port. */
+  readonly addresses?: Readonly<Record<string, string>>;
+  readonly url?: string | null;
+  /** Where its server is, if others have started it. */
+  readonly upstream?: string | undefined;
+  /** By its own account; null: it does not say. Absent: no adapter can ask. */
+  readonly role?: 'leader' | 'follower' | null;
+}
+
+export interface CrashReport {
+  readonly exitCode: number | null;
+  /** Only for a server of the user: the signal that its exit code stands for. */
+  readonly signal?: string | null;
+  readonly code: string | null;
+  readonly message: string;
+  readonly hint: string;
+  readonly log: string;
+  readonly lastLines: readonly string[];
+}
+
+export interface ControlNodeReport {
+  readonly name: string;
+  readonly role: GroupStatus['role'] | null;
+  readonly term: number | null;
+  readonly commitIndex: number | null;
+  readonly appliedIndex: number | null;
+  /** Committed entries that the node has not applied. */
+  readonly lag: number | null;
+}
+
+interface PartitionReport {
+  readonly id: number;
+  readonly leader: string | null;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly replicas: readonly string[];
+  readonly available: boolean;
+}
+
+/** What enough nodes say that one of them must be honest. */
+interface PbftReport {
+  /** Each view has another primary, which orders the requests. */
+  readonly view: number;
+  readonly primary: string;
+  /** The batches of requests that were executed … */
+  readonly executed: number;
+  /** … and those after which a quorum has proved that its state is equal. */
+  readonly checkpoint: number;
+  /** How many nodes may lie. */
+  readonly tolerates: number;
+}
+
+export interface ClusterReport {
+  readonly cluster: {
+    readonly name: string;
+    readonly id: string;
+    readonly nodes: number;
+    readonly replicationFactor: number;
+    readonly partitions: number;
+    /** Epoch of the placement; null if unknown. */
+    readonly epoch: number | null;
+    /** The deliberate bug of its nodes (`dsys up --bug`); null: none. */
+    readonly bug: string | null;
+    /** Where programs that use etcd connect, as `HOST:PORT`. Only if its nodes are etcd servers. */
+    readonly endpoints?: readonly string[];
+    /** Only if its nodes are servers of the user: the command of the first service. */
+    readonly command?: readonly string[];
+    readonly services?: readonly string[];
+    readonly url?: string | null;
+    /** Why the adapter cannot tell the role of a running node; null: it can, or there is none. */
+    readonly rolesProblem?: string | null;
+  };
+  readonly nodes: readonly NodeReport[];
+  readonly consensus: {
+    readonly algorithm: ConsensusName;
+    /** null: the nodes agree by Raft, or none has answered. */
+    readonly pbft: PbftReport | null;
+    /** How many nodes must answer so that the control group can decide. */
+    readonly quorum: number;
+    readonly control: {
+      readonly leader: string | null;
+      readonly term: number;
+      readonly commitIndex: number;
+      readonly voters: readonly string[];
+      readonly learners: readonly string[];
+      /** Nodes that answer, but are cut off from the leader. */
+      readonly cutOff: readonly string[];
+      readonly nodes: readonly ControlNodeReport[];
+    };
+    readonly partitions: readonly PartitionReport[];
+  };
+  readonly data: {
+    readonly keys: number;
+    readonly underReplicated: number;
+    readonly unavailable: number;
+    readonly pendingOneWrites: number;
+    readonly conflicts: number;
+    /** Desired number of replicas; null if unknown, like `moving`. */
+    readonly replicas: number | null;
+    /** Desired replicas that do not vote yet. */
+    readonly moving: number | null;
+    /** Largest share divided by the mean. */
+    readonly balance: Balance;
+    readonly shares: readonly NodeShare[];
+  };
+  readonly membership: MembershipReport & MembershipChanges;
+  /** Sorted by name. */
+  readonly locks: readonly LockInfo[];
+  /** Transactions that lock keys at the moment. */
+  readonly transactions: readonly OpenTransaction[];
+  readonly faults: readonly FaultReport[];
+  /** The process that serves Redis clients; null: there is none. */
+  readonly redis: GatewayReport | null;
+  /** How far its time has jumped. */
+  readonly aheadMs: number;
+  /** Why the faults cannot be read; null: they can. */
+  readonly faultsProblem: string | null;
+  /** Why faults do not have, or would not have, their effect. */
+  readonly warnings: readonly FaultWarning[];
+}
+
+interface MembershipChanges {
+  readonly joining: readonly NodeMoves[];
+  readonly departures: readonly Departing[];
+  /** Members that are not in cluster.json, because a join is in progress or was interrupted. */
+  readonly unlisted: readonly string[];
+  /** Nodes in cluster.json that are no longer members. */
+  readonly removed: readonly string[];
+}
+
+interface ReportInput {
+  readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
+  /** Default: raft. */
+  readonly algorithm?: ConsensusName;
+  readonly nodes: readonly NodeReport[];
+  /** Answers of the nodes that responded. */
+  readonly answers: readonly NodeStatus[];
+  /** State of the control group, if a node reported it. */
+  readonly control?: ControlRow | null;
+  readonly locks?: readonly LockInfo[];
+  readonly faults?: readonly FaultReport[];
+  readonly aheadMs?: number;
+  readonly faultsProblem?: string | null;
+  readonly warnings?: readonly FaultWarning[];
+  /** A quorum has just answered, although this machine may not reach all its members. */
+  readonly hasQuorum?: boolean;
+  /** For nodes that do not report their connections: whether a fault separates the two. */
+  readonly areCut?: ((one: string, other: string) => boolean) | undefined;
+  readonly redis?: GatewayReport | null;
+}
+
+/** A replica that is further behind does not count as a copy. */
+const behindMax = 1000;
+
+export function clusterReport(input: ReportInput): ClusterReport {
+  const { nodes, answers, control: row = null, algorithm = 'raft', hasQuorum = false } = input;
+  const cluster = withSettings(input.cluster, row);
+  const names = nodes.map((node) => node.name);
+  const reported = groupViews(answers, cluster.partitions + 1);
+  const views = hasQuorum ? reported.map(withNamedLeader) : reported;
+  const [control, partitions] = [views[0], views.slice(1)];
+  assert(control !== undefined, 'every cluster has a control group');
+  const live = new Set(answers.map((answer) => answer.node as string));
+  /** The replicas that the leader of the group can use. */
+  const connected = ({ voters, leader }: GroupView): readonly string[] => {
+    const cutOff = cutOffFrom(leader, input);
+    return voters.filter((voter) => live.has(voter) && !cutOff.includes(voter));
+  };
+  const moves = row === null ? null : movesOf(row, views);
+  /** The leader and a quorum of the voters answer. */
+  const isAvailable = (view: GroupView): boolean =>
+    view.leader !== null &&
+    (hasQuorum || connected(view).length >= quorumOf(algorithm, view.voters.length));
+  return {
+    cluster,
+    nodes,
+    consensus: {
+      algorithm,
+      pbft: pbftReport(answers, { view: control.term, nodes: names.length }),
+      quorum: quorumOf(algorithm, control.voters.length || names.length),
+      control: controlReport(control, names, cutOffFrom(control.leader, input)),
+      partitions: partitions.map((view, index) => partitionReport(view, index + 1, isAvailable)),
+    },
+    data: dataReport({ partitions, answers, connected, cluster, names, moves, isAvailable }),
+    membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
+    locks: input.locks ?? [],
+    transactions: answers.flatMap(({ transactions }) => transactions),
+    faults: input.faults ?? [],
+    aheadMs: input.aheadMs ?? 0,
+    faultsProblem: input.faultsProblem ?? null,
+    warnings: input.warnings ?? [],
+    redis: input.redis ?? null,
+  };
+}
+
+function pbftReport(
+  answers: readonly NodeStatus[],
+  { view, nodes }: { readonly view: number; readonly nodes: number },
+): PbftReport | null {
+  const tolerates = liarsMax(nodes);
+  const reports = answers.flatMap(({ pbft }) => pbft ?? []);
+  const primary = reports.find((report) => report.view === view)?.primary;
+  if (primary === undefined) return null;
+  const countOf = (what: 'executed' | 'checkpoint'): number => {
+    const counts = reports.map((report) => report[what]);
+    return reached(counts, tolerates);
+  };
+  return {
+    view,
+    primary,
+    executed: countOf('executed'),
+    checkpoint: countOf('checkpoint'),
+    tolerates,
+  };
+}
+
+function withSettings(
+  cluster: ReportInput['cluster'],
+  row: ControlRow | null,
+): ClusterReport['cluster'] {
+  if (row === null) return { ...cluster, epoch: null };
+  return { ...cluster, replicationFactor: row.settings.replicationFactor, epoch: row.epoch };
+}
+
+function membershipChanges(
+  names: readonly string[],
+  row: ControlRow | null,
+  moves: Moves | null,
+): MembershipChanges {
+  const members = row?.members.map((member) => member.node as string) ?? names;
+  return {
+    joining: moves?.joining ?? [],
+    departures: moves?.departures ?? [],
+    unlisted: members.filter((member) => !names.includes(member)),
+    removed: names.filter((name) => !members.includes(name)),
+  };
+}
+
+function controlReport(
+  view: GroupView,
+  names: readonly string[],
+  cutOff: readonly string[],
+): ClusterReport['consensus']['control'] {
+  const { leader, term, commitIndex, learners } = view;
+  const voters = view.voters.length > 0 ? view.voters : names;
+  const nodes = names.map((name) => controlNode(name, view));
+  return { leader, term, commitIndex, voters, learners, cutOff, nodes };
+}
+
+function controlNode(name: string, view: GroupView): ControlNodeReport {
+  const status = view.reports.get(name);
+  if (status === undefined) {
+    return { name, role: null, term: null, commitIndex: null, appliedIndex: null, lag: null };
+  }
+  const { role, term, commitIndex, appliedIndex } = status;
+  const lag = Math.max(0, view.commitIndex - appliedIndex);
+  return { name, role, term, commitIndex, appliedIndex, lag };
+}
+
+function partitionReport(
+  view: GroupView,
+  id: number,
+  isAvailable: (view: GroupView) => boolean,
+): PartitionReport {
+  const { leader, term, commitIndex } = view;
+  const available = isAvailable(view);
+  return { id, leader, term, commitIndex, replicas: replicasOf(view), available };
+}
+
+function dataReport(options: {
+  readonly partitions: readonly GroupView[];
+  readonly answers: readonly NodeStatus[];
+  readonly connected: (view: GroupView) => readonly string[];
+  readonly cluster: ClusterReport['cluster'];
+  readonly names: readonly string[];
+  readonly moves: Moves | null;
+  readonly isAvailable: (view: GroupView) => boolean;
+}): ClusterReport['data'] {
+  const { partitions, answers, connected, cluster, names, moves, isAvailable } = options;
+  const staying = cluster.nodes - (moves?.departures.length ?? 0);
+  const wanted = Math.max(1, Math.min(cluster.replicationFactor, staying));
+  const shares = sharesOf(names, partitions);
+  const liveReplicas = (view: GroupView): number =>
+    connected(view).filter((node) => isUpToDate(view, node)).length;
+  return {
+    keys: sum(partitions.map((view) => view.keys)),
+    underReplicated: partitions.filter((view) => liveReplicas(view) < wanted).length,
+    unavailable: partitions.filter((view) => !isAvailable(view)).length,
+    pendingOneWrites: sum(answers.map((answer) => answer.pendingOneWrites)),
+    conflicts: Math.max(0, ...answers.map((answer) => answer.conflicts)),
+    replicas: moves?.replicas ?? null,
+    moving: moves?.remaining ?? null,
+    balance: balanceOf(shares),
+    shares,
+  };
+}
+
+/** True if the replica's log is almost up to date. */
+function isUpToDate(view: GroupView, node: string): boolean {
+  const report = view.reports.get(node);
+  return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
+}
+
+function replicasOf(view: GroupView): string[] {
+  return [...view.voters, ...view.learners].sort();
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
+}
+
+// Derives the state of a node. Separates "stopped by a command", "crashed" and "suspected by the
+// other nodes".
+
+export type NodeState = Exclude<NodeCondition, 'removed'>;
+
+export interface StateFacts {
+  /** `gone` if there is no recorded process. */
+  readonly condition: ProcessCondition;
+  readonly record: PidRecord | null;
+  readonly lastAction: LastAction | null;
+  readonly exit: ExitRecord | null;
+  /** The node answered a status query in time. */
+  readonly answered: boolean;
+  /** Milliseconds since the process was started. */
+  readonly ageMs: number;
+  /** The machine has been rebooted since the process was started. */
+  readonly beforeBoot: boolean;
+  /** Other nodes that answered, and how many of them suspect this node. */
+  readonly observers: number;
+  readonly suspectedBy: number;
+}
+
+/** A process younger than this is starting, an older one is unreachable. */
+const startingMsMax = 10_000;
+/** Time that peers may need to connect to a node that has just started. */
+const connectingMsMax = 2_000;
+
+export function nodeState(facts: StateFacts): NodeState {
+  if (facts.condition === 'gone') return endedState(facts);
+  if (facts.condition === 'paused') return 'paused';
+  if (!facts.answered) return facts.ageMs < startingMsMax ? 'starting' : 'unreachable';
+  return isSuspected(facts) ? 'suspect' : 'up';
+}
+
+function endedState(facts: StateFacts): NodeState {
+  const { record, lastAction, exit } = facts;
+  if (record === null) return 'stopped';
+  if (lastAction?.pid === record.pid && lastAction.startTime === record.startTime) {
+    return lastAction.action === 'kill' ? 'killed' : 'stopped';
+  }
+  if (exit?.pid === record.pid) return endedInOrder(exit) ? 'stopped' : 'crashed';
+  return facts.beforeBoot ? 'stopped' : 'crashed';
+}
+
+/** It was asked to stop, or it was removed by an interrupted `dsys leave`. */
+function endedInOrder({ exitCode, code }: ExitRecord): boolean {
+  return exitCode === 0 || code === 'member-removed';
+}
+
+/** Every other node that answered suspects it. */
+function isSuspected(facts: StateFacts): boolean {
+  const settled = facts.ageMs >= connectingMsMax;
+  return settled && facts.observers > 0 && facts.suspectedBy === facts.observers;
+}
+
+// What the failure detectors of the nodes report about each other, and where they disagree.
+
+/** observer → peer → value */
+export type Matrix<Value> = Readonly<Record<string, Readonly<Record<string, Value>>>>;
+
+/** The words of `dsys status`: `up` is `alive` in the failure detector. */
+type Belief = 'unknown' | 'up' | 'suspect' | 'dead' | 'left';
+
+const words: Readonly<Record<BeliefState, Belief>> = {
+  unknown: 'unknown',
+  alive: 'up',
+  suspect: 'suspect',
+  dead: 'dead',
+  left: 'left',
+};
+
+interface MembershipReport {
+  readonly beliefs: Matrix<Belief>;
+  /** Suspicion level: −log10 of the probability that a healthy peer is silent for this long. */
+  readonly phi: Matrix<number>;
+  readonly links: Matrix<'connected' | 'silent'>;
+  /** Peers whose state the observers disagree on, sorted. */
+  readonly disputed: readonly string[];
+  /** observer → its own health score: 0 is healthy, 8 is the worst. */
+  readonly localHealth: Readonly<Record<string, number>>;
+}
+
+function membershipReport(answers: readonly NodeStatus[]): MembershipReport {
+  const beliefs = square(answers, ({ belief }) => words[belief]);
+  return {
+    beliefs,
+    phi: square(answers, ({ phi }) => Math.round(phi * 100) / 100),
+    links: square(answers, ({ connected }) => (connected ? 'connected' : 'silent')),
+    disputed: disputedIn(beliefs),
+    localHealth: Object.fromEntries(answers.map(({ node, localHealth }) => [node, localHealth])),
+  };
+}
+
+/** True if the observer is disconnected from the peer, or suspects it. */
+export function isDoubted({ connected, belief }: PeerStatus): boolean {
+  return !connected || belief === 'suspect' || belief === 'dead';
+}
+
+/** The nodes that answer us, but that do not hear this one or are not heard by it. */
+function cutOffFrom(node: string | null, { answers, areCut }: ReportInput): readonly string[] {
+  const own = answers.find((answer) => answer.node === node);
+  if (own === undefined) return [];
+  return answers
+    .filter((other) => misses(own, other) || misses(other, own) || areCut?.(own.node, other.node))
+    .map((other) => other.node);
+}
+
+/**
+ * A suspicion alone does not count: it may be a rumour about a node that has just returned, or about the
+ * former disk of a replaced one.
+ */
+function misses(observer: NodeStatus, { node }: NodeStatus): boolean {
+  const peer = observer.peers.find((each) => each.node === node);
+  if (peer === undefined || !isDoubted(peer)) return false;
+  return !peer.connected || peer.silentMs >= limits.silenceTicks * limits.tickMs;
+}
+
+function square<Value>(
+  answers: readonly NodeStatus[],
+  of: (peer: PeerStatus) => Value,
+): Matrix<Value> {
+  return Object.fromEntries(
+    answers.map(({ node, peers }) => [
+      node,
+      Object.fromEntries(peers.map((peer) => [peer.node, of(peer)] as const)),
+    ]),
+  );
+}
+
+function disputedIn(beliefs: Matrix<Belief>): string[] {
+  const said = new Map<string, Set<Belief>>();
+  for (const row of Object.values(beliefs)) {
+    for (const [peer, belief] of Object.entries(row)) {
+      if (belief === 'unknown') continue;
+      said.set(peer, (said.get(peer) ?? new Set<Belief>()).add(belief));
+    }
+  }
+  return [...said].flatMap(([peer, words]) => (words.size > 1 ? [peer] : [])).sort();
+}
+
+// How evenly replicas, leaders and keys are distributed over the nodes.
+
+interface NodeShare {
+  readonly name: string;
+  /** Partitions in which the node votes. */
+  readonly replicas: number;
+  readonly leads: number;
+  /** Keys in its replicas; a key counts once for every replica. */
+  readonly keys: number;
+}
+
+/** Largest share divided by the mean; 1 is perfectly even. */
+export interface Balance {
+  readonly replicas: number;
+  readonly leads: number;
+  readonly keys: number;
+}
+
+/** `partitions` does not include the control group. */
+export function sharesOf(
+  names: readonly string[],
+  partitions: readonly Pick<GroupView, 'voters' | 'leader' | 'keys'>[],
+): NodeShare[] {
+  return names.map((name) => {
+    const held = partitions.filter(({ voters }) => voters.includes(name));
+    return {
+      name,
+      replicas: held.length,
+      leads: partitions.filter(({ leader }) => leader === name).length,
+      keys: held.reduce((sum, { keys }) => sum + keys, 0),
+    };
+  });
+}
+
+export function balanceOf(shares: readonly NodeShare[]): Balance {
+  const ratio = (of: (share: NodeShare) => number): number => maxOverMean(shares.map(of));
+  return {
+    replicas: ratio(({ replicas }) => replicas),
+    leads: ratio(({ leads }) => leads),
+    keys: ratio(({ keys }) => keys),
+  };
+}
+
+function maxOverMean(numbers: readonly number[]): number {
+  const sum = numbers.reduce((total, number) => total + number, 0);
+  if (sum === 0) return 1;
+  return Math.round((100 * Math.max(...numbers) * numbers.length) / sum) / 100;
+}
+
+/** A field of `dsys status --json`. */
+export interface GatewayReport {
+  readonly name: string;
+  readonly state: NodeState;
+  readonly address: string;
+  readonly pid: number | null;
+  readonly uptimeMs: number | null;
+}

@@ -1,0 +1,580 @@
+// The timeline of a running cluster. In short intervals, it asks the nodes for what they have recorded,
+// and compares the result with their status: a node that was restarted, or too busy to answer, may have
+// left a gap. For a page or a recording, it also samples the replicas of some keys.
+
+import { appendFileSync } from 'node:fs';
+import { nodeId } from '../../../core/model/ids.ts';
+import type { NodeStatus } from '../../../core/model/status.ts';
+import type { Db, NodeAnswer, QueryOptions } from '../../../database/client/api.ts';
+import { type NodeRecord, rounded } from '../../../database/events/node-events.ts';
+import { beliefs } from '../../../database/events/recorder.ts';
+import { isMissing } from '../../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import type { LiveEffect } from '../../../foundation/faults/fault.ts';
+import type { ClusterPaths } from '../../../foundation/home/home.ts';
+import { exactDuration } from '../../../foundation/home/settings.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import { ClusterState, clusterStateAt, eventsOfState } from '../../../timeline/cluster-state.ts';
+import {
+  faultEvent,
+  formatEvents,
+  type NodeCondition,
+  parseEvents,
+  type TimelineEvent,
+} from '../../../timeline/event.ts';
+import type { Passage } from '../../../timeline/passage.ts';
+import type { ReplicaEvent } from '../../../timeline/replica-event.ts';
+import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
+import { type Cluster, consensusOf, readCluster } from '../cluster.ts';
+import { connectIfStore } from '../connection.ts';
+import { type ClusterEvent, parseEvent } from '../events.ts';
+import { isRunning } from '../processes/node-process.ts';
+import { gatewayName } from '../processes/sidecar.ts';
+import { Tail, wholeLine } from '../processes/tail.ts';
+import { pause } from '../wait-until.ts';
+import { probeCluster, reportOfResponses } from './probe.ts';
+import type { ClusterReport, NodeReport } from './report.ts';
+
+const roundMs = 250;
+/** The status is larger than the records of a quiet node, and changes rarely. */
+const roundsPerStatus = 4;
+const silentMsMax = 5000;
+/** For running nodes that did not respond at once, on a busy machine. */
+const retryMs = 1500;
+
+interface FollowOptions {
+  /** Yields an empty batch when nothing has happened. */
+  readonly isPaced?: boolean;
+  /** Without one, the timeline does not say what the replicas hold. */
+  readonly sampler?: ReplicaSampler;
+}
+
+/**
+ * Yields what is known of the past, then what happens, until `signal` aborts or the cluster is removed.
+ * The events of a batch are in order, and none is earlier than those before.
+ */
+export async function* followTimeline(
+  cluster: Cluster,
+  signal: AbortSignal,
+  { isPaced = false, sampler }: FollowOptions = {},
+): AsyncGenerator<readonly TimelineEvent[], void> {
+  const db = await connectIfStore(cluster);
+  try {
+    const follower = new Follower(cluster, db, sampler);
+    while (!signal.aborted) {
+      const events = await follower.next();
+      if (events === null) {
+        yield follower.removal();
+        return;
+      }
+      if (events.length > 0 || isPaced) yield events;
+      await pause(roundMs);
+    }
+  } finally {
+    await db?.close();
+  }
+}
+
+/** What the nodes remember, and the history of the cluster. */
+export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+  for await (const events of followTimeline(cluster, new AbortController().signal)) return events;
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `cluster ${cluster.paths.name} was removed`,
+    hint: advice`${dsys`ls`} shows the clusters`,
+  });
+}
+
+/** The past, and what the replicas of the latest keys hold now. */
+export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+  await using db = await connectIfStore(cluster);
+  const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
+  // Otherwise the page would end with the latest change, and a fault that has ended would seem to go on.
+  return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
+}
+
+/** Adds what a lesson says to the timeline, for everybody who follows it. */
+export function recordPassage({ passages }: ClusterPaths, passage: Passage): void {
+  const line = formatEvents([{ t: monotonicMs(), kind: 'passage', passage }]);
+  try {
+    appendFileSync(passages, line, { mode: 0o600 });
+  } catch (cause) {
+    // The cluster was removed, so nobody follows it.
+    if (!isMissing(cause)) throw cause;
+  }
+}
+
+/** Collects a timeline for a page. It does nothing unless it has begun. */
+export class TimelineCollector {
+  readonly events: TimelineEvent[] = [];
+  #db: Db | null = null;
+  #follower: Follower | null = null;
+
+  /** Of the past, only the state that it led to is kept. */
+  async begin(cluster: Cluster): Promise<void> {
+    this.#db = await connectIfStore(cluster);
+    this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
+    const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
+    now.t = monotonicMs();
+    this.events.push(...initialEvents(now));
+  }
+
+  /** Called after every step, because a node that is killed loses its records. */
+  async catchUp(passage?: Passage): Promise<void> {
+    if (this.#follower === null) return;
+    for (const event of await this.#follower.catchUp()) this.events.push(event);
+    if (passage !== undefined) this.events.push({ t: monotonicMs(), kind: 'passage', passage });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#db?.close();
+  }
+}
+
+/** The state in which a recording begins. Nothing of it happens at that moment. */
+export function initialEvents(state: ClusterState): readonly TimelineEvent[] {
+  return eventsOfState(state).map(asInitial);
+}
+
+function asInitial(event: TimelineEvent): TimelineEvent {
+  return event.kind === 'opening' || event.kind === 'replica'
+    ? event
+    : { ...event, isInitial: true };
+}
+
+class Follower {
+  #cluster: Cluster;
+  readonly #db: Db | null;
+  readonly #sampler: ReplicaSampler | undefined;
+  readonly #began = monotonicMs();
+  readonly #clusterState = new ClusterState();
+  readonly #clusterEvents: ClusterEvents;
+  readonly #file: Tail;
+  readonly #passages: Tail;
+  readonly #epochMs = wallMs() - monotonicMs();
+  /** Until when the records of each node are known. */
+  readonly #until = new Map<string, number>();
+  /** Differences from the status. The next records often explain them, so they must last. */
+  #differences: ReadonlySet<string> = new Set();
+  #lastAt = Number.NEGATIVE_INFINITY;
+  #round = 0;
+
+  constructor(cluster: Cluster, db: Db | null, sampler?: ReplicaSampler) {
+    this.#sampler = sampler;
+    this.#cluster = cluster;
+    this.#db = db;
+    const { paths, nodes } = cluster;
+    this.#clusterEvents = new ClusterEvents({
+      epochMs: this.#epochMs,
+      nodes,
+      hasServers: cluster.file.servers !== undefined,
+    });
+    this.#file = new Tail({ name: '', path: paths.events });
+    this.#passages = new Tail({ name: '', path: paths.passages });
+  }
+
+  /** null: the cluster was removed. */
+  async next(): Promise<readonly TimelineEvent[] | null> {
+    const isFirst = this.#round === 0;
+    const needsStatus = this.#round % roundsPerStatus === 0;
+    this.#round += 1;
+    if (needsStatus && !this.#readAgain()) return null;
+    // Samples come first, so that the records reach beyond them and can be sorted among them.
+    const samples = await this.#sampleReplicas();
+    const [records, statuses] = await this.#ask(needsStatus);
+    const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
+    const happened = [
+      ...this.#recordsIn(records),
+      ...this.#newClusterEvents(),
+      ...passages,
+      ...samples,
+    ]
+      .map((event) => this.#inOrder(event))
+      .sort((a, b) => a.t - b.t);
+    const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? monotonicMs())] : [];
+    const events = [...opening, ...happened].filter((event) => this.#isNews(event));
+    if (statuses !== null) events.push(...(await this.#corrections(statuses, isFirst)));
+    this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
+    for (const event of events) this.#sampler?.onEvent(event);
+    return events;
+  }
+
+  /** One round, and a second one if it has found keys whose replicas are not known yet. */
+  async catchUp(): Promise<readonly TimelineEvent[]> {
+    const events = (await this.next()) ?? [];
+    return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
+  }
+
+  /** The directory of the cluster is gone, and with it the events that say how its nodes ended. */
+  removal(): readonly TimelineEvent[] {
+    const t = monotonicMs();
+    const stopped = this.#clusterState.sortedNodes
+      .filter(({ condition }) => !['stopped', 'killed', 'crashed'].includes(condition))
+      .map(({ name }) => conditionOf(t, name, 'stopped'));
+    return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
+  }
+
+  /**
+   * Rounds with a status decide how the timeline begins and which nodes are up. Like `dsys status`, they
+   * give running nodes a second chance.
+   */
+  async #ask(needsStatus: boolean) {
+    const [db, since] = [this.#db, this.#since];
+    if (db === null) return [[], needsStatus ? [] : null] as const;
+    if (!needsStatus) return [await db.records(since), null] as const;
+    return Promise.all([
+      this.#askPatiently((options) => db.records(since, options)),
+      this.#askPatiently((options) => db.status(options)),
+    ]);
+  }
+
+  async #askPatiently<What>(
+    ask: (options: QueryOptions) => Promise<NodeAnswer<What>[]>,
+  ): Promise<readonly NodeAnswer<What>[]> {
+    const first = await ask({});
+    if (!first.some(({ ok, node }) => !ok && isRunning(this.#cluster.paths, node))) return first;
+    const second = await ask({ timeoutMs: retryMs });
+    return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
+  }
+
+  /** A node that does not respond keeps its last sample. One of an older release never responds. */
+  async #sampleReplicas(): Promise<readonly ReplicaEvent[]> {
+    const [db, sampler] = [this.#db, this.#sampler];
+    if (db === null || sampler === undefined) return [];
+    const t = monotonicMs();
+    const ended = sampler.chooseKeys(t);
+    const samples = sampler.keys.map(async (key) =>
+      (await db.replicas(key, { truncate: true })).flatMap((each) =>
+        each.ok ? sampler.onSample(rounded(t + each.tookMs), each.node, key, each.answer) : [],
+      ),
+    );
+    return [...ended, ...(await Promise.all(samples)).flat()];
+  }
+
+  #openingAt(t: number): TimelineEvent {
+    const { name, settings } = this.#cluster.file;
+    const partitions = this.#db === null ? 0 : settings.partitions;
+    return {
+      t,
+      kind: 'opening',
+      source: 'live',
+      cluster: name,
+      epochMs: this.#epochMs,
+      partitions,
+      consensus: consensusOf(this.#cluster),
+    };
+  }
+
+  /** A node that has been silent for long does not make the others repeat everything. */
+  get #since(): number {
+    const known = this.#cluster.nodes.map((node) => this.#untilOf(node));
+    const latest = Math.max(...known);
+    return Math.min(...known.filter((until) => until >= latest - silentMsMax));
+  }
+
+  /** Events of a slow node arrive late. Another clock may be ahead. */
+  #inOrder(event: TimelineEvent): TimelineEvent {
+    const t = Math.min(Math.max(event.t, this.#lastAt), monotonicMs());
+    return t === event.t ? event : { ...event, t };
+  }
+
+  /** After the first round, the past of a node is left out: it would appear to happen now. */
+  #untilOf(node: string): number {
+    return this.#until.get(node) ?? (this.#round > 1 ? this.#began : 0);
+  }
+
+  #recordsIn(answers: readonly NodeAnswer<{ until: number; text: string }>[]): TimelineEvent[] {
+    return answers.flatMap((answer) => {
+      if (!answer.ok) return [];
+      const since = this.#untilOf(answer.node);
+      const { until, text } = answer.answer;
+      this.#until.set(answer.node, until);
+      return parseEvents(text).filter(({ t }) => t >= since);
+    });
+  }
+
+  #newClusterEvents(): TimelineEvent[] {
+    // The wall clock may have been changed.
+    this.#clusterEvents.epochMs = wallMs() - monotonicMs();
+    const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
+    const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
+    return [...happened, ...this.#clusterEvents.expire(monotonicMs())];
+  }
+
+  /** Members may have joined or left. False: there is no such cluster any more. */
+  #readAgain(): boolean {
+    try {
+      this.#cluster = readCluster(this.#cluster.paths);
+    } catch (cause) {
+      if (cause instanceof DsysError && cause.code === 'cluster-not-found') return false;
+      throw cause;
+    }
+    this.#clusterEvents.nodes = this.#cluster.nodes;
+    return true;
+  }
+
+  /** Events that make the cluster state equal to the status. */
+  async #corrections(
+    statuses: readonly NodeAnswer<NodeStatus>[],
+    isFirst: boolean,
+  ): Promise<readonly TimelineEvent[]> {
+    const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
+    const { nodes, redis } =
+      this.#db === null
+        ? await probeCluster(this.#cluster, null)
+        : await reportOfResponses(this.#cluster, this.#db, answers);
+    const t = Math.max(monotonicMs(), this.#lastAt);
+    const events = [
+      ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
+      ...answers.flatMap((status) => eventsOf(status, t)),
+      ...serverRoles(nodes, t),
+      this.#gatewayEvent(redis, t),
+    ].filter((event) => !this.#clusterState.shows(event));
+    const before = this.#differences;
+    const nameOf = (event: TimelineEvent): string => JSON.stringify({ ...event, t: 0 });
+    this.#differences = new Set(events.map(nameOf));
+    const hasRecords = this.#db !== null;
+    const lasting = events.filter(
+      (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
+    );
+    const news = lasting.filter((event) => this.#isNews(event));
+    return isFirst ? news.map(asInitial) : news;
+  }
+
+  #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {
+    const address = redis?.address ?? this.#clusterState.gateway?.address ?? '';
+    return { t, kind: 'gateway', address, condition: redis?.state ?? 'stopped' };
+  }
+
+  /** Nodes and commands may report the same change. */
+  #isNews(event: TimelineEvent): boolean {
+    if (this.#clusterState.shows(event)) return false;
+    this.#clusterState.apply(event);
+    return true;
+  }
+}
+
+/** An adapter knows no terms, and not whom a node follows. */
+function serverRoles(
+  nodes: readonly Pick<NodeReport, 'name' | 'role'>[],
+  t: number,
+): readonly NodeRecord[] {
+  return nodes.flatMap(({ name: node, role }) =>
+    role
+      ? [
+          {
+            t,
+            kind: 'role',
+            node,
+            group: 0,
+            role,
+            term: 0,
+            leader: role === 'leader' ? node : null,
+          },
+        ]
+      : [],
+  );
+}
+
+function recordedRoles({ leaders, followers }: ClusterEvent['detail'], t: number) {
+  const named = (names: unknown, role: 'leader' | 'follower') =>
+    listIn(names).map((name) => ({ name, role }));
+  return serverRoles([...named(followers, 'follower'), ...named(leaders, 'leader')], t);
+}
+
+/** Everything that a status says, as events. */
+function eventsOf({ node, groups, peers }: NodeStatus, t: number): readonly NodeRecord[] {
+  return [
+    ...groups.map(({ group, role: found, term, leader }): NodeRecord => {
+      const role = found === 'pre-candidate' ? 'candidate' : found;
+      return { t, kind: 'role', node, group, role, term, leader };
+    }),
+    ...peers.flatMap(({ node: peer, belief, connected: isConnected }): NodeRecord[] => [
+      { t, kind: 'belief', node, peer, belief },
+      { t, kind: 'link', node, peer, isConnected },
+    ]),
+  ];
+}
+
+// Entries of events.jsonl as timeline events: what commands did to the cluster, and what its nodes reported.
+
+/** What an event says about the process of a node. Nodes report their start themselves. */
+const conditions: Readonly<Record<string, NodeCondition>> = {
+  kill: 'killed',
+  stop: 'stopped',
+  pause: 'paused',
+  resume: 'up',
+};
+
+interface KnownFault {
+  readonly id: string;
+  readonly effect: LiveEffect;
+  /** null: until somebody ends it. */
+  readonly expiresAt: number | null;
+}
+
+export class ClusterEvents {
+  /** Milliseconds since the epoch at t = 0. */
+  epochMs: number;
+  /** All nodes of the cluster, as far as they are known. */
+  nodes: readonly string[];
+  /** The events that end faults have only their ids. */
+  readonly #faults = new Map<string, KnownFault>();
+  /** Servers of the user are started by another command, and report nothing themselves. */
+  readonly #hasServers: boolean;
+
+  constructor(options: {
+    readonly epochMs: number;
+    readonly nodes: readonly string[];
+    readonly hasServers?: boolean;
+  }) {
+    this.epochMs = options.epochMs;
+    this.nodes = options.nodes;
+    this.#hasServers = options.hasServers ?? false;
+  }
+
+  /** Together with the faults that have expired before. */
+  translate(event: ClusterEvent): TimelineEvent[] {
+    const t = Date.parse(event.at) - this.epochMs;
+    return [...this.expire(t), ...this.#translate(t, event)];
+  }
+
+  /** The ends of all faults that have expired until `t`. Nothing else reports them. */
+  expire(t: number): TimelineEvent[] {
+    return [...this.#faults.values()]
+      .filter(({ expiresAt }) => expiresAt !== null && expiresAt <= t)
+      .flatMap(({ id, expiresAt }) => this.#end(expiresAt ?? t, id));
+  }
+
+  #translate(t: number, event: ClusterEvent): TimelineEvent[] {
+    const { kind, node, detail } = event;
+    if (kind === 'fault') return [this.#start(t, detail)];
+    if (kind === 'heal') return listIn(detail.faults).flatMap((id) => this.#end(t, id));
+    if (kind === 'advance')
+      return [
+        { t, kind: 'note', node, text: `The time jumps by ${exactDuration(Number(detail.byMs))}` },
+      ];
+    if (kind === 'roles') return [...recordedRoles(detail, t)];
+    if (node === null) return this.#ofCluster(t, event);
+    const command = commands[kind];
+    if (command === undefined) return reported(event, t, node);
+    // The event is written when the command has ended, and a server is down from its beginning.
+    const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
+    const from = this.#hasServers && kind !== 'resume' ? began : t;
+    const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;
+    if (!isNode(node)) return [note];
+    const condition = this.#hasServers && kind === 'restart' ? 'stopped' : conditions[kind];
+    const isStart = this.#hasServers && (kind === 'start' || kind === 'restart');
+    return [
+      note,
+      ...(condition === undefined ? [] : [conditionOf(from, node, condition)]),
+      ...(isStart ? [conditionOf(t, node, 'up')] : []),
+    ];
+  }
+
+  #ofCluster(t: number, { kind, detail }: ClusterEvent): TimelineEvent[] {
+    const isStart = kind === 'up' || kind === 'resume';
+    const command = !isStart ? kind : this.#hasServers ? 'run' : 'up';
+    const started = isStart && this.#hasServers ? this.nodes : [];
+    const stopped = kind === 'down' ? listIn(detail.nodes).filter(isNode) : [];
+    return [
+      { t, kind: 'note', node: null, text: `dsys ${command}` },
+      ...started.map((each) => conditionOf(t, each, 'up')),
+      ...stopped.map((each) => conditionOf(t, each, 'stopped')),
+    ];
+  }
+
+  #start(t: number, { id, expires, ...effect }: ClusterEvent['detail']): TimelineEvent {
+    const fault = {
+      id: String(id),
+      effect: effect as unknown as LiveEffect,
+      expiresAt: typeof expires === 'number' ? expires - this.epochMs : null,
+    };
+    this.#faults.set(fault.id, fault);
+    return this.#eventOf(t, fault, 'start');
+  }
+
+  #end(t: number, id: string): TimelineEvent[] {
+    const fault = this.#faults.get(id);
+    this.#faults.delete(id);
+    return fault === undefined ? [] : [this.#eventOf(t, fault, 'end')];
+  }
+
+  #eventOf(t: number, { id, effect }: KnownFault, phase: 'start' | 'end'): TimelineEvent {
+    return faultEvent({ t, id, phase, effect, nodes: this.nodes.map(nodeId) });
+  }
+}
+
+/** The commands that act on one node, by the kinds of their events. */
+const commands: Readonly<Record<string, string>> = {
+  kill: 'kill',
+  stop: 'stop',
+  start: 'start',
+  restart: 'restart',
+  'rolling-restart': 'rolling-restart',
+  pause: 'pause',
+  resume: 'resume',
+  join: 'join',
+  leave: 'leave',
+  replaced: 'replace',
+};
+
+/** What a node wrote into the file itself, or what dsys has noticed about it. */
+function reported({ kind, detail }: ClusterEvent, t: number, node: string): TimelineEvent[] {
+  const belief = beliefs[kind];
+  if (belief !== undefined)
+    return [{ t, kind: 'belief', node, peer: String(detail.member), belief }];
+  switch (kind) {
+    case 'node-started':
+      return [conditionOf(t, node, 'up')];
+    case 'node-stopping':
+      return [conditionOf(t, node, 'stopped')];
+    case 'crash':
+      return [{ t, kind: 'condition', node, condition: 'crashed', why: String(detail.why) }];
+    case 'left':
+      return [conditionOf(t, node, 'removed')];
+    case 'leader-elected':
+      return [
+        { t, kind: 'role', node, group: 0, role: 'leader', term: termIn(detail), leader: node },
+      ];
+    case 'leader-stepped-down': {
+      const leader = typeof detail.leader === 'string' ? detail.leader : null;
+      return [{ t, kind: 'role', node, group: 0, role: 'follower', term: termIn(detail), leader }];
+    }
+    case 'removed-from-cluster':
+      return [conditionOf(t, node, 'removed')];
+    default:
+      return [{ t, kind: 'note', node, text: notes[kind]?.(detail) ?? `reports ${kind}` }];
+  }
+}
+
+/** What happens to a node without changing its condition. */
+const notes: Readonly<Record<string, (detail: ClusterEvent['detail']) => string>> = {
+  joined: () => 'has joined the cluster',
+  moves: ({ moved, total }) => `has received ${moved} of ${total} replicas`,
+  'snapshot-installed': () => 'received a snapshot of the control group',
+  'replica-created': () => 'created a replica of the control group',
+  'replica-dropped': () => 'removed its replica of the control group',
+  'member-joined': ({ member }) => `knows the new member ${member}`,
+};
+
+/** Only its status says what the Redis gateway does. */
+function isNode(name: string): boolean {
+  return name !== gatewayName;
+}
+
+function conditionOf(t: number, node: string, condition: NodeCondition): TimelineEvent {
+  return { t, kind: 'condition', node, condition };
+}
+
+function termIn({ term }: ClusterEvent['detail']): number {
+  return typeof term === 'number' ? term : 0;
+}
+
+function listIn(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.map(String) : [];
+}
+
+export function monotonicMs(): number {
+  return rounded(Number(process.hrtime.bigint()) / 1e6);
+}

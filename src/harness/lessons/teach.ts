@@ -1,0 +1,125 @@
+// Takes a learner through a lesson on a live or simulated system under test. The cluster proves an answer
+// only after the learner has chosen one.
+
+import { DsysError } from '../../foundation/errors.ts';
+import type { PassageListener, QuestionPassage } from '../../timeline/passage.ts';
+import type { Names } from '../../verification/scenarios/bindings.ts';
+import { Player } from '../../verification/scenarios/player.ts';
+import type { StoreUnderTest } from '../../verification/system-under-test.ts';
+import type { Lesson, Question } from './lesson.ts';
+
+export interface Learner {
+  readonly emit: PassageListener;
+  /** The number of a choice, from 1; null: the learner only watches. `at`: the question, from 0. */
+  choose(question: QuestionPassage, at: number): Promise<number | null>;
+  /** Resolves when the learner has read an explanation. */
+  proceed(): Promise<void>;
+}
+
+/** Somebody who has decided in advance, or only watches. */
+export function scriptedLearner(emit: PassageListener, answers: readonly number[] = []): Learner {
+  return { emit, choose: async (_, at) => answers[at] ?? null, proceed: async () => undefined };
+}
+
+/** Laptops in a classroom are slow at times. */
+const retryForMs = 20_000;
+/** A task that is not solved must not take long to say so. */
+const checkTimeoutMs = 3000;
+const unseen: PassageListener = () => undefined;
+
+/**
+ * Asks the questions, and prepares the task. The first `answered` ones only bring the cluster to where it
+ * was. Returns the names that the steps have given.
+ */
+export async function teach(
+  lesson: Lesson,
+  system: StoreUnderTest,
+  learner: Learner,
+  answered = 0,
+): Promise<Names> {
+  const player = new Player(system, { retryForMs });
+  try {
+    await learner.emit({ kind: 'title', of: 'lesson', text: lesson.name, about: lesson.about });
+    if (answered > 0) await learner.emit({ kind: 'prose', text: resumption });
+    for (const [at, question] of lesson.questions.entries()) {
+      if (at >= answered) await ask(question, at, player, learner);
+      else await player.play([...question.before, ...question.proof], onlySteps(learner));
+    }
+    await expectUntouched(player);
+    await player.play(lesson.task.before, unseen);
+    return player.bindings.names;
+  } finally {
+    await player.close();
+  }
+}
+
+const resumption = 'Welcome back. A new cluster repeats what has happened so far:';
+
+async function ask(
+  question: Question,
+  at: number,
+  player: Player,
+  learner: Learner,
+): Promise<void> {
+  const { bindings } = player;
+  const emit = withoutChores(learner);
+  await expectUntouched(player);
+  await player.play(question.before, emit);
+  const choices = question.choices.map((choice) => bindings.fill(choice));
+  const asked = { kind: 'question', text: bindings.fill(question.ask), choices } as const;
+  await emit(asked);
+  const chosen = await learner.choose(asked, at);
+  if (chosen !== null) await emit({ kind: 'answer', text: choices[chosen - 1] ?? '' });
+  await expectUntouched(player);
+  await player.play(question.proof, emit);
+  await emit({
+    kind: 'verdict',
+    text: choices[question.right - 1] ?? '',
+    isRight: chosen === null ? null : chosen === question.right,
+    why: bindings.fill(question.why),
+    read: question.read,
+  });
+  await learner.proceed();
+}
+
+/** Choosing a node and waiting teach nothing, unless the lesson says why. */
+function withoutChores({ emit }: Learner): PassageListener {
+  return (passage) => {
+    const isChore = passage.kind === 'step' && ['choose', 'wait'].includes(passage.verb);
+    return isChore && passage.why === '' ? undefined : emit(passage);
+  };
+}
+
+function onlySteps(learner: Learner): PassageListener {
+  const emit = withoutChores(learner);
+  return (passage) => (passage.kind === 'step' ? emit({ ...passage, why: '' }) : undefined);
+}
+
+/** Anything can have happened while the lesson waited for the learner. */
+async function expectUntouched(player: Player): Promise<void> {
+  const missing = await player.missingNodes();
+  if (missing.length === 0) return;
+  throw new DsysError({
+    code: 'not-running',
+    message: `the lesson needs ${missing.join(', ')}, which something else has ended or paused`,
+    details: { missing },
+  });
+}
+
+/** What is missing until the task is solved; null: nothing. */
+export async function missingOfTask(
+  { task }: Lesson,
+  system: StoreUnderTest,
+  names: Names,
+): Promise<string | null> {
+  const player = new Player(system, { retryForMs: checkTimeoutMs, names });
+  for (const step of task.check) {
+    try {
+      await player.play([step], unseen);
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      return player.bindings.fill(step.options.why ?? cause.message);
+    }
+  }
+  return null;
+}

@@ -1,0 +1,371 @@
+// Programs that read and write JSON lines, as a system under test for workloads and random faults. Every
+// message passes through it, and the first one that breaks the protocol ends the test.
+//
+//   request ─┐                    ┌─► NodeProcess (n1, n2, …)
+//   a line ──┼─► Network ─────────┼─► Service (lin-kv, …)
+//   a store ─┘                    └─► the request that it answers
+
+import { type NodeId, nodeId } from '../../core/model/ids.ts';
+import type { Random } from '../../core/model/random.ts';
+import { type OperationEvent, rounded } from '../../database/events/node-events.ts';
+import type { Timer } from '../../database/faults/faulty-transport.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
+import { faultEvent, type NodeCondition } from '../../timeline/event.ts';
+import { type JsonMap, show } from '../../verification/checkers/history/json.ts';
+import type { ProcessAction, SystemUnderTest } from '../../verification/system-under-test.ts';
+import { type Envelope, type Latency, Network } from './network.ts';
+import type { NodeProcess, ProcessListener } from './program-process.ts';
+import {
+  isClient,
+  type Message,
+  messageOf,
+  type ProtocolViolation,
+  parseMessage,
+} from './protocol.ts';
+import { createServices, type Service } from './services.ts';
+import type { TimelineWriter } from './timeline-writer.ts';
+
+/** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
+export interface ProgramHost extends Timer {
+  start(node: string, listener: ProcessListener): NodeProcess;
+  /** How long clients must wait before they send anything. */
+  readonly idleMs?: number;
+  onMessage?(node: string, message: Message): void;
+}
+
+interface ProgramSystemOptions {
+  readonly nodes: readonly NodeId[];
+  readonly host: ProgramHost;
+  /** The requests that a node gets after `init`, whenever it starts. */
+  readonly greetings: readonly JsonMap[];
+  readonly startMs: number;
+  readonly latency: Latency;
+  readonly random: Random;
+  readonly timeline: TimelineWriter | null;
+  readonly signal: AbortSignal;
+  readonly isMaelstrom?: boolean;
+  /** Gets each line that a node logs. */
+  readonly onLog?: (t: number, node: string, line: string) => void;
+}
+
+/** `refused`: the request has not reached the node. `silent`: there was no response in time. */
+export type Reply = Envelope | 'refused' | 'silent';
+
+/** The client that sends `init`. */
+export const usher = 'c0';
+const backlogMax = 128 << 20;
+const backlogEveryMs = 100;
+
+export function nodeNames(plan: {
+  readonly nodes: number;
+  readonly firstNode?: number;
+}): readonly NodeId[] {
+  const { nodes, firstNode = 1 } = plan;
+  return Array.from({ length: nodes }, (_, at) => nodeId(`n${firstNode + at}`));
+}
+
+export class ProgramSystem implements SystemUnderTest {
+  readonly nodes: readonly NodeId[];
+  /** Random faults spare a majority. */
+  readonly consensus = 'raft';
+  /** Aborts after Ctrl-C or a protocol violation. */
+  readonly signal: AbortSignal;
+  protocolViolation: (ProtocolViolation & { readonly atMs: number }) | null = null;
+  readonly #options: ProgramSystemOptions;
+  readonly #over = new AbortController();
+  readonly #network: Network;
+  readonly #stores: ReadonlyMap<string, Service>;
+  readonly #processes = new Map<string, NodeProcess>();
+  /** Nodes that have answered their greetings. */
+  readonly #ready = new Set<string>();
+  readonly #faults = new Map<string, LiveEffect>();
+  /** The client of every request. Its msg_id is its position, so no two clients have the same. */
+  readonly #askers: string[] = [''];
+  readonly #open = new Map<unknown, (reply: Reply) => void>();
+  /** Faults of clients that a request has met. */
+  readonly #met = new WeakSet<LiveEffect>();
+  #faultsEver = 0;
+  #delivered = 0;
+
+  constructor(options: ProgramSystemOptions) {
+    const { nodes, latency, random, timeline } = options;
+    this.#options = options;
+    this.nodes = nodes;
+    this.signal = AbortSignal.any([options.signal, this.#over.signal]);
+    this.signal.addEventListener('abort', () => {
+      for (const end of this.#open.values()) end('silent');
+    });
+    this.#stores = createServices(random, options);
+    this.#network = new Network({
+      nodes,
+      latency,
+      random: random.stream('network'),
+      timer: options.host,
+      deliver: (envelope) => this.#deliver(envelope),
+      lose: (envelope) => timeline?.addMessage(this.nowMs(), envelope, true),
+    });
+    void this.#watchBacklog();
+  }
+
+  /** Between nodes and services. */
+  get messages(): number {
+    return this.#network.sent;
+  }
+
+  nowMs(): number {
+    return this.#options.host.monotonicMs();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#options.host.after(ms, resolve));
+  }
+
+  async act(action: ProcessAction, node: string): Promise<void> {
+    if (node === 'all') await Promise.all(this.nodes.map((each) => this.act(action, each)));
+    else if (action === 'pause' || action === 'resume') {
+      this.#processes.get(node)?.signal(action === 'pause' ? 'SIGSTOP' : 'SIGCONT');
+      this.#report(node, action === 'pause' ? 'paused' : 'up');
+    } else {
+      if (action !== 'start') await this.#kill(node);
+      if (action === 'start' || action === 'restart') await this.#start(node);
+    }
+  }
+
+  async inject(effect: LiveEffect): Promise<() => Promise<void>> {
+    this.#faultsEver += 1;
+    const id = `f${this.#faultsEver}`;
+    this.#changeFault(id, effect, 'start');
+    return async () => this.#changeFault(id, effect, 'end');
+  }
+
+  async heal(): Promise<void> {
+    for (const [id, effect] of this.#faults) this.#changeFault(id, effect, 'end');
+  }
+
+  hasHit(effect: LiveEffect): boolean {
+    return this.#met.has(effect) || this.#network.hasUsed(effect);
+  }
+
+  /** Sends the request of a client. */
+  async request(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
+    const { idleMs = 0 } = this.#options.host;
+    if (idleMs > 0) await this.sleep(idleMs);
+    const faults = [...this.#faults.values()].filter((effect) => effect.kind === 'clients');
+    const lastError = faults.find((effect) => effect.node === node);
+    if (lastError !== undefined) this.#met.add(lastError);
+    if (lastError?.how === 'slow') await this.sleep(lastError.delayMs);
+    // Without the pause, a client that retries immediately would block the event loop.
+    if (!this.#ready.has(node) || lastError?.how === 'refuse')
+      return this.sleep(1).then(() => 'refused');
+    if (lastError === undefined || lastError.how === 'slow')
+      return this.#ask(client, node, body, timeoutMs);
+    if (lastError.how !== 'reset') await this.sleep(timeoutMs);
+    return 'silent';
+  }
+
+  /** Ends the test. Only the first protocol violation counts, because it may cause others. */
+  blame(protocolViolation: ProtocolViolation): void {
+    if (!this.signal.aborted) this.protocolViolation = { ...protocolViolation, atMs: this.nowMs() };
+    this.#over.abort();
+  }
+
+  async close(): Promise<void> {
+    this.#over.abort();
+    this.#network.close();
+    await Promise.all([...this.#processes.values()].map((each) => each.kill()));
+  }
+
+  async #start(node: string): Promise<void> {
+    const { host, greetings, startMs } = this.#options;
+    if (this.#processes.has(node) || this.signal.aborted) return;
+    const started = host.start(node, {
+      onLine: (line) => this.#onLine(node, line),
+      onLog: (line, stackOf) => {
+        const t = this.nowMs();
+        this.#options.timeline?.addLogLine(t, node, line, stackOf);
+        this.#options.onLog?.(t, node, line);
+      },
+      onEnd: (how) => {
+        this.#report(node, 'crashed');
+        this.blame(ended(node, how, this.nodes));
+      },
+    });
+    this.#processes.set(node, started);
+    this.#report(node, 'starting');
+    for (const body of [{ type: 'init', node_id: node, node_ids: this.nodes }, ...greetings]) {
+      const reply = await this.#ask(usher, node, body, startMs);
+      if (typeof reply === 'string') return this.blame(silent(node, body, startMs, started));
+      if (reply.message.body.type !== `${body.type}_ok`) return this.blame(wrongType(reply, body));
+    }
+    this.#ready.add(node);
+    this.#report(node, 'up');
+  }
+
+  async #kill(node: string): Promise<void> {
+    const killed = this.#processes.get(node);
+    this.#processes.delete(node);
+    this.#ready.delete(node);
+    const ended = killed?.kill();
+    this.#report(node, 'killed');
+    await ended;
+  }
+
+  #report(node: string, condition: NodeCondition): void {
+    this.#options.timeline?.add({ t: this.nowMs(), kind: 'condition', node, condition });
+  }
+
+  #changeFault(id: string, effect: LiveEffect, phase: 'start' | 'end'): void {
+    if (phase === 'start') this.#faults.set(id, effect);
+    else if (!this.#faults.delete(id)) return;
+    this.#network.change([...this.#faults.values()].filter(isNetworkEffect));
+    this.#options.timeline?.add(
+      faultEvent({ t: this.nowMs(), id, phase, effect, nodes: this.nodes }),
+    );
+  }
+
+  async #ask(client: string, node: string, body: JsonMap, timeoutMs: number): Promise<Reply> {
+    if (this.signal.aborted) return 'refused';
+    const id = this.#askers.push(client) - 1;
+    const began = this.nowMs();
+    const answered = new Promise<Reply>((resolve) => this.#open.set(id, resolve));
+    const cancel = this.#options.host.after(timeoutMs, () => this.#open.get(id)?.('silent'));
+    this.#network.send(client, messageOf(client, node, { ...body, msg_id: id }));
+    const reply = await answered;
+    cancel();
+    this.#open.delete(id);
+    if (client !== usher)
+      this.#options.timeline?.add(operationOf(client, body, reply, [began, this.nowMs()]));
+    return reply;
+  }
+
+  #onLine(node: string, line: string): void {
+    if (this.signal.aborted) return;
+    const message = parseMessage(line);
+    if (typeof message === 'string') this.blame(garbage(node, line, message));
+    else if (this.#exists(message.dest)) {
+      this.#options.host.onMessage?.(node, message);
+      this.#network.send(node, message);
+    } else this.blame(unknownReceiver(node, message, [...this.#stores.keys()]));
+  }
+
+  #exists(name: string): boolean {
+    return this.nodes.some((node) => node === name) || isClient(name) || this.#stores.has(name);
+  }
+
+  #deliver(envelope: Envelope): void {
+    const { src, dest, body, line } = envelope.message;
+    const [receiver, store] = [this.#processes.get(dest), this.#stores.get(dest)];
+    const isLost = receiver === undefined && store === undefined && !isClient(dest);
+    this.#options.timeline?.addMessage(this.nowMs(), envelope, isLost);
+    if (receiver !== undefined) receiver.send(numbered(envelope.message, this.#delivered++));
+    else if (store !== undefined) {
+      const answer = { ...store(body, src), in_reply_to: body.msg_id ?? null };
+      if (this.#exists(src) && !this.#stores.has(src))
+        this.#network.send(dest, messageOf(dest, src, answer));
+      else this.blame(garbage(envelope.from, line, '"src" is neither a node nor a client'));
+    } else if (!isLost) this.#onAnswer(envelope);
+  }
+
+  /** Late and repeated responses are not an error, and neither is gossip that also goes to a client. */
+  #onAnswer(envelope: Envelope): void {
+    const { dest, body } = envelope.message;
+    const { in_reply_to: id, type } = body;
+    if (typeof id === 'number' && this.#askers[id] === dest) this.#open.get(id)?.(envelope);
+    else if (/^error$|_ok$/.test(String(type))) this.blame(wrongRequest(envelope));
+  }
+
+  async #watchBacklog(): Promise<void> {
+    for (; !this.signal.aborted; await this.sleep(backlogEveryMs)) {
+      const queues = [...this.#processes].sort(([, a], [, b]) => b.backlog - a.backlog);
+      const all = queues.reduce((sum, [, { backlog }]) => sum + backlog, this.#network.backlog);
+      if (all > backlogMax) this.blame(flooded(queues[0]?.[0] ?? ''));
+    }
+  }
+}
+
+/** For the charts of a page that follows the test. */
+function operationOf(
+  client: string,
+  { type }: JsonMap,
+  reply: Reply,
+  [began, t]: readonly [number, number],
+): OperationEvent {
+  const isAnswered = typeof reply !== 'string';
+  const outcome = !isAnswered ? 'unknown' : reply.message.body.type === 'error' ? 'failed' : 'ok';
+  const unknown = { node: null, keys: [], level: null, why: null, index: null };
+  return {
+    t,
+    kind: 'operation',
+    client,
+    what: String(type),
+    ms: rounded(t - began),
+    outcome,
+    ...unknown,
+  };
+}
+
+/** Maelstrom gives every message an `id`, and programs in strict languages insist on it. */
+function numbered({ line, hasId }: Message, id: number): string {
+  return hasId ? line : `{"id":${id},${line.slice(1)}`;
+}
+
+const namesHint = 'with --nodes, names begin at n1; if the program expects n0, use --node-count';
+
+function ended(node: string, how: string, nodes: readonly string[]): ProtocolViolation {
+  const hints: Readonly<Record<string, string>> = {
+    'exit code 0': 'a node reads lines from stdin in a loop, until stdin is closed',
+    'exit code 126': 'make the program executable (chmod +x), or name its interpreter first',
+    'exit code 127': 'check the command after --; a program in this directory begins with ./',
+  };
+  // A program that counts from n0 has no entry for the last node.
+  const mayExpectN0 = !(how in hints) && nodes[0] !== 'n0' && node === nodes.at(-1);
+  const hint = hints[how] ?? 'its log should say why';
+  return { node, what: `has ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };
+}
+
+function silent(
+  node: string,
+  { type }: JsonMap,
+  ms: number,
+  { stdoutLines: { unfinished } }: NodeProcess,
+): ProtocolViolation {
+  const what = `has not answered ${type} within ${ms / 1000} s`;
+  if (unfinished !== '')
+    return { node, what, line: unfinished, hint: 'end each message with a newline' };
+  return {
+    node,
+    what,
+    hint: `answer with ${type}_ok, and flush stdout after each line; --start-timeout waits longer`,
+  };
+}
+
+function garbage(node: string, line: string, why: string): ProtocolViolation {
+  const hint = 'print one {"src":…,"dest":…,"body":{…}} on each line, and log to stderr';
+  return { node, what: `has printed a line that is not a message: ${why}`, line, hint };
+}
+
+function unknownReceiver(
+  node: string,
+  { dest, line }: Message,
+  stores: readonly string[],
+): ProtocolViolation {
+  const known = `use a name from node_ids, the src of a request, or one of ${stores.join(', ')}`;
+  const hint = dest === 'n0' ? namesHint : known;
+  return { node, what: `has sent a message to ${show(dest)}, which does not exist`, line, hint };
+}
+
+function wrongRequest({ from: node, message: { dest, line } }: Envelope): ProtocolViolation {
+  const hint =
+    'send an answer to the src of its request, with the msg_id of the request as in_reply_to';
+  return { node, what: `has answered a request that ${dest} has never sent`, line, hint };
+}
+
+export function wrongType({ from: node, message }: Envelope, { type }: JsonMap): ProtocolViolation {
+  const what = `has answered ${type} with ${show(message.body.type ?? null)}`;
+  return { node, what, line: message.line, hint: `answer with the type ${type}_ok` };
+}
+
+function flooded(node: string): ProtocolViolation {
+  const what = `and the other nodes are ${backlogMax >> 20} MiB of messages behind`;
+  return { node, what, hint: 'keep reading stdin, and do not pass on what a node has seen before' };
+}

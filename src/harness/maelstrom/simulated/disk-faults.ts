@@ -1,0 +1,110 @@
+// The faults of the nodes' disks in `dsys test --simulate`. A node may exit when its disk fails, as many
+// databases do. It then starts again when the fault ends.
+
+import type { Random } from '../../../core/model/random.ts';
+import type { Disk } from '../../../simulation/files/disk.ts';
+import {
+  type FileOperation,
+  type InjectedErrorCode,
+  injectableErrors,
+  type Loss,
+} from '../../../simulation/files/operation.ts';
+import { formatProgramEvent } from '../../../simulation/trace/format-step.ts';
+import type { Step } from '../../../simulation/trace/steps.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import type { EndFault } from '../../../verification/faults/inject-fault.ts';
+import type { DiskInjector } from '../../../verification/faults/nemesis.ts';
+import type { DiskEffect } from '../../../verification/faults/planned-fault.ts';
+import type { SystemUnderTest } from '../../../verification/system-under-test.ts';
+
+interface DiskFaultsOptions {
+  readonly system: SystemUnderTest;
+  readonly random: Random;
+  readonly diskOf: (node: string) => Disk;
+  readonly onLoss: (node: string, loss: Loss) => void;
+}
+
+interface FailingDisk {
+  readonly effect: DiskEffect;
+  /** null: the errors are over, but the node may still exit because of them. */
+  code: InjectedErrorCode | null;
+  /** Resolves when the node that has exited counts as stopped; null: it runs. */
+  stopped: Promise<void> | null;
+}
+
+/** How long a node may take to exit after the last error. */
+const exitMsMax = 1000;
+
+export class DiskFaults implements DiskInjector {
+  readonly #options: DiskFaultsOptions;
+  readonly #failing = new Map<string, FailingDisk>();
+  readonly #hit = new WeakSet<DiskEffect>();
+
+  constructor(options: DiskFaultsOptions) {
+    this.#options = options;
+  }
+
+  async inject(effect: DiskEffect): Promise<EndFault> {
+    return effect.how === 'power-cut' ? this.#cutPower(effect) : this.#fail(effect);
+  }
+
+  hasHit(effect: DiskEffect): boolean {
+    return this.#hit.has(effect);
+  }
+
+  /** Before a call of the node. Returns the error to inject. */
+  errorFor(node: string, { method }: FileOperation): InjectedErrorCode | null {
+    const failing = this.#failing.get(node);
+    if (!failing?.code || !injectableErrors(method).includes(failing.code)) return null;
+    this.#hit.add(failing.effect);
+    return failing.code;
+  }
+
+  /** Returns false if no disk error explains why the node has exited. */
+  onExit(node: string): boolean {
+    const failing = this.#failing.get(node);
+    if (failing === undefined || !this.hasHit(failing.effect)) return false;
+    failing.stopped = this.#options.system.act('kill', node);
+    return true;
+  }
+
+  async #cutPower(effect: DiskEffect): Promise<EndFault> {
+    const [{ system, random, diskOf, onLoss }, { node }] = [this.#options, effect];
+    await system.act('kill', node);
+    for (const loss of diskOf(node).cutPower(random)) onLoss(node, loss);
+    this.#hit.add(effect);
+    return () => system.act('start', node);
+  }
+
+  #fail(effect: DiskEffect): EndFault {
+    const [{ system }, { node, how }] = [this.#options, effect];
+    const code = how === 'disk-full' ? 'ENOSPC' : 'EIO';
+    const failing: FailingDisk = { effect, code, stopped: null };
+    this.#failing.set(node, failing);
+    return async () => {
+      failing.code = null;
+      if (this.hasHit(effect) && failing.stopped === null) await system.sleep(exitMsMax);
+      this.#failing.delete(node);
+      await failing.stopped?.then(() => system.act('start', node));
+    };
+  }
+}
+
+/** For the timeline, which knows of all other faults from the system. null: the step is not about a disk. */
+export function diskEventOf({ t, who, event }: Step): TimelineEvent | null {
+  if (event.kind === 'data-loss' || event.kind === 'exit')
+    return { t, kind: 'note', node: who, text: formatProgramEvent(event) };
+  if (event.kind !== 'fault-start' && event.kind !== 'fault-end') return null;
+  const { effect } = event;
+  if (effect.kind !== 'disk') return null;
+  return {
+    t,
+    kind: 'fault',
+    id: `disk of ${effect.node}`,
+    phase: event.kind === 'fault-start' ? 'start' : 'end',
+    text: formatProgramEvent(event.interrupts ? event : { kind: 'fault-start', effect }),
+    nodes: [effect.node],
+    cuts: [],
+    disturbed: [],
+  };
+}

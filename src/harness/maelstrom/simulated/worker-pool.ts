@@ -1,0 +1,147 @@
+// Plays simulated tests of a program on all cores. Threads end with this process, and can be stopped in an
+// endless loop.
+
+import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { assertNotInterrupted } from '../../cluster/wait-until.ts';
+import type { Run } from '../../runs/runs.ts';
+import type { SimulatedTestPlan } from './generate-faults.ts';
+import type { SimulatedTestResult } from './test-run.ts';
+
+export interface Job {
+  readonly plan: SimulatedTestPlan;
+  /** Where it is recorded; null: nowhere. */
+  readonly run: Run | null;
+  /** For a debugger; null: none. */
+  readonly port: number | null;
+}
+
+export type WorkerReply =
+  | { readonly played: SimulatedTestResult }
+  | { readonly error: DsysErrorOptions };
+
+/** Shared with a thread, which cannot send anything while it is in a loop. */
+export interface Heartbeat {
+  readonly turns: Int32Array;
+  /** The number of the node that ran last, or `noNode` while dsys itself is at work. */
+  readonly node: Int32Array;
+  /** How many the nodes have sent in this run. */
+  readonly messages: Int32Array;
+}
+
+export const noNode = -1;
+
+/** Called now and then while one run takes long. */
+export type OnSlowRun = (seed: string, messages: number) => void;
+
+const flags = ['--no-warnings'];
+const threadsMax = 8;
+const heartbeatMs = 250;
+const slowRunMs = 5000;
+
+export class WorkerPool {
+  readonly size = Math.min(threadsMax, availableParallelism());
+  readonly #closed = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #all: readonly Thread[];
+  readonly #idle: Thread[];
+  readonly #waiting: ((thread: Thread) => void)[] = [];
+
+  constructor(signal: AbortSignal, onSlowRun: OnSlowRun = () => undefined) {
+    this.#all = Array.from({ length: this.size }, () => new Thread(onSlowRun));
+    this.#idle = [...this.#all];
+    this.#signal = AbortSignal.any([signal, this.#closed.signal]);
+  }
+
+  async play(job: Job): Promise<SimulatedTestResult> {
+    const thread =
+      this.#idle.pop() ?? (await new Promise<Thread>((resolve) => this.#waiting.push(resolve)));
+    try {
+      return await thread.play(job, this.#signal);
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#idle.push(thread);
+      else next(thread);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await Promise.all(this.#all.map((thread) => thread.close()));
+  }
+}
+
+const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
+
+class Thread {
+  readonly #heartbeat: Heartbeat = {
+    turns: sharedNumber(),
+    node: sharedNumber(),
+    messages: sharedNumber(),
+  };
+  readonly #onSlowRun: OnSlowRun;
+  #thread: Worker | null = null;
+
+  constructor(onSlowRun: OnSlowRun) {
+    this.#onSlowRun = onSlowRun;
+  }
+
+  async play(job: Job, signal: AbortSignal): Promise<SimulatedTestResult> {
+    assertNotInterrupted({ signal });
+    const path = join(packageRoot(), 'dist/src/harness/maelstrom/simulated/worker.js');
+    this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#heartbeat });
+    const stuck = new AbortController();
+    const watch = job.port === null ? this.#watch(job.plan, stuck) : undefined;
+    try {
+      this.#thread.postMessage(job);
+      const [answer] = (await once(this.#thread, 'message', {
+        signal: AbortSignal.any([signal, stuck.signal]),
+      })) as [WorkerReply];
+      if ('played' in answer) return answer.played;
+      throw new DsysError(answer.error);
+    } catch (error) {
+      await this.close();
+      assertNotInterrupted({ signal });
+      throw stuck.signal.reason ?? error;
+    } finally {
+      clearInterval(watch);
+    }
+  }
+
+  async close(): Promise<void> {
+    const thread = this.#thread;
+    this.#thread = null;
+    await thread?.terminate();
+  }
+
+  /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
+  #watch({ seed, test }: SimulatedTestPlan, stuck: AbortController): NodeJS.Timeout {
+    let [seen, stillMs, runMs] = [0, 0, 0];
+    Atomics.store(this.#heartbeat.node, 0, noNode);
+    Atomics.store(this.#heartbeat.messages, 0, 0);
+    return setInterval(() => {
+      runMs += heartbeatMs;
+      if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#heartbeat.messages, 0));
+      const [turns, node] = [
+        Atomics.load(this.#heartbeat.turns, 0),
+        Atomics.load(this.#heartbeat.node, 0),
+      ];
+      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + heartbeatMs : 0];
+      if (stillMs < test.startMs) return;
+      const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
+      const hint = 'look for an endless loop; --start-timeout waits longer';
+      stuck.abort(
+        new DsysError({
+          code: 'program-failed',
+          message,
+          hint,
+          details: { seed, node: `n${node}` },
+        }),
+      );
+    }, heartbeatMs);
+  }
+}

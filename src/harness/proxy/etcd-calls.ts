@@ -1,0 +1,120 @@
+// Loses single calls of etcd's clients. While there is a rule for that, their connections lead to this
+// server, which understands gRPC and makes each call again at etcd. All other calls go on undisturbed.
+
+import { once } from 'node:events';
+import {
+  type ClientHttp2Session,
+  connect as connectHttp2,
+  constants,
+  createServer as createHttp2Server,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import { pipeline, type Readable } from 'node:stream';
+import { DeleteRangeRequest, TxnRequest, TxnResponse } from '../../database/etcd/rpc.ts';
+import type { Access, Losses } from '../../foundation/faults/losses.ts';
+import { loopback, socketOptions } from './tcp-relay.ts';
+
+const operations: Readonly<Record<string, string>> = {
+  '/etcdserverpb.KV/Range': 'get',
+  '/etcdserverpb.KV/Put': 'put',
+  '/etcdserverpb.KV/DeleteRange': 'del',
+  '/etcdserverpb.KV/Txn': 'transaction',
+};
+/** Before each message of gRPC: whether it is compressed, and its length. */
+const prefixBytes = 5;
+/** etcd accepts much less, and the library reads no more. */
+const messageBytesMax = 64 << 20;
+
+type Loses = (what: 'request' | 'answer', accesses: readonly Access[]) => boolean;
+
+/** Listens at a free port. `port`: where the etcd server of `node` listens. */
+export function serveEtcdCalls(node: string, port: number, losses: Losses): Server {
+  const loses: Loses = (what, accesses) => losses.loses(what, { node, accesses });
+  const grpc = createHttp2Server().on('session', (session) => {
+    const etcd = connectHttp2(`http://${loopback}:${port}`);
+    etcd.on('error', () => session.destroy()).on('close', () => session.destroy());
+    session.on('close', () => etcd.destroy());
+    session.on('stream', (call, headers) => {
+      call.on('error', () => call.destroy());
+      forward(call, headers, etcd, loses).catch((cause) => call.destroy(cause));
+    });
+  });
+  const onGreeting = (socket: Socket, bytes: Buffer): void => {
+    socket.pause().unshift(bytes);
+    if (bytes.toString('latin1', 0, 3) === 'PRI') grpc.emit('connection', socket);
+    // The same port serves HTTP/1, for example /health.
+    else
+      pipeline(socket, connect({ host: loopback, port, ...socketOptions }), socket, () =>
+        socket.destroy(),
+      );
+  };
+  return createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy());
+    socket.once('data', (bytes) => onGreeting(socket, bytes));
+  }).listen(0, loopback);
+}
+
+/** A lost call stays open until its client gives up. */
+async function forward(
+  call: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+  etcd: ClientHttp2Session,
+  loses: Loses,
+): Promise<void> {
+  const operation = operations[headers[':path'] ?? ''];
+  const asked = operation === undefined ? null : { operation, bytes: await messageOf(call) };
+  if (asked && loses('request', accessesOf(asked, null))) return;
+  const copy = etcd.request(headers, { endStream: false });
+  let trailers: IncomingHttpHeaders = {};
+  copy.on('error', (cause) => call.destroy(cause));
+  copy.on('trailers', (given) => {
+    trailers = given;
+  });
+  call.on('close', () => copy.close(constants.NGHTTP2_CANCEL));
+  call.on('wantTrailers', () => call.sendTrailers(trailers));
+  if (asked) copy.end(asked.bytes);
+  else call.pipe(copy);
+  const [response] = await once(copy, 'response');
+  // An error has its status in the headers, and nothing follows.
+  if ('grpc-status' in response) return call.respond(response, { endStream: true });
+  const answer = asked && (await messageOf(copy));
+  if (asked && trailers['grpc-status'] === '0' && loses('answer', accessesOf(asked, answer)))
+    return;
+  call.respond(response, { waitForTrailers: true });
+  if (answer) call.end(answer);
+  else copy.pipe(call);
+}
+
+async function messageOf(stream: Readable): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of stream.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length;
+    if (bytes > messageBytesMax) throw new RangeError('the message is too large');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** The response says which branch of a transaction has run. */
+function accessesOf(
+  { operation, bytes }: { operation: string; bytes: Buffer },
+  answer: Buffer | null,
+): Access[] {
+  if (bytes[0] !== 0 || answer?.[0] === 1) return [];
+  const message = bytes.subarray(prefixBytes);
+  // The three simple requests all have the key as their first field.
+  if (operation !== 'transaction') return [accessOf(DeleteRangeRequest.decode(message), operation)];
+  const { success, failure } = TxnRequest.decode(message);
+  const hasFailed = answer !== null && !TxnResponse.decode(answer.subarray(prefixBytes)).succeeded;
+  return (hasFailed ? failure : success).flatMap(({ request }) => {
+    if (request === undefined || request.$case === 'requestRange') return [];
+    return accessOf(request.value, operation, request.$case === 'requestPut' ? 'put' : 'del');
+  });
+}
+
+function accessOf({ key }: { key: Buffer }, ...names: string[]): Access {
+  return { operations: names, key: key.toString('latin1') };
+}

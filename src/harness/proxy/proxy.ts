@@ -1,0 +1,301 @@
+// Plays network faults for servers that know nothing of dsys. Every address that a server or a client is
+// given belongs to the proxy; the servers listen at other ports (docs/internals/decisions/014).
+//
+//   node1 ──► address of the link node1 → node2 ──┐
+//   node3 ──► peer address of node2 ──────────────┼──► node2
+//   client ─► client address of node2 ────────────┘
+
+import { createServer, type Server, type Socket } from 'node:net';
+import type { NodeId } from '../../core/model/ids.ts';
+import type { LossRule, NetworkEffect } from '../../foundation/faults/fault.ts';
+import { linkState } from '../../foundation/faults/links.ts';
+import { isKeyRule, type LossCounter, Losses } from '../../foundation/faults/losses.ts';
+import { noRules } from '../../foundation/faults/streams/connection.ts';
+import { type Parties, StreamRules } from '../../foundation/faults/streams/rules.ts';
+import type { StreamContext } from '../../foundation/faults/streams/stream.ts';
+import type { Call, ProxyState, Route } from '../cluster/processes/proxy-process.ts';
+import { type Caller, type Callers, closedTooSoon } from './callers.ts';
+import { serveEtcdCalls } from './etcd-calls.ts';
+import { loopback, Relay, socketOptions } from './tcp-relay.ts';
+
+interface ProxyOptions extends StreamContext {
+  /** Also those without an address. */
+  readonly nodes: readonly NodeId[];
+  /** A node is a client of the nodes of other services. */
+  readonly serviceOf: (node: NodeId) => string | undefined;
+  readonly callers: Pick<Callers, 'find'>;
+  readonly counterOf: (rule: LossRule) => LossCounter;
+  /** The addresses of such a node refuse connections. */
+  readonly isDown: (node: NodeId) => boolean;
+  /** Called when `state` may have changed. */
+  readonly onChange: () => void;
+  readonly onError: (error: Error) => void;
+}
+
+interface Connection {
+  readonly number: number;
+  readonly route: Route;
+  readonly socket: Socket;
+  readonly relay: Relay;
+  /** It leads to the server, and not to etcd-calls.ts. */
+  readonly isDirect: boolean;
+  /** Looked up only when a fault may affect the connection, because that takes milliseconds. */
+  caller?: Caller;
+  /** While one is in progress. */
+  lookup?: Promise<void> | undefined;
+}
+
+const connectionsMax = 4096;
+/** An end that was already waiting is read within this time. */
+const earlyEndMsMax = 50;
+
+export class FaultyProxy {
+  readonly #options: ProxyOptions;
+  readonly #rules: StreamRules;
+  readonly #losses: Losses;
+  readonly #listeners = new Map<Route, Server>();
+  readonly #connections = new Set<Connection>();
+  readonly #inspectors = new Map<Route, Server>();
+  readonly #calls = new Map<string, Call>();
+  readonly #guesses = new Map<Route, ProxyState['guesses'][number]>();
+  readonly #lostRoutes = new Set<Route>();
+  /** While clients are refused: the services whose nodes connect to each other at addresses for clients. */
+  readonly #sharingServices = new Set<string | undefined>();
+  #effects: readonly NetworkEffect[] = [];
+  #down: readonly NodeId[] = [];
+  #inEffect: Promise<void> = Promise.resolve();
+
+  /** Begins to listen after the first call of `change`. */
+  constructor(routes: readonly Route[], options: ProxyOptions) {
+    const { random, counterOf, onChange } = options;
+    this.#options = options;
+    this.#rules = new StreamRules({ random, counterOf, onMatch: onChange });
+    this.#losses = new Losses(counterOf);
+    for (const route of routes) {
+      const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
+        this.#accept(route, socket),
+      );
+      server.on('listening', () => this.#lostRoutes.delete(route));
+      server.on('error', (error) => {
+        if (!this.#lostRoutes.has(route)) options.onError(error);
+        if (!server.listening) this.#lostRoutes.add(route);
+      });
+      this.#listeners.set(route, server);
+    }
+  }
+
+  get state(): Omit<ProxyState, 'pid'> {
+    return {
+      down: this.#down,
+      lostRoutes: [...this.#lostRoutes],
+      calls: [...this.#calls.values()],
+      guesses: [...this.#guesses.values()],
+      matched: this.#rules.matched,
+    };
+  }
+
+  /** Resolves when all changes so far hold for the open connections, and `listen` has been called. */
+  get inEffect(): Promise<void> {
+    return this.#inEffect;
+  }
+
+  /** An open connection continues as before until its caller is known. */
+  change(effects: readonly NetworkEffect[]): void {
+    this.#effects = effects;
+    this.#rules.change(effects);
+    this.#losses.change(effects);
+    if (effects.length === 0) this.#guesses.clear();
+    for (const route of this.#listeners.keys())
+      if (this.#hasKeyRule(route) && !this.#inspectors.has(route))
+        this.#inspectors.set(
+          route,
+          serveEtcdCalls(route.to, route.target, this.#losses).on('error', this.#options.onError),
+        );
+    const connections = [...this.#connections];
+    for (const connection of connections) this.#treat(connection);
+    if (!effects.some(isRefusal)) this.#sharingServices.clear();
+    // `listen` must know whether nodes use the addresses for clients.
+    else
+      for (const each of connections) if (each.route.from === 'clients') this.#identify(each, null);
+    const lookups = connections.flatMap(({ lookup }) => lookup ?? []);
+    this.#inEffect = Promise.all([this.#inEffect, ...lookups]).then(() => this.listen());
+  }
+
+  /** Closes the ports that must refuse, and opens the others, also those that were in use before. */
+  listen(): void {
+    this.#down = this.#options.nodes.filter(this.#options.isDown);
+    if (this.#effects.some(isRefusal)) this.#noteSharingServices();
+    for (const [route, server] of this.#listeners) {
+      const refuses = this.#down.includes(route.to) || this.#refusesAll(route);
+      if (refuses) this.#lostRoutes.delete(route);
+      if (refuses && server.listening) server.close();
+      if (!refuses && !server.listening) server.listen(route.port, loopback);
+    }
+    this.#options.onChange();
+  }
+
+  /** An address that replicas use too stays open. Its clients are reset instead. */
+  #refusesAll({ from, to }: Route): boolean {
+    return (
+      from === 'clients' &&
+      this.#effects.some((effect) => isRefusal(effect) && 'node' in effect && effect.node === to) &&
+      !this.#sharingServices.has(this.#options.serviceOf(to))
+    );
+  }
+
+  #noteSharingServices(): void {
+    const { serviceOf } = this.#options;
+    for (const { route, caller } of this.#connections) {
+      const isOfNode =
+        route.from === 'clients' && caller?.kind === 'node' && caller.node !== route.to;
+      if (isOfNode && serviceOf(caller.node) === serviceOf(route.to))
+        this.#sharingServices.add(serviceOf(route.to));
+    }
+  }
+
+  #accept(route: Route, socket: Socket): void {
+    const { from } = route;
+    const forget = (): void => {
+      this.#connections.delete(connection);
+      if (connection.caller === undefined && connection.lookup === undefined)
+        this.#noteCall(route, from);
+    };
+    const inspector = this.#hasKeyRule(route) ? this.#inspectors.get(route)?.address() : null;
+    const port = inspector instanceof Object ? inspector.port : route.target;
+    const relay = new Relay(socket, { host: route.host ?? loopback, port }, this.#options, forget);
+    const number = this.#rules.nextNumber();
+    const connection: Connection = {
+      number,
+      route,
+      socket,
+      relay,
+      isDirect: port === route.target,
+    };
+    if (typeof from === 'object') {
+      connection.caller = { kind: 'node', ...from };
+      this.#noteCall(route, from);
+    }
+    this.#connections.add(connection);
+    if (this.#connections.size > connectionsMax) relay.reset();
+    else this.#treat(connection);
+  }
+
+  #hasKeyRule({ from, to }: Route): boolean {
+    const isHere = (effect: NetworkEffect) =>
+      isKeyRule(effect) && (effect.nodes.length === 0 || effect.nodes.includes(to));
+    return from === 'clients' && this.#effects.some(isHere);
+  }
+
+  #treat(connection: Connection): void {
+    const { route, relay, caller } = connection;
+    const apply = (known: Caller) =>
+      relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, known)));
+    // HTTP/2 can only be understood from its first byte on, so the client must connect again.
+    if (connection.isDirect && this.#hasKeyRule(route)) relay.reset();
+    else if (isFinal(caller)) apply(caller);
+    else if (!this.#dependsOnCaller(connection)) relay.apply(noRules);
+    else {
+      const suspects = this.#suspectsOf(connection);
+      if (caller !== undefined && suspects.every((node) => caller.nodes.includes(node)))
+        apply(caller);
+      // At a peer address, a caller that has closed its socket must not pass for a client.
+      else this.#identify(connection, route.from === 'clients' ? suspects : null);
+    }
+  }
+
+  #dependsOnCaller(connection: Connection): boolean {
+    const anyone = { callee: connection.route.to, callers: this.#options.nodes, isClient: true };
+    return this.#rules.mayAffect(connection, anyone);
+  }
+
+  /** The nodes that the faults may treat differently from a client. */
+  #suspectsOf(connection: Connection): readonly NodeId[] {
+    const { nodes } = this.#options;
+    const affects = (caller: Caller) =>
+      this.#rules.mayAffect(connection, this.#partiesOf(connection.route, caller));
+    return affects({ kind: 'client' })
+      ? nodes
+      : nodes.filter((node) => affects({ kind: 'node', node }));
+  }
+
+  #partiesOf({ from, to: callee }: Route, caller: Caller): Parties {
+    const { nodes, serviceOf } = this.#options;
+    if (caller.kind === 'node')
+      return {
+        callee,
+        callers: [caller.node],
+        isClient: serviceOf(caller.node) !== serviceOf(callee),
+      };
+    // An unknown caller at a peer address may be any node. A cut must hold in any case.
+    const isPeer = caller.kind === 'unknown' && from === 'peers';
+    return { callee, callers: isPeer ? nodes : [], isClient: !isPeer };
+  }
+
+  #identify(connection: Connection, suspects: readonly NodeId[] | null): void {
+    if (isFinal(connection.caller)) return;
+    const { route, socket } = connection;
+    connection.lookup ??= this.#options.callers.find(socket, suspects).then((caller) => {
+      connection.caller = caller;
+      connection.lookup = undefined;
+      this.#noteCall(
+        route,
+        caller.kind === 'node'
+          ? { node: caller.node }
+          : caller.kind === 'client'
+            ? 'clients'
+            : route.from,
+      );
+      if (caller.kind === 'unknown') this.#watchUnknown(connection, caller.reason);
+      if (caller.kind === 'none-of') this.#watchEarlyEnd(connection);
+      if (this.#connections.has(connection)) this.#treat(connection);
+      // The faults may have changed meanwhile, and have other suspects.
+      return connection.lookup;
+    });
+  }
+
+  #noteCall({ to, target }: Route, from: Call['from']): void {
+    const key = `${typeof from === 'object' ? `node ${from.node}` : from} ${to} ${target}`;
+    if (this.#calls.has(key)) return;
+    this.#calls.set(key, { from, to, target });
+    this.#options.onChange();
+  }
+
+  /** A wrong guess does no harm to a connection that carries nothing, such as a port check. */
+  #watchUnknown(connection: Connection, reason: string): void {
+    const { route, socket } = connection;
+    const breaks = (from: NodeId) =>
+      from !== route.to && linkState(this.#effects, { from, to: route.to }).isBroken;
+    const isBroken = route.from === 'peers' && this.#options.nodes.some(breaks);
+    if (isBroken && !socket.readableEnded) this.#noteGuess(connection, reason);
+    else socket.on('data', () => this.#noteGuess(connection, reason));
+  }
+
+  /** A node that had closed its socket before the lookup was ruled out wrongly. */
+  #watchEarlyEnd(connection: Connection): void {
+    const { socket } = connection;
+    const { clock } = this.#options;
+    if (socket.bytesWritten > 0) return;
+    const untilMs = clock.monotonicMs() + earlyEndMsMax;
+    socket.once('end', () => {
+      const isEarly = socket.bytesWritten === 0 && clock.monotonicMs() < untilMs;
+      if (isEarly && socket.bytesRead > 0) this.#noteGuess(connection, closedTooSoon);
+    });
+  }
+
+  #noteGuess(connection: Connection, reason: string): void {
+    const { route } = connection;
+    if (this.#guesses.has(route) || !this.#dependsOnCaller(connection)) return;
+    this.#guesses.set(route, { to: route.to, asClient: route.from === 'clients', reason });
+    this.#options.onChange();
+  }
+}
+
+/** Another lookup would not tell more. */
+function isFinal(caller: Caller | undefined): caller is Exclude<Caller, { kind: 'none-of' }> {
+  return caller !== undefined && caller.kind !== 'none-of';
+}
+
+/** It refuses all clients of a node. */
+function isRefusal(effect: NetworkEffect): boolean {
+  return effect.kind === 'clients' && effect.how === 'refuse' && effect.stream === undefined;
+}

@@ -1,0 +1,100 @@
+// One TCP connection through the proxy: binds two sockets to the faults of foundation/faults/streams.
+
+import { connect, type Socket } from 'node:net';
+import {
+  type Callee,
+  type ConnectionRules,
+  type Direction,
+  FaultyConnection,
+} from '../../foundation/faults/streams/connection.ts';
+import type { StreamContext } from '../../foundation/faults/streams/stream.ts';
+
+export const loopback = '127.0.0.1';
+export const socketOptions = { allowHalfOpen: true, noDelay: true } as const;
+
+export class Relay {
+  readonly #connection: FaultyConnection;
+  readonly #onOver: () => void;
+  #openSockets = 0;
+
+  /** Passes nothing on before the first call of `apply`. `onOver`: both sockets are closed. */
+  constructor(
+    caller: Socket,
+    target: { readonly host: string; readonly port: number },
+    context: StreamContext,
+    onOver: () => void,
+  ) {
+    const dial = () => this.#watch(connect({ ...target, ...socketOptions }), 'responses');
+    this.#onOver = onOver;
+    this.#connection = new FaultyConnection(
+      new SocketEndpoint(caller),
+      new SocketEndpoint(null, dial),
+      context,
+    );
+    this.#watch(caller, 'requests');
+  }
+
+  apply(rules: ConnectionRules): void {
+    this.#connection.apply(rules);
+  }
+
+  reset(): void {
+    this.#connection.reset();
+  }
+
+  /** `direction`: of what the other end of the socket sends. */
+  #watch(socket: Socket, direction: Direction): Socket {
+    const connection = this.#connection;
+    this.#openSockets += 1;
+    return socket
+      .on('data', (bytes: Buffer) => connection.push(direction, bytes))
+      .on('end', () => connection.push(direction, 'end'))
+      .on('error', () => connection.push(direction, 'reset'))
+      .on('drain', () => connection.onDrain(direction === 'requests' ? 'responses' : 'requests'))
+      .on('close', () => {
+        if (--this.#openSockets > 0) return;
+        connection.reset();
+        this.#onOver();
+      });
+  }
+}
+
+class SocketEndpoint implements Callee {
+  readonly #dial: (() => Socket) | undefined;
+  /** null before `open` and after `reset`. */
+  #socket: Socket | null;
+
+  constructor(socket: Socket | null, dial?: () => Socket) {
+    this.#socket = socket;
+    this.#dial = dial;
+  }
+
+  open(): void {
+    this.#socket ??= this.#dial?.() ?? null;
+  }
+
+  get isFull(): boolean {
+    return this.#socket?.writableNeedDrain ?? false;
+  }
+
+  write(bytes: Buffer): void {
+    if (this.#socket?.writable) this.#socket.write(bytes);
+  }
+
+  end(): void {
+    this.#socket?.end();
+  }
+
+  reset(): void {
+    const socket = this.#socket;
+    this.#socket = null;
+    // Only a socket that is open for writing can send a reset.
+    if (socket?.writable && !socket.connecting) socket.resetAndDestroy();
+    else socket?.destroy();
+  }
+
+  setReading(isReading: boolean): void {
+    if (isReading) this.#socket?.resume();
+    else this.#socket?.pause();
+  }
+}

@@ -1,0 +1,177 @@
+// The timeline of a recorded run or a history file, together with the verdict on it.
+
+import { appendFileSync } from 'node:fs';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import type { Clue, TimelineEvent, VerdictEvent, WitnessOperation } from '../../timeline/event.ts';
+import { formatEvents } from '../../timeline/event.ts';
+import { shortened } from '../../timeline/program-events.ts';
+import { lastOf, operationsOf, verdictEvent, withVerdict } from '../../timeline/verdict.ts';
+import { checkText } from '../../verification/checkers/check.ts';
+import { evidenceLines } from '../../verification/checkers/evidence.ts';
+import type { Operation } from '../../verification/checkers/history/history.ts';
+import { isList, isMap, type Json } from '../../verification/checkers/history/json.ts';
+import { summarizeRead } from '../../verification/checkers/report.ts';
+import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
+import { explainFailedTest } from '../maelstrom/explain/explain.ts';
+import { amountClues } from './clues/amounts.ts';
+import { duplicateClues, lossClues } from './clues/elements.ts';
+import type { FoundHistory } from './history-file.ts';
+import {
+  invalidHistory,
+  operationEventOf,
+  type RecordedTimeline,
+  recordedTimeline,
+  type TimelineInput,
+  timedOperations,
+  timelineFile,
+} from './run-timeline.ts';
+import type { Run } from './runs.ts';
+
+/** Whoever opens a page does not wait as long as for `dsys check`. */
+const checkMsMax = 10_000;
+const checkBytesMax = 400_000_000;
+const valueLengthMax = 200;
+
+/** With the verdict that is stored with the run. Without one, the history is checked now. */
+export function checkedTimeline(history: FoundHistory): RecordedTimeline {
+  const timeline = recordedTimeline(history);
+  if (timeline.events.some(({ kind }) => kind === 'verdict')) return timeline;
+  if (history.isCutOff) {
+    const why = 'the run has no history: it was cut off, or is still running';
+    return { ...timeline, events: withVerdict(timeline.events, { verdict: 'unknown', why }) };
+  }
+  return { ...timeline, events: replaceVerdict(timeline, check(history)) };
+}
+
+/** The events for the page of a recorded run. */
+export function explainedTimeline(history: FoundHistory): readonly TimelineEvent[] {
+  return withExplanation(history, checkedTimeline(history));
+}
+
+/** With the verdict of this check. That of the run itself may be for another model. */
+export function timelineWithResult(
+  history: TimelineInput,
+  result: HistoryResult,
+): readonly TimelineEvent[] {
+  const timeline = recordedTimeline(history);
+  return withExplanation(history, { ...timeline, events: replaceVerdict(timeline, result) });
+}
+
+/** The page has only the events, but the explanation of a failed test also needs the files of the run. */
+function withExplanation(
+  { directory }: TimelineInput,
+  timeline: RecordedTimeline,
+): readonly TimelineEvent[] {
+  const found = directory === null ? null : explainFailedTest({ directory }, timeline);
+  if (found === null) return timeline.events;
+  // The first sentence is the verdict, which the page shows by itself.
+  const explanation = { sentences: found.sentences.slice(1), times: found.steps.map(({ t }) => t) };
+  return timeline.events.map((event) =>
+    event.kind === 'verdict' ? { ...event, explanation } : event,
+  );
+}
+
+/** `endMs`: when the run ended, on the clock of its timeline. */
+export function saveVerdict(
+  run: Run,
+  { text, endMs }: { readonly text: TimelineInput['text']; readonly endMs: number },
+  result: HistoryResult,
+): void {
+  const operations = result.witness === undefined ? [] : timedOperations({ ...run, text }, true);
+  appendFileSync(timelineFile(run), formatEvents([verdictOf(result, operations, endMs)]));
+}
+
+function check(history: FoundHistory): HistoryResult {
+  const { text, model, isolation, name } = history;
+  const endMs = monotonicMs() + checkMsMax;
+  const budget = { memoryBytesMax: checkBytesMax, isOver: () => monotonicMs() > endMs };
+  const result = checkText(text, {
+    budget,
+    ...(model && { model }),
+    ...(isolation && { isolation }),
+  });
+  if ('kind' in result) throw invalidHistory(name, result);
+  return withFindings(result, history);
+}
+
+function replaceVerdict(
+  { events, operations }: RecordedTimeline,
+  result: HistoryResult,
+): readonly TimelineEvent[] {
+  const others = events.filter(({ kind }) => kind !== 'verdict');
+  // Recorded messages tell more about a write than the reads after it.
+  const clues = events.some(({ kind }) => kind === 'message') ? [] : cluesOf(result, operations);
+  const verdict = verdictOf(result, operations, others.at(-1)?.t ?? 0, clues);
+  const told = operationsOf(verdict);
+  return [...others.map((event) => withTextOf(told, event)), verdict].sort((a, b) => a.t - b.t);
+}
+
+/** An operation of the violation has the same text in the diagram as in the explanation. */
+function withTextOf(told: readonly WitnessOperation[], event: TimelineEvent): TimelineEvent {
+  if (event.kind !== 'operation') return event;
+  const { text } = told.find(({ t, client }) => t === event.t && client === event.client) ?? {};
+  if (text === undefined || text === event.text) return event;
+  return { ...event, text, fullText: event.fullText ?? event.text ?? text };
+}
+
+function cluesOf(result: HistoryResult, operations: readonly Operation[]): readonly Clue[] {
+  const { model, anomalies: [anomaly] = [] } = result;
+  const witness = witnessIn(operations, result);
+  const isAboutElements = /set|append/.test(model) || witness.every(({ f }) => f === 'txn');
+  const elementClues = anomaly?.name.startsWith('duplicate-') ? duplicateClues : lossClues;
+  const find = /counter|bank/.test(model) ? amountClues : isAboutElements ? elementClues : null;
+  return (find?.(witness, operations) ?? []).map(({ operation, text, ...clue }) => ({
+    ...witnessOf(operation, []),
+    ...clue,
+    text: shortened(text, valueLengthMax),
+    // A transaction writes several values, and the text names the one that matters.
+    ...(clue.role === 'write' && operation.f === 'txn' && { written: '' }),
+  }));
+}
+
+function witnessIn(operations: readonly Operation[], result: HistoryResult): readonly Operation[] {
+  const ids = new Set(result.witness?.map(({ id }) => id));
+  return operations.filter(({ id }) => ids.has(id));
+}
+
+/** `operations`: with their times, which the checkers replace by ranks. */
+function verdictOf(
+  result: HistoryResult,
+  operations: readonly Operation[],
+  endMs: number,
+  clues: readonly Clue[] = [],
+): VerdictEvent {
+  const { verdict, why = '', story = [], anomalies = [], evidence } = result;
+  const proof = witnessIn(operations, result);
+  const witness = proof.map((operation) => witnessOf(operation, proof));
+  return verdictEvent(lastOf(witness)?.t ?? endMs, {
+    verdict,
+    why,
+    story: [...story, ...anomalies.slice(1).map((each) => `also: ${each.why}`)],
+    evidence: evidenceLines(evidence),
+    witness,
+    clues,
+  });
+}
+
+function witnessOf(operation: Operation, all: readonly Operation[]): WitnessOperation {
+  const { line, output, outcome } = operation;
+  const jsonOf = (value: Json) =>
+    value === null ? null : shortened(JSON.stringify(value), valueLengthMax);
+  const written = outcome === 'fail' ? null : jsonOf(writtenBy(operation));
+  const event = operationEventOf(operation);
+  return {
+    ...event,
+    text: summarizeRead(operation, all) ?? event.text,
+    line,
+    written,
+    returned: jsonOf(output),
+  };
+}
+
+/** null: nothing, or several values. */
+export function writtenBy({ f, input }: Operation): Json {
+  if (f === 'cas') return isList(input) ? (input[1] ?? null) : null;
+  if (f === 'send') return isMap(input) ? (input.msg ?? null) : null;
+  return ['write', 'append', 'add', 'broadcast'].includes(f) ? input : null;
+}

@@ -1,0 +1,145 @@
+// The processes and the network of a live cluster as a system under test. It remembers its faults, so that it
+// can end them and say which have missed their target.
+
+import type { ConsensusName } from '../../core/model/configuration.ts';
+import { can } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import {
+  needsLink,
+  type ProcessAction,
+  type SystemUnderTest,
+} from '../../verification/system-under-test.ts';
+import { type Cluster, consensusOf, kindOf } from '../cluster/cluster.ts';
+import { directClients, faultWarnings } from '../cluster/faults/fault-warnings.ts';
+import { endFaults, startFaults } from '../cluster/faults/faults.ts';
+import type { PortPair } from '../cluster/ports/port-occupant.ts';
+import { actOnNodes } from '../cluster/processes/node-actions.ts';
+import { pause } from '../cluster/wait-until.ts';
+
+/** What ends an action on a node. */
+const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
+  kill: 'start',
+  'cut-power': 'start',
+  stop: 'start',
+  pause: 'resume',
+};
+
+/** Breaks processes and their network, whatever they are. */
+export class ProcessSystem implements SystemUnderTest {
+  readonly consensus: ConsensusName;
+  cluster: Cluster;
+  /** How long an action on a node may take. */
+  readonly actionTimeoutMs: number;
+  /** Set once traffic has bypassed a fault: what that means, as a sentence. */
+  bypass: string | null = null;
+  /** The faults that are not over, by id. */
+  readonly #faults = new Map<string, LiveEffect>();
+  /** Faults that had met no traffic, or that some had bypassed, when they were last looked at. */
+  readonly #missed = new WeakSet<LiveEffect>();
+  /**
+   * As of the start of the latest fault of clients. The probes of this process connect directly too, and stay
+   * open while it lists sockets, so only a connection that outlasts the fault is a bypass.
+   */
+  #direct: readonly PortPair[] | undefined;
+  readonly #warnings = new Set<string>();
+  readonly #undo = new Map<string, ProcessAction>();
+
+  constructor(cluster: Cluster, actionTimeoutMs = 60_000) {
+    this.actionTimeoutMs = actionTimeoutMs;
+    this.cluster = cluster;
+    this.consensus = consensusOf(cluster);
+  }
+
+  get nodes(): readonly string[] {
+    return this.cluster.nodes;
+  }
+
+  nowMs(): number {
+    return monotonicMs();
+  }
+
+  sleep(ms: number): Promise<void> {
+    return pause(ms);
+  }
+
+  async act(action: ProcessAction, node: string): Promise<void> {
+    const losesUnsynced = action === 'cut-power';
+    await actOnNodes(this.cluster, {
+      action: losesUnsynced ? 'kill' : action,
+      words: [node],
+      signal: 'SIGKILL',
+      losesUnsynced,
+      timeoutMs: this.actionTimeoutMs,
+      warn: () => undefined,
+    });
+    for (const each of node === 'all' ? this.nodes : [node]) {
+      const undo = undoing[action];
+      if (undo === undefined) this.#undo.delete(each);
+      else this.#undo.set(each, undo);
+    }
+  }
+
+  async inject(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
+    // A random fault may be generated for the first few requests, which a proxy cannot count.
+    const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
+    const played = isForAll ? { ...effect, first: null } : effect;
+    const { started } = await startFaults(this.cluster, [played], forMs);
+    for (const { id } of started) this.#faults.set(id, effect);
+    if (this.cluster.file.servers && !needsLink(effect)) this.#direct = directClients(this.cluster);
+    return async () => {
+      for (const { id } of started) await this.#end(id);
+    };
+  }
+
+  hasHit(effect: LiveEffect): boolean {
+    return !this.#missed.has(effect);
+  }
+
+  warnings(): readonly string[] {
+    this.#review();
+    return [...this.#warnings];
+  }
+
+  /** Most warnings end with their fault, so this is also called before each end. */
+  #review(): void {
+    for (const effect of this.#faults.values()) this.#missed.delete(effect);
+    for (const { kind, faults, message, hint } of faultWarnings(this.cluster, [], this.#direct)) {
+      const effects = faults
+        .flatMap((id) => this.#faults.get(id) ?? [])
+        .filter((effect) => kind !== 'udp' || needsLink(effect));
+      const isBypass = kind === 'bypass' || kind === 'udp';
+      if (isBypass && effects.length > 0) this.bypass = `${message}; ${hint}`;
+      this.#warnings.add(message);
+      if (isBypass || kind === 'no-links' || kind === 'no-traffic')
+        for (const effect of effects) this.#missed.add(effect);
+    }
+  }
+
+  async heal(): Promise<void> {
+    this.#review();
+    await endFaults(this.cluster, null);
+    this.#faults.clear();
+  }
+
+  async repair(): Promise<void> {
+    for (const id of this.#faults.keys()) await this.#end(id);
+    for (const [node, action] of [...this.#undo]) await this.act(action, node);
+  }
+
+  async #end(id: string): Promise<void> {
+    this.#review();
+    this.#faults.delete(id);
+    await endIfActive(this.cluster, id);
+  }
+}
+
+/** The fault may have expired, or was replaced by another one, or somebody else has ended it. */
+export async function endIfActive(cluster: Cluster, id: string): Promise<void> {
+  try {
+    await endFaults(cluster, id);
+  } catch (cause) {
+    if (!(cause instanceof DsysError && cause.code === 'fault-not-found')) throw cause;
+  }
+}

@@ -1,0 +1,146 @@
+// Runs an adapter in a thread of its own (worker.ts), and gives every request a timeout.
+
+import { basename, join } from 'node:path';
+import { Worker } from 'node:worker_threads';
+import { assert } from '../../../core/model/assert.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { packageRoot } from '../../../foundation/package.ts';
+import { clearTimeout, setTimeout } from '../../../foundation/real-time.ts';
+import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
+import type {
+  AdapterDescription,
+  AdapterError,
+  AdapterRequest,
+  AdapterResponse,
+  AdapterSource,
+} from './messages.ts';
+
+export type AdapterOutcome = { readonly value: unknown } | { readonly error: AdapterError };
+
+const program = 'dist/src/harness/servers/adapters/worker.js';
+/** A large driver on a busy machine takes seconds. */
+const loadMsMax = 20_000;
+/** Loading takes long, so a thread stays for the next question. */
+const idleMs = 5000;
+
+class AdapterThread {
+  /** The first error of the adapter itself; null: none so far. */
+  bug: string | null = null;
+  readonly name: string;
+  readonly #worker: Worker;
+  readonly #waiting = new Map<number, (outcome: AdapterOutcome) => void>();
+  #lastId = 0;
+  #end: AdapterError | null = null;
+
+  constructor(workerData: AdapterSource) {
+    this.name = basename(workerData.path);
+    this.#worker = new Worker(join(packageRoot(), program), { workerData, execArgv: [] });
+    this.#worker.on('message', (response: AdapterResponse) => this.#onResponse(response));
+    this.#worker.on('error', ({ message }) => this.#onEnd(message));
+    this.#worker.on('exit', (code) => this.#onEnd(`it ended with exit code ${code}`));
+    // The timer of each request keeps the process alive instead.
+    this.#worker.unref();
+  }
+
+  nextId(): number {
+    return ++this.#lastId;
+  }
+
+  /** Never rejects. `isAwaited`: false if the process may end before the response. */
+  request(request: AdapterRequest, timeoutMs: number, isAwaited = true): Promise<AdapterOutcome> {
+    if (this.#end !== null) return Promise.resolve({ error: this.#end });
+    const id = this.nextId();
+    const late = {
+      message: `no response within ${timeoutMs} ms`,
+      hadNoEffect: false,
+      isBug: false,
+    };
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => this.#onResponse({ id, error: late }), timeoutMs);
+      if (!isAwaited) timer.unref();
+      this.#waiting.set(id, (outcome) => {
+        clearTimeout(timer);
+        resolve(outcome);
+      });
+      this.#worker.postMessage({ id, ...request });
+    });
+  }
+
+  close(): void {
+    this.#onEnd('it was closed');
+    void this.#worker.terminate();
+  }
+
+  #onResponse(response: AdapterResponse): void {
+    if ('error' in response && response.error.isBug) this.bug ??= response.error.message;
+    this.#waiting.get(response.id ?? 0)?.(response);
+    this.#waiting.delete(response.id ?? 0);
+  }
+
+  #onEnd(message: string): void {
+    const error = this.#end ?? { message, hadNoEffect: false, isBug: true };
+    this.#end = error;
+    for (const id of [null, ...this.#waiting.keys()]) this.#onResponse({ id, error });
+  }
+}
+
+export interface LoadedAdapter extends AdapterDescription {
+  readonly thread: AdapterThread;
+}
+
+interface Shared {
+  readonly thread: AdapterThread;
+  readonly described: Promise<AdapterOutcome>;
+  users: number;
+  timer?: NodeJS.Timeout;
+}
+
+const shared = new Map<string, Shared>();
+
+/** Rejects with `config-invalid` if the adapter cannot be loaded. */
+export async function withAdapter<Result>(
+  { adapter, settings, services }: ServerFacts,
+  work: (adapter: LoadedAdapter) => Promise<Result> | Result,
+): Promise<Result> {
+  assert(adapter !== undefined, 'the servers have an adapter');
+  const key = JSON.stringify([adapter.path, settings]);
+  const entry = shared.get(key) ?? startThread({ ...adapter, settings });
+  shared.set(key, entry);
+  entry.users += 1;
+  clearTimeout(entry.timer);
+  const end = (): void => {
+    shared.delete(key);
+    entry.thread.close();
+  };
+  try {
+    const outcome = await entry.described;
+    if ('error' in outcome) throw invalidAdapter(adapter.path, outcome.error);
+    const description = outcome.value as AdapterDescription;
+    const named = [...(description.services ?? []), ...(description.clients ?? [])];
+    const unknown = named.find((name) => !services.some((each) => each.name === name));
+    if (unknown !== undefined)
+      throw invalidAdapter(adapter.path, { message: `there is no service ${unknown}` });
+    return await work({ ...description, thread: entry.thread });
+  } finally {
+    entry.users -= 1;
+    if (entry.users === 0 && entry.thread.bug !== null) end();
+    else if (entry.users === 0) entry.timer = setTimeout(end, idleMs).unref();
+  }
+}
+
+function startThread(source: AdapterSource): Shared {
+  const thread = new AdapterThread(source);
+  return { thread, described: thread.request({ kind: 'describe' }, loadMsMax), users: 0 };
+}
+
+function invalidAdapter(
+  path: string,
+  { message, hint }: Pick<AdapterError, 'message' | 'hint'>,
+): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `cannot load the adapter ${path}: ${message}`,
+    hint: hint === undefined ? 'docs/guide/adapters.md describes adapters' : `install it: ${hint}`,
+    details: { file: path },
+  });
+}

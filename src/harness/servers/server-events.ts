@@ -1,0 +1,40 @@
+// Adds the crashes and the roles of servers to the event history of their cluster. A server does not write
+// there itself, so the commands that watch it do.
+
+import { nodePaths } from '../../foundation/home/home.ts';
+import { shortened } from '../../timeline/program-events.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { readEvents, recordEvent } from '../cluster/events.ts';
+import { readPidRecord } from '../cluster/processes/processes.ts';
+import { crashedNodes } from '../cluster/status/probe.ts';
+import type { CrashReport } from '../cluster/status/report.ts';
+import { askRoles } from './adapters/roles.ts';
+import { namesError } from './server-exit.ts';
+
+const errorLengthMax = 200;
+
+/** A node that is just being started also looks like a crashed one, but it has no exit code. */
+export function recordCrashes(cluster: Cluster): void {
+  for (const { name, crash } of crashedNodes(cluster))
+    if (crash !== null && crash.exitCode !== null) recordCrash(cluster, name, crash);
+}
+
+/** Once for each process, although several commands may notice it. */
+export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport): void {
+  const pid = readPidRecord(nodePaths(paths, node))?.pid ?? null;
+  const isKnown = readEvents(paths).some(
+    (event) => event.kind === 'crash' && event.node === node && event.detail.pid === pid,
+  );
+  if (isKnown) return;
+  const { exitCode, signal = null, lastLines } = crash;
+  const status = signal ?? (exitCode === null ? 'an unknown status' : `exit code ${exitCode}`);
+  const error = lastLines.findLast(namesError)?.trim();
+  const why = error === undefined ? status : `${status}: ${shortened(error, errorLengthMax)}`;
+  recordEvent(paths, { kind: 'crash', node, detail: { pid, exitCode, signal, why } });
+}
+
+/** A timeline asks for the roles only once a second, so this is for moments at which they must be exact. */
+export async function recordRoles(cluster: Cluster): Promise<void> {
+  const { leaders, followers } = (await askRoles(cluster)) ?? {};
+  if (leaders) recordEvent(cluster.paths, { kind: 'roles', detail: { leaders, followers } });
+}

@@ -1,0 +1,299 @@
+// What a test can do with its cluster. Its types refer only to types that the package contains, so they
+// compile in any project.
+
+import type { ConnectOptions, Db } from '../../database/client/api.ts';
+import type { FaultWarning } from '../../foundation/faults/warning.ts';
+import type { Evidence } from '../../verification/checkers/evidence.ts';
+
+export interface TestCluster extends AsyncDisposable {
+  /** For commands beside the test: `DSYS_HOME=… dsys status`. */
+  readonly home: string;
+  /** `redis://127.0.0.1:…`, if the cluster was started with `redis: true`. */
+  readonly redisUrl: string | null;
+  /** Names of all nodes. */
+  readonly nodes: readonly string[];
+  /** Where clients connect to each node, as `HOST:PORT`, in the order of `nodes`. */
+  readonly addresses: readonly string[];
+  /** With `recipe` or `config`: the URL for a driver, such as `postgres://…`. null if there is none. */
+  readonly url: string | null;
+  /** The URL of each node that has one, by its name. */
+  readonly urls: Readonly<Record<string, string>>;
+  /** Another client. It is closed with the cluster. */
+  connect(options?: Pick<ConnectOptions, 'name'>): Promise<Db>;
+
+  /**
+   * Targets are node names such as `node1`, or `leader`, `followers`, `one`, `minority`, `majority`,
+   * `all`. Returns the names of the nodes.
+   */
+  kill(target: string, options?: { readonly loseUnsynced?: boolean }): Promise<readonly string[]>;
+  pause(target: string): Promise<readonly string[]>;
+  /** Resumes those of the nodes that are paused. Default: all. */
+  resume(target?: string): Promise<readonly string[]>;
+  /** Starts nodes that are down, and resumes paused ones. Default: all. */
+  start(target?: string): Promise<readonly string[]>;
+  restart(target: string): Promise<readonly string[]>;
+  /** Stops nodes gracefully, like `dsys stop`. */
+  stopNodes(target: string): Promise<readonly string[]>;
+
+  /**
+   * Separates the groups from each other and from all other nodes. Clients still reach all nodes. In
+   * `split('ring')` and `split('bridge')`, the groups overlap. A new split replaces the last one.
+   */
+  split(...groups: readonly Group[]): Promise<void>;
+  split(...groupsAndOptions: readonly [...groups: Group[], options: SplitOptions]): Promise<void>;
+  /** @deprecated Use `split`. In dsys, a partition is a share of the keys. */
+  partition(...groups: readonly Group[]): Promise<void>;
+  /** Cuts each of the nodes off from all other nodes. Returns their names. */
+  isolate(target: string, options?: Pick<SplitOptions, 'reset'>): Promise<readonly string[]>;
+  /** Delays all messages by milliseconds, or by a time such as `'100ms'`. */
+  slow(link: Link, delay: number | string): Promise<void>;
+  /** Behind a proxy, it can also limit the bandwidth, and affect only some connections. */
+  slow(link: Link, options: SlowOptions): Promise<void>;
+  /** Loses a share of the messages, such as `0.3` or `'30%'`. */
+  flaky(link: Link, share: number | string): Promise<void>;
+  /** Behind a proxy, it can also break connections. */
+  flaky(link: Link, options: FlakyOptions): Promise<void>;
+  /** Delivers a share of the messages twice. */
+  dup(link: Link, share: number | string): Promise<void>;
+  /** Delivers a share of the messages up to 50 ms late, after newer ones. */
+  reorder(link: Link, share: number | string): Promise<void>;
+  /** Loses all messages of one kind, such as `append`; `dsys drop --help` lists the kinds. */
+  drop(link: Link, kind: string): Promise<void>;
+  /** Sets the clocks of the nodes forward, or back with `-2000` or `'-2s'`. Returns their names. */
+  skew(target: string, offset: number | string): Promise<readonly string[]>;
+  /** `slow` delays every write (default: by 100 ms). `full` refuses writes, which stops the node. */
+  disk(how: 'slow' | 'full', target: string, delay?: number | string): Promise<readonly string[]>;
+  /** Makes the nodes send false messages, like `dsys corrupt`. Default: `wrong-value`. */
+  corrupt(
+    target: string,
+    how?: 'wrong-value' | 'equivocate' | 'silent' | 'replay' | 'bad-signature',
+  ): Promise<readonly string[]>;
+  /** Breaks or delays the connections of clients, like `dsys clients`. The target can also be `redis`. */
+  clients(how: ClientFault, target: string, options?: ClientFaultOptions): Promise<void>;
+  /**
+   * The next matching operation takes effect, but its client gets no response. If none ever matches,
+   * `cleanup` or `stop` rejects with `not-as-expected`.
+   */
+  loseResponse(options?: LoseResponseOptions): Promise<LostResponses>;
+  /** @deprecated Use `loseResponse`. */
+  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses>;
+  /** Ends all faults. It neither starts nor resumes nodes. */
+  heal(): Promise<void>;
+  /**
+   * Why faults miss their target at the moment, for example because servers bypass the proxy. Faults, `heal`
+   * and `stop` also emit these as process warnings of the type `DsysWarning`.
+   */
+  warnings(): Promise<readonly FaultWarning[]>;
+
+  /** Adds a node and moves its share of the data to it. Returns its name. */
+  join(options?: { readonly name?: string; readonly zone?: string }): Promise<string>;
+  /** Removes a node after moving its data. With `force`, even if it is down. */
+  leave(node: string, options?: { readonly force?: boolean }): Promise<void>;
+  /** Starts a node that is down with an empty disk, and copies its data back to it. */
+  replace(node: string): Promise<void>;
+
+  /** Asks every node for its state. */
+  status(): Promise<ClusterStatus>;
+  /** `leader`: every partition has one. `all-up`: every node responds. `converged`: replicas are equal. */
+  waitFor(
+    goal: 'leader' | 'all-up' | 'converged',
+    options?: { readonly timeoutMs?: number },
+  ): Promise<void>;
+  /**
+   * Lets the time of the cluster jump forward, by `'1h'` or by milliseconds, and waits until the values and
+   * locks that are due have expired. `settled` is false if some partitions cannot do that yet.
+   */
+  advance(
+    time: string | number,
+    options?: { readonly timeoutMs?: number },
+  ): Promise<{ readonly now: Date; readonly aheadMs: number; readonly settled: boolean }>;
+  /** Deletes all keys. Faults and nodes stay as they are. */
+  reset(): Promise<void>;
+  /**
+   * Leaves a healthy, empty cluster for the next test: `afterEach(() => cluster.cleanup())`. Ends all faults,
+   * starts and resumes all nodes, deletes all keys, and waits until the replicas are equal. After that, it
+   * rejects with `not-as-expected` if a rule of `loseResponse` has never matched. Locks that clients still
+   * hold, the members and the time stay as they are.
+   */
+  cleanup(options?: { readonly timeoutMs?: number }): Promise<void>;
+  /**
+   * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
+   * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if nothing could be
+   * checked (`unknown`).
+   */
+  check(options?: CheckOptions): Promise<CheckedCalls>;
+  /**
+   * For a test that has failed in another way than by `check`: writes the page, the history and the logs to a
+   * new directory in `artifacts`, and returns its path. Call it before `cleanup` or `stop`. Without
+   * `artifacts` and DSYS_ARTIFACTS, it does nothing and returns null.
+   */
+  saveArtifacts(name?: string): Promise<string | null>;
+  /** Ends all nodes and deletes their files. */
+  stop(): Promise<void>;
+}
+
+/** A target, or several. */
+type Group = string | readonly string[];
+
+/** A target for all links of these nodes, or two for the links between them. */
+export type Link = string | readonly [string, string];
+
+export interface SplitOptions {
+  /** Only what the first group sends is lost. */
+  readonly oneWay?: boolean;
+  /** Breaks the connections, so that nodes notice at once. */
+  readonly reset?: boolean;
+}
+
+/** The main fields of `dsys status --json`. The value has all the others too. */
+export interface ClusterStatus {
+  readonly nodes: readonly {
+    readonly name: string;
+    readonly state:
+      | 'starting'
+      | 'up'
+      | 'paused'
+      | 'suspect'
+      | 'unreachable'
+      | 'stopped'
+      | 'killed'
+      | 'crashed';
+    readonly pid: number | null;
+    readonly address: string;
+    readonly keys: number | null;
+    /** Only for servers with an adapter; null if the node does not say. */
+    readonly role?: 'leader' | 'follower' | null;
+  }[];
+  readonly consensus: {
+    /** Its leader is the target `leader`. */
+    readonly control: {
+      readonly leader: string | null;
+      readonly term: number;
+      readonly voters: readonly string[];
+    };
+    readonly partitions: readonly {
+      readonly id: number;
+      readonly leader: string | null;
+      readonly replicas: readonly string[];
+      readonly available: boolean;
+    }[];
+  };
+  readonly data: {
+    readonly keys: number;
+    /** Numbers of partitions. */
+    readonly underReplicated: number;
+    readonly unavailable: number;
+    readonly pendingOneWrites: number;
+    readonly conflicts: number;
+  };
+  readonly faults: readonly {
+    readonly id: string;
+    /** As in the JSON, so a split has the kind `partition`. */
+    readonly kind: string;
+    readonly summary: string;
+    readonly targets: readonly string[];
+  }[];
+}
+
+export type ClientFault =
+  | 'refuse'
+  | 'reset'
+  | 'ignore'
+  | 'slow'
+  | 'lose'
+  | 'half-open'
+  | 'readonly';
+
+/** For clusters behind a proxy (docs/guide/proxy.md). Sizes are bytes, or strings such as `'10KB'`. */
+export interface StreamFaultOptions {
+  /** For `slow`: bytes per second for each connection, or a string such as `'10KB/s'`. */
+  readonly bandwidth?: number | string;
+  /** For `slow`: data arrives in pieces of at most this size. */
+  readonly slice?: number | string;
+  /** For `flaky`, `reset`, `ignore` and `lose`: so many bytes of each connection pass first. */
+  readonly afterBytes?: number | string;
+  /** Only the first so many connections, a share such as `'30%'`, or those that are open now. */
+  readonly connections?: number | `${number}%` | 'open';
+}
+
+export interface SlowOptions extends Omit<StreamFaultOptions, 'afterBytes'> {
+  /** Default: 100, but 0 with `bandwidth` or `slice`. */
+  readonly delayMs?: number;
+  /** Only what the first target sends. */
+  readonly oneWay?: boolean;
+}
+
+/** Give one of `share`, `afterBytes` and `halfOpen`. */
+export interface FlakyOptions extends Pick<StreamFaultOptions, 'afterBytes' | 'connections'> {
+  /** Such as `0.3` or `'30%'`. Default: 0.2. */
+  readonly share?: number | string;
+  /** Closes one side of each connection, and does not tell the other. */
+  readonly halfOpen?: boolean;
+  /** Only what the first target sends. */
+  readonly oneWay?: boolean;
+}
+
+export interface ClientFaultOptions extends StreamFaultOptions {
+  /** For `slow`. Default: 100, but 0 with `bandwidth` or `slice`. */
+  readonly delayMs?: number;
+  /** For `reset`, `ignore`, `slow` and `lose`: only so many requests. */
+  readonly times?: number;
+  /** @deprecated Use `times`. */
+  readonly first?: number;
+  /** For `reset` at `redis`: the command takes effect first. */
+  readonly after?: boolean;
+  /**
+   * For `reset`, `slow` and `half-open` behind a proxy. Default: `requests`, but `both` with `bandwidth`,
+   * `slice` or `afterBytes`.
+   */
+  readonly direction?: 'requests' | 'responses' | 'both';
+}
+
+export interface LoseResponseOptions {
+  /** A pattern such as `order:*`. Default: any key. */
+  readonly key?: string;
+  /** `put`, `get`, `del`, `incr`, `transaction`, or a command of Redis. Default: any write. */
+  readonly operation?: string;
+  /** Behind a proxy, instead of `key` and `operation`: a text in the request, such as `COMMIT`. */
+  readonly containing?: string;
+  /** With `containing`, instead of `target`: requests between nodes, and not those of clients. */
+  readonly link?: Link;
+  /** Default: 1. */
+  readonly times?: number;
+  /** The request is lost instead, so it has no effect. */
+  readonly before?: boolean;
+  /** Only at these nodes, or at `redis`. */
+  readonly target?: string;
+}
+
+export interface LostResponses {
+  /** How many operations the rule has hit so far. */
+  readonly count: number;
+}
+
+/** @deprecated Use `LoseResponseOptions`. */
+export interface LoseAnswerOptions extends LoseResponseOptions {}
+
+/** @deprecated Use `LostResponses`. */
+export interface LostAnswers extends LostResponses {}
+
+export interface CheckOptions {
+  /**
+   * After a violation, the run is saved as a scenario, and the simulator looks for this long for a seed that
+   * fails in the same way. Default: 3000.
+   */
+  readonly simulateMs?: number;
+  /**
+   * True: a value that no recorded client wrote is a warning instead of a violation. Default: only on etcd,
+   * which programs may use without dsys.
+   */
+  readonly allowUnwritten?: boolean;
+}
+
+export interface CheckedCalls {
+  /** Those in the history. */
+  readonly operations: number;
+  /** Keys that are no registers: they had siblings, or were incremented at level `one`. */
+  readonly excluded: readonly string[];
+  readonly evidence: Evidence;
+}

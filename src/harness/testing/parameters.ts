@@ -1,0 +1,122 @@
+// The checks of the arguments of the methods of a test cluster.
+
+import { corruptions, messageKinds } from '../../foundation/faults/fault.ts';
+import { delayMsMax } from '../../foundation/faults/file.ts';
+import { millisecondsIn } from '../../foundation/home/settings.ts';
+import {
+  aBoolean,
+  aNumber,
+  anything,
+  aString,
+  milliseconds,
+  oneOf,
+  optionsOf,
+  typeCheck,
+  wrongArgument,
+} from '../../foundation/input/arguments.ts';
+import { waitGoals } from '../cluster/status/probe.ts';
+import type {
+  CheckOptions,
+  ClientFaultOptions,
+  FlakyOptions,
+  LoseResponseOptions,
+  SlowOptions,
+  SplitOptions,
+} from './api.ts';
+
+const isStringOrNumber = (value: unknown): boolean =>
+  typeof value === 'string' || typeof value === 'number';
+
+const amount = typeCheck("a number or a string such as '10KB' or '30%'", isStringOrNumber);
+
+export const checks = {
+  target: typeCheck("a string such as 'node1' or 'leader'", (value) => typeof value === 'string'),
+  link: typeCheck('a target or an array of two targets', (value) => {
+    const ends = [value].flat();
+    return [1, 2].includes(ends.length) && ends.every((end) => typeof end === 'string');
+  }),
+  group: typeCheck('a target or an array of targets', (value) =>
+    [value].flat().every(isStringOrNumber),
+  ),
+  time: typeCheck("milliseconds or a string such as '1h'", isStringOrNumber),
+  goal: oneOf(waitGoals),
+  killOptions: optionsOf({ loseUnsynced: aBoolean }),
+  splitOptions: optionsOf<SplitOptions>({ oneWay: aBoolean, reset: aBoolean }),
+  isolateOptions: optionsOf({ reset: aBoolean }),
+  joinOptions: optionsOf({ name: aString, zone: aString }),
+  leaveOptions: optionsOf({ force: aBoolean }),
+  messageKind: oneOf(messageKinds),
+  diskFault: oneOf(['slow', 'full']),
+  corruption: oneOf(corruptions),
+  waitOptions: optionsOf({ timeoutMs: milliseconds }),
+  clientOptions: optionsOf<ClientFaultOptions>({
+    delayMs: milliseconds,
+    times: aNumber,
+    first: aNumber,
+    after: aBoolean,
+    bandwidth: amount,
+    slice: amount,
+    afterBytes: amount,
+    connections: amount,
+    direction: aString,
+  }),
+  slowOptions: optionsOf<SlowOptions>({
+    delayMs: anything,
+    bandwidth: amount,
+    slice: amount,
+    connections: amount,
+    oneWay: aBoolean,
+  }),
+  flakyOptions: optionsOf<FlakyOptions>({
+    share: anything,
+    afterBytes: amount,
+    halfOpen: aBoolean,
+    connections: amount,
+    oneWay: aBoolean,
+  }),
+  lossOptions: optionsOf<LoseResponseOptions>({
+    key: anything,
+    operation: aString,
+    containing: aString,
+    link: anything,
+    times: anything,
+    before: aBoolean,
+    target: aString,
+  }),
+  checkOptions: optionsOf<CheckOptions>({ simulateMs: milliseconds, allowUnwritten: aBoolean }),
+} as const;
+
+/** In milliseconds. */
+export function delayOf(delay: unknown, owner: string): number {
+  const ms = typeof delay === 'string' ? millisecondsIn(delay) || Number.NaN : delay;
+  if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= delayMsMax) return ms;
+  throw wrongArgument(
+    `${owner}: delay`,
+    "whole milliseconds or a string such as '100ms', at most 24h",
+    delay,
+  );
+}
+
+/** In milliseconds; negative for a clock that is behind. */
+export function offsetOf(offset: unknown): number {
+  const [, minus, time = ''] = (typeof offset === 'string' && /^(-?)(.*)$/.exec(offset)) || [];
+  const ms = minus === undefined ? offset : (minus ? -1 : 1) * (millisecondsIn(time) || Number.NaN);
+  if (typeof ms === 'number' && Number.isInteger(ms) && Math.abs(ms) <= delayMsMax) return ms;
+  throw wrongArgument(
+    'skew: offset',
+    "whole milliseconds or a string such as '-2s', at most 24h",
+    offset,
+  );
+}
+
+/** More than 0, and at most 1. */
+export function shareOf(share: unknown, owner: string): number {
+  const isPercent = typeof share === 'string' && share.endsWith('%');
+  const number = isPercent ? Number(share.slice(0, -1)) / 100 : share;
+  if (typeof number === 'number' && number > 0 && number <= 1) return number;
+  throw wrongArgument(
+    `${owner}: share`,
+    "more than 0 and at most 1, or a string such as '30%'",
+    share,
+  );
+}

@@ -1,0 +1,497 @@
+// The cluster that `startCluster` returns. Its methods do the same as the commands with their names.
+
+import { existsSync } from 'node:fs';
+import type { NodeId } from '../../core/model/ids.ts';
+import type { ConnectOptions, Db } from '../../database/client/api.ts';
+import { can, expectCapability } from '../../database/client/capabilities.ts';
+import { connect } from '../../database/client/connect.ts';
+import { forCaller } from '../../database/client/validation/caller-errors.ts';
+import { adviceText, DsysError } from '../../foundation/errors.ts';
+import type {
+  Corruption,
+  LiveEffect,
+  LossRule,
+  MessageKind,
+} from '../../foundation/faults/fault.ts';
+import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/streams/settings.ts';
+import type { FaultWarning } from '../../foundation/faults/warning.ts';
+import { clusterPaths } from '../../foundation/home/home.ts';
+import { parseZone } from '../../foundation/home/settings.ts';
+import { anObject, aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
+import { withVerdict } from '../../timeline/verdict.ts';
+import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
+import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
+import { deleteAllKeys } from '../cluster/data/delete-keys.ts';
+import { advanceTime } from '../cluster/faults/advance.ts';
+import { clientFaults, lossRule } from '../cluster/faults/client-faults.ts';
+import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
+import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults/faults.ts';
+import {
+  linksOf,
+  partitionOf,
+  selectNodes,
+  shapedSplit,
+  shapeNamed,
+} from '../cluster/faults/target.ts';
+import { joinNode } from '../cluster/membership/join.ts';
+import { leaveCluster, replaceNode } from '../cluster/membership/leave.ts';
+import type { Reaper } from '../cluster/processes/child-process.ts';
+import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
+import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
+import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
+import { recoverySteps } from '../cluster/status/recovery.ts';
+import { pastEventsOf } from '../cluster/status/timelines.ts';
+import { noProgress, waitUntil } from '../cluster/wait-until.ts';
+import { partsOfCluster } from '../runs/failure-reports.ts';
+import { clientAddress, clusterUrl, endpointOf } from '../servers/sites.ts';
+import type {
+  CheckedCalls,
+  CheckOptions,
+  ClientFault,
+  ClientFaultOptions,
+  ClusterStatus,
+  FlakyOptions,
+  Link,
+  LoseResponseOptions,
+  LostResponses,
+  SlowOptions,
+  SplitOptions,
+  TestCluster,
+} from './api.ts';
+import { checks, delayOf, offsetOf, shareOf } from './parameters.ts';
+import { TestHistory } from './test-history.ts';
+
+const actionMsMax = 60_000;
+const waitMsDefault = 30_000;
+const moveLimit = { timeoutMs: 120_000 };
+const pollMs = 20;
+const delayMsDefault = 100;
+const shareDefault = 0.2;
+/** How late a reordered message may arrive. */
+const windowMs = 50;
+
+/** No node is down, or none is paused. */
+function noneIfUnfit(cause: unknown): readonly string[] {
+  if (cause instanceof DsysError && ['not-running', 'still-running'].includes(cause.code))
+    return [];
+  throw cause;
+}
+
+function expectMatched(unmatched: readonly string[]): void {
+  if (unmatched.length === 0) return;
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: `no operation has matched ${unmatched.join('; ')}`,
+    hint: 'check the key, the operation or the text of loseResponse, and await it before the operation',
+  });
+}
+
+export class LiveTestCluster implements TestCluster {
+  readonly home: string;
+  readonly #name: string;
+  readonly #reaper: Reaper;
+  readonly #artifacts: string | null;
+  readonly #connections = new Set<Db>();
+  readonly #rules: (LostResponses & { readonly summary: string })[] = [];
+  readonly #warned = new Set<string>();
+  /** null for servers of the user, whose clients dsys does not see. */
+  readonly #history: TestHistory | null;
+
+  constructor(options: {
+    readonly home: string;
+    readonly name: string;
+    readonly reaper: Reaper;
+    readonly artifacts: string | null;
+  }) {
+    this.home = options.home;
+    this.#name = options.name;
+    this.#reaper = options.reaper;
+    this.#artifacts = options.artifacts;
+    const cluster = this.#cluster;
+    this.#history = can(kindOf(cluster), 'store') ? new TestHistory(cluster) : null;
+  }
+
+  get redisUrl(): string | null {
+    const gateway = runningGateway(this.#cluster.paths);
+    return gateway === null ? null : `redis://127.0.0.1:${gateway.port}`;
+  }
+
+  get nodes(): readonly string[] {
+    return this.#cluster.nodes;
+  }
+
+  get addresses(): readonly string[] {
+    const cluster = this.#cluster;
+    return cluster.nodes.map((node) => clientAddress(cluster, node));
+  }
+
+  get url(): string | null {
+    return clusterUrl(this.#cluster);
+  }
+
+  get urls(): Readonly<Record<string, string>> {
+    const cluster = this.#cluster;
+    const endpoints = cluster.file.servers
+      ? cluster.nodes.map((node) => endpointOf(cluster, node))
+      : [];
+    return Object.fromEntries(
+      endpoints.flatMap(({ name, url }) => (url === null ? [] : [[name, url]])),
+    );
+  }
+
+  async connect(options: Pick<ConnectOptions, 'name'> = {}): Promise<Db> {
+    anObject(options, 'options', 'connect');
+    const db = await connect({ ...options, cluster: this.#name, home: this.home });
+    this.#connections.add(db);
+    return db;
+  }
+
+  async kill(target: string, options: { loseUnsynced?: boolean } = {}): Promise<readonly string[]> {
+    checks.target(target, 'target', 'kill');
+    checks.killOptions(options, 'options', 'kill');
+    return this.#act('kill', target, options.loseUnsynced);
+  }
+
+  async pause(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'pause');
+    const nodes = await this.#act('pause', target);
+    this.#warn('started');
+    return nodes;
+  }
+
+  async resume(target = 'all'): Promise<readonly string[]> {
+    checks.target(target, 'target', 'resume');
+    return this.#actWherePossible(['resume'], target);
+  }
+
+  async start(target = 'all'): Promise<readonly string[]> {
+    checks.target(target, 'target', 'start');
+    return this.#actWherePossible(['start', 'resume'], target);
+  }
+
+  async restart(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'restart');
+    return this.#act('restart', target);
+  }
+
+  async stopNodes(target: string): Promise<readonly string[]> {
+    checks.target(target, 'target', 'stopNodes');
+    return this.#act('stop', target);
+  }
+
+  async split(...given: readonly (string | readonly string[] | SplitOptions)[]): Promise<void> {
+    const last = given.at(-1);
+    const options: SplitOptions = isObject(last) ? last : {};
+    const groups = isObject(last) ? given.slice(0, -1) : given;
+    checks.splitOptions(options, 'options', 'split');
+    if (groups.length === 0) checks.group(undefined, 'each group', 'split');
+    for (const group of groups) checks.group(group, 'each group', 'split');
+    const [cluster, words] = [this.#cluster, groups.map(String)];
+    const how = { oneWay: options.oneWay ?? false, breaks: options.reset ?? false };
+    const shape = shapeNamed(words);
+    if (shape !== undefined) return this.#inject([shapedSplit(shape, cluster, how)]);
+    const { sets } = await selectNodes(cluster, words);
+    await this.#inject([partitionOf(sets, { nodes: cluster.nodes, ...how })]);
+  }
+
+  partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
+    return this.split(...groups);
+  }
+
+  async isolate(target: string, options: { reset?: boolean } = {}): Promise<readonly string[]> {
+    checks.isolateOptions(options, 'options', 'isolate');
+    const breaks = options.reset ?? false;
+    return this.#injectAt('isolate', target, (node) => ({ kind: 'isolate', node, breaks }));
+  }
+
+  async slow(link: Link, given: number | string | SlowOptions): Promise<void> {
+    const options: SlowOptions = isObject(given) ? given : { delayMs: delayOf(given, 'slow') };
+    checks.slowOptions(options, 'options', 'slow');
+    if (options.delayMs !== undefined) delayOf(options.delayMs, 'slow');
+    await this.#inject([slowLinks(await this.#linksOf('slow', link, options.oneWay), options)]);
+  }
+
+  async flaky(link: Link, given: number | string | FlakyOptions): Promise<void> {
+    const options: FlakyOptions = isObject(given) ? given : { share: shareOf(given, 'flaky') };
+    checks.flakyOptions(options, 'options', 'flaky');
+    const share = options.share === undefined ? undefined : shareOf(options.share, 'flaky');
+    const links = await this.#linksOf('flaky', link, options.oneWay);
+    await this.#inject([flakyLinks(links, { ...options, share }, shareDefault)]);
+  }
+
+  async dup(link: Link, share: number | string): Promise<void> {
+    const links = await this.#linksOf('dup', link);
+    await this.#inject([{ kind: 'dup', ...links, share: shareOf(share, 'dup') }]);
+  }
+
+  async reorder(link: Link, share: number | string): Promise<void> {
+    const links = await this.#linksOf('reorder', link);
+    await this.#inject([{ kind: 'reorder', ...links, share: shareOf(share, 'reorder'), windowMs }]);
+  }
+
+  async drop(link: Link, kind: string): Promise<void> {
+    checks.messageKind(kind, 'kind of message', 'drop');
+    const links = await this.#linksOf('drop', link);
+    await this.#inject([{ kind: 'drop', ...links, message: kind as MessageKind }]);
+  }
+
+  async skew(target: string, offset: number | string): Promise<readonly string[]> {
+    const ms = offsetOf(offset);
+    return this.#injectAt('skew', target, (node) => ({ kind: 'skew', node, ms }));
+  }
+
+  async disk(
+    how: 'slow' | 'full',
+    target: string,
+    delay: number | string = delayMsDefault,
+  ): Promise<readonly string[]> {
+    checks.diskFault(how, 'disk fault', 'disk');
+    const delayMs = delayOf(delay, 'disk');
+    return this.#injectAt('disk', target, (node) =>
+      how === 'full' ? { kind: 'disk-full', node } : { kind: 'disk-slow', node, delayMs },
+    );
+  }
+
+  async corrupt(target: string, how: Corruption = 'wrong-value'): Promise<readonly string[]> {
+    checks.corruption(how, 'corruption', 'corrupt');
+    return this.#injectAt('corrupt', target, (node) => ({ kind: 'corrupt', node, how }));
+  }
+
+  async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
+    checks.target(target, 'target', 'clients');
+    checks.clientOptions(options, 'options', 'clients');
+    const times = options.times ?? options.first ?? undefined;
+    const [nodes, wanted] = [await this.#serversOf([target]), { ...options, how, times }];
+    if (how === 'lose' && times !== undefined)
+      await this.#lose(lossRule(this.#cluster, nodes, wanted));
+    else await this.#inject(clientFaults(nodes, wanted));
+  }
+
+  async loseResponse(given: LoseResponseOptions = {}): Promise<LostResponses> {
+    checks.lossOptions(given, 'options', 'loseResponse');
+    const { target, link, ...options } = given;
+    if (link !== undefined && (options.containing === undefined || target !== undefined))
+      throw wrongArgument('loseResponse: link', 'given with containing, and without target', link);
+    const links = link === undefined ? null : await this.#linksOf('loseResponse', link);
+    const nodes = await this.#serversOf(target === undefined ? [] : [target]);
+    const rule = lossRule(this.#cluster, nodes, options);
+    return this.#lose(links === null ? rule : onLinks(rule, links));
+  }
+
+  async #lose(rule: LossRule): Promise<LostResponses> {
+    const cluster = this.#cluster;
+    const { started } = await startFaults(cluster, [rule], null);
+    const lost = {
+      summary: started.map((fault) => faultReport(fault).summary).join(),
+      get count() {
+        return lostBy(cluster, rule);
+      },
+    };
+    this.#rules.push(lost);
+    return lost;
+  }
+
+  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses> {
+    return this.loseResponse(options);
+  }
+
+  /** Nodes, or the Redis gateway. */
+  async #serversOf(targets: readonly string[]) {
+    const cluster = this.#cluster;
+    return (await selectNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
+  }
+
+  async heal(): Promise<void> {
+    this.#warn('ending');
+    await endFaults(this.#cluster, null);
+  }
+
+  async warnings(): Promise<readonly FaultWarning[]> {
+    return faultWarnings(this.#cluster);
+  }
+
+  /** Emits each warning once. A fault that has just started may still get its traffic. */
+  #warn(faults: 'started' | 'ending'): void {
+    for (const { kind, message, hint } of faultWarnings(this.#cluster)) {
+      if (this.#warned.has(message) || (faults === 'started' && kind === 'no-traffic')) continue;
+      this.#warned.add(message);
+      process.emitWarning(message, { type: 'DsysWarning', code: kind, detail: hint });
+    }
+  }
+
+  async join(options: { name?: string; zone?: string } = {}): Promise<string> {
+    checks.joinOptions(options, 'options', 'join');
+    const zone = options.zone ? parseZone(options.zone) : '';
+    const wanted = { name: options.name ?? null, zone, wait: 'ready', limit: moveLimit } as const;
+    return (await forCaller(joinNode(this.#cluster, wanted, noProgress))).node;
+  }
+
+  async leave(node: string, options: { force?: boolean } = {}): Promise<void> {
+    aString(node, 'node', 'leave');
+    checks.leaveOptions(options, 'options', 'leave');
+    const wanted = { node, force: options.force ?? false, limit: moveLimit };
+    await forCaller(leaveCluster(this.#cluster, wanted, noProgress));
+  }
+
+  async replace(node: string): Promise<void> {
+    aString(node, 'node', 'replace');
+    await forCaller(replaceNode(this.#cluster, { node, limit: moveLimit }, noProgress));
+  }
+
+  async status(): Promise<ClusterStatus> {
+    const report = await forCaller(probeOnce(this.#cluster));
+    const status = { ...report, hints: recoverySteps(report).map((step) => adviceText(step)) };
+    return status;
+  }
+
+  async waitFor(goal: WaitGoal, options: { timeoutMs?: number } = {}): Promise<void> {
+    checks.goal(goal, 'goal', 'waitFor');
+    checks.waitOptions(options, 'options', 'waitFor');
+    await forCaller(waitForGoal(this.#cluster, goal, options.timeoutMs ?? waitMsDefault));
+  }
+
+  async advance(
+    time: string | number,
+    options: { timeoutMs?: number } = {},
+  ): ReturnType<TestCluster['advance']> {
+    checks.time(time, 'time', 'advance');
+    checks.waitOptions(options, 'options', 'advance');
+    return advanceTime(this.#cluster, time, options.timeoutMs ?? waitMsDefault);
+  }
+
+  async reset(): Promise<void> {
+    const db = await connect({ cluster: this.#name, home: this.home });
+    try {
+      await (this.#history as TestHistory).reset(this.#cluster, () => deleteAllKeys(db));
+    } finally {
+      await db.close();
+    }
+  }
+
+  async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
+    checks.waitOptions(options, 'options', 'cleanup');
+    const unmatched = this.#takeUnmatchedRules();
+    await this.heal();
+    const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
+    // A node that starts waits for the others, so none of them may be paused.
+    await this.#actWherePossible(['resume', 'start'], all);
+    await this.waitFor('all-up', options);
+    if (this.#history !== null) await this.#deleteEverywhere(options.timeoutMs ?? waitMsDefault);
+    expectMatched(unmatched);
+  }
+
+  /** A write at `one` that is not merged yet would come back after the deletion. */
+  async #deleteEverywhere(timeoutMs: number): Promise<void> {
+    const ask = async () => {
+      const { unavailable, pendingOneWrites } = (await this.status()).data;
+      return unavailable + pendingOneWrites === 0 || null;
+    };
+    if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) === null)
+      throw new DsysError({
+        code: 'not-ready',
+        message: `cleanup: after ${timeoutMs / 1000} s, partitions are unavailable or writes are not merged`,
+        hint: 'stop clients that still write; a larger timeoutMs waits longer',
+      });
+    await this.reset();
+    await this.waitFor('converged', { timeoutMs });
+  }
+
+  async check(options: CheckOptions = {}): Promise<CheckedCalls> {
+    checks.checkOptions(options, 'options', 'check');
+    expectCapability(kindOf(this.#cluster), 'store');
+    return (this.#history as TestHistory).check(this.#cluster, options, this.#artifacts);
+  }
+
+  async saveArtifacts(name = ''): Promise<string | null> {
+    aString(name, 'name', 'saveArtifacts');
+    if (this.#artifacts === null) return null;
+    const cluster = this.#cluster;
+    const why = 'the test has failed; its test runner says why';
+    const report = { title: `cluster ${name}`.trim(), verdict: 'unknown', lines: [why] } as const;
+    const { path, warnings } = await writeArtifacts(this.#artifacts, {
+      ...report,
+      ...partsOfCluster(cluster),
+      ...this.#history?.parts(cluster),
+      events: async () => withVerdict(await pastEventsOf(cluster), { verdict: 'unknown', why }),
+    });
+    for (const warning of warnings) process.emitWarning(warning, { type: 'DsysWarning' });
+    return path;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.#connections].map((db) => db.close()));
+    const unmatched = this.#takeUnmatchedRules();
+    try {
+      if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) this.#warn('ending');
+    } finally {
+      await this.#reaper.end();
+    }
+    expectMatched(unmatched);
+  }
+
+  /** Their descriptions. Each rule is reported only once. */
+  #takeUnmatchedRules(): readonly string[] {
+    const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
+    return unmatched.map(({ summary }) => summary);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** Read each time, because members may change. */
+  get #cluster(): Cluster {
+    return readCluster(clusterPaths(this.#name, this.home));
+  }
+
+  async #act(
+    action: NodeAction,
+    target: string,
+    losesUnsynced = false,
+  ): Promise<readonly string[]> {
+    const { nodes } = await actOnNodes(this.#cluster, {
+      action,
+      words: [target],
+      signal: 'SIGKILL',
+      losesUnsynced,
+      timeoutMs: actionMsMax,
+      warn: () => undefined,
+    });
+    return nodes.filter(({ changed }) => changed).map(({ name }) => name);
+  }
+
+  /** Skips the nodes to which an action does not apply. */
+  async #actWherePossible(
+    actions: readonly NodeAction[],
+    target: string,
+  ): Promise<readonly string[]> {
+    const changed: string[] = [];
+    // One by one, because a list is refused as a whole if one of its nodes does not fit.
+    for (const action of actions)
+      for (const word of target.split(','))
+        changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));
+    return changed.sort();
+  }
+
+  async #linksOf(method: string, link: Link, oneWay = false): Promise<ReturnType<typeof linksOf>> {
+    checks.link(link, 'target', method);
+    return linksOf((await selectNodes(this.#cluster, [link].flat())).sets, oneWay);
+  }
+
+  /** Starts one fault for each node of the target, and returns the nodes. */
+  async #injectAt(
+    method: string,
+    target: string,
+    effectAt: (node: NodeId) => LiveEffect,
+  ): Promise<readonly string[]> {
+    checks.target(target, 'target', method);
+    const nodes = (await selectNodes(this.#cluster, [target])).sets.flat();
+    await this.#inject(nodes.map(effectAt));
+    return nodes;
+  }
+
+  async #inject(effects: readonly LiveEffect[]): Promise<void> {
+    await startFaults(this.#cluster, effects, null);
+    this.#warn('started');
+  }
+}

@@ -1,0 +1,218 @@
+// Commands about keys of any type: which exist, their names and their TTLs.
+
+import { limits } from '../../core/model/limits.ts';
+import { patternOf } from '../../foundation/wire/key-pattern.ts';
+import {
+  allKeys,
+  type Command,
+  type Commands,
+  keyless,
+  Options,
+  reads,
+  twoKeys,
+  writes,
+} from '../command.ts';
+import type { Keyspace } from '../keyspace.ts';
+import { integerOf, isLong, longOf } from '../numbers.ts';
+import { noSuchKey, ok, RedisError, type Reply, syntaxError, type Words } from '../resp.ts';
+import { copyOf } from '../values.ts';
+import { scanOptionsOf } from './collections.ts';
+
+const counting = {
+  keys: allKeys,
+  join: (counts: readonly Reply[]) => counts.reduce<number>((sum, count) => sum + Number(count), 0),
+};
+const del = writes(-2, (space, keys) => keys.filter((key) => space.delete(key)).length, counting);
+const exists = reads(-2, (space, keys) => keys.filter((key) => space.has(key)).length, counting);
+
+function rename(space: Keyspace, from: string, to: string, mayReplace: boolean): boolean {
+  const value = space.get(from);
+  if (value === null) throw noSuchKey();
+  if (from === to || (!mayReplace && space.has(to))) return false;
+  space.set(to, value, space.expiryOf(from));
+  return space.delete(from);
+}
+
+export function assertDatabase(word: string): void {
+  if (integerOf(word) !== 0) throw new RedisError('ERR DB index is out of range');
+}
+
+function copy(space: Keyspace, from: string, to: string, options: Options): number {
+  let mayReplace = false;
+  while (options.left > 0) {
+    if (options.take('REPLACE')) mayReplace = true;
+    else if (options.take('DB')) assertDatabase(options.word());
+    else throw syntaxError();
+  }
+  if (from === to) throw new RedisError('ERR source and destination objects are the same');
+  const value = space.get(from);
+  if (value === null || (!mayReplace && space.has(to))) return 0;
+  space.set(to, copyOf(value), space.expiryOf(from));
+  return 1;
+}
+
+const listing = { kind: 'listing', usesOtherKeys: true } as const;
+
+function keysLike(space: Keyspace, pattern: string): string[] {
+  return [...space.page({ pattern: patternOf(pattern) }).types.keys()];
+}
+
+/** Every page asks all partitions, so small ones would be slow. COUNT is only a wish. */
+const pageKeysMin = 100;
+const pageKeysMax = 10_000;
+
+const scan = keyless(
+  -2,
+  (space, [cursor, ...words], { shared: { cursors } }) => {
+    const { count, pattern, type } = scanOptionsOf(cursor, words, true);
+    // A forgotten scan begins again: as in Redis, keys may come twice, but none is missing.
+    const after = cursors.keyOf(cursor);
+    const limit = Math.min(Math.max(count, pageKeysMin), pageKeysMax);
+    const { types, last } = space.page({ pattern, limit, ...(after !== undefined && { after }) });
+    const keys = [...types.keys()].filter((key) => type === null || types.get(key) === type);
+    return [last === null ? '0' : cursors.open(last), keys];
+  },
+  listing,
+);
+
+/** The option of FLUSHALL and its relatives, which makes no difference here. */
+export function isFlushOption(words: Words): boolean {
+  return words.length === 0 || /^a?sync$/i.test(words.join(' '));
+}
+
+const flush = keyless(
+  -1,
+  (space, words) => {
+    if (!isFlushOption(words)) throw syntaxError();
+    for (const key of keysLike(space, '*')) space.set(key, null);
+    return ok;
+  },
+  { kind: 'flush', usesOtherKeys: true },
+);
+
+/** Clients count in seconds or milliseconds, from now or since 1970. */
+const units = {
+  EX: { ms: 1000, isFromNow: true },
+  PX: { ms: 1, isFromNow: true },
+  EXAT: { ms: 1000, isFromNow: false },
+  PXAT: { ms: 1, isFromNow: false },
+} as const;
+export type TimeUnit = keyof typeof units;
+
+export function invalidExpireTime(command: string, why = ''): RedisError {
+  return new RedisError(`ERR invalid expire time in '${command}' command${why}`);
+}
+
+/** Milliseconds since 1970. */
+export function timeOf(word: string, unit: TimeUnit, now: number, command: string): number {
+  const ms = longOf(word) * BigInt(units[unit].ms);
+  const at = units[unit].isFromNow ? ms + BigInt(now) : ms;
+  if (!isLong(ms) || !isLong(at)) throw invalidExpireTime(command);
+  return Number(at);
+}
+
+/** Redis accepts later times. */
+export function assertTtl(ttlMs: number, command: string): void {
+  if (ttlMs > limits.ttlMsMax)
+    throw invalidExpireTime(command, ': values with a TTL are kept for up to a year');
+}
+
+function expire(name: string, unit: TimeUnit): Command {
+  return writes(-3, (space, [key, time, ...options]) => {
+    const mayChange = conditionOf(options);
+    const at = timeOf(time, unit, space.now, name);
+    if (!space.has(key) || !mayChange(space.expiryOf(key) ?? Infinity, at)) return 0;
+    assertTtl(at - space.now, name);
+    space.set(key, space.get(key), at);
+    return 1;
+  });
+}
+
+type Condition = (present: number, wanted: number) => boolean;
+
+const conditions: Readonly<Record<string, Condition>> = {
+  NX: (present) => present === Infinity,
+  XX: (present) => present !== Infinity,
+  GT: (present, wanted) => wanted > present,
+  LT: (present, wanted) => wanted < present,
+};
+
+function conditionOf(words: Words): Condition {
+  const names = words.map((word) => word.toUpperCase());
+  const unknown = names.findIndex((name) => !(name in conditions));
+  if (unknown >= 0) throw new RedisError(`ERR Unsupported option ${words[unknown]}`);
+  if (names.includes('NX') && names.some((name) => name !== 'NX'))
+    throw new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible');
+  if (names.includes('GT') && names.includes('LT'))
+    throw new RedisError('ERR GT and LT options at the same time are not compatible');
+  return (present, wanted) => names.every((name) => conditions[name]?.(present, wanted));
+}
+
+function expiryIn(unit: TimeUnit): Command {
+  const { ms, isFromNow } = units[unit];
+  return reads(2, (space, [key]) => {
+    const at = space.expiryOf(key);
+    if (at === null) return space.has(key) ? -1 : -2;
+    return Math.round((isFromNow ? at - space.now : at) / ms);
+  });
+}
+
+export const keyCommands: Commands = {
+  del,
+  unlink: del,
+  exists,
+  touch: exists,
+  type: reads(2, (space, [key]) => ({ status: space.get(key)?.type ?? 'none' })),
+  rename: writes(
+    3,
+    (space, [from, to]) => {
+      rename(space, from, to, true);
+      return ok;
+    },
+    { keys: twoKeys },
+  ),
+  renamenx: writes(3, (space, [from, to]) => Number(rename(space, from, to, false)), {
+    keys: twoKeys,
+  }),
+  copy: writes(-3, (space, [from, to, ...words]) => copy(space, from, to, new Options(words)), {
+    keys: twoKeys,
+  }),
+  keys: keyless(2, (space, [pattern]) => keysLike(space, pattern), listing),
+  dbsize: keyless(1, (space) => keysLike(space, '*').length, listing),
+  randomkey: keyless(
+    1,
+    (space) => {
+      const keys = keysLike(space, '*');
+      return keys[space.random(keys.length)] ?? null;
+    },
+    listing,
+  ),
+  scan,
+  'memory|usage': reads(
+    -3,
+    (space, [, key]) => {
+      const value = space.get(key);
+      return (
+        value &&
+        key.length +
+          (typeof value.content === 'string' ? value.content.length : value.content.bytes)
+      );
+    },
+    { keys: [2, 2, 1] },
+  ),
+  flushall: flush,
+  flushdb: flush,
+  expire: expire('expire', 'EX'),
+  pexpire: expire('pexpire', 'PX'),
+  expireat: expire('expireat', 'EXAT'),
+  pexpireat: expire('pexpireat', 'PXAT'),
+  ttl: expiryIn('EX'),
+  pttl: expiryIn('PX'),
+  expiretime: expiryIn('EXAT'),
+  pexpiretime: expiryIn('PXAT'),
+  persist: writes(2, (space, [key]) => {
+    if (space.expiryOf(key) === null) return 0;
+    space.set(key, space.get(key));
+    return 1;
+  }),
+};

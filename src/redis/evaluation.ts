@@ -1,0 +1,107 @@
+// Runs commands on the keys that they turn out to need, which it reads from the store.
+
+import { setImmediate } from 'node:timers/promises';
+import { bytesOf } from '../foundation/wire/key-pattern.ts';
+import {
+  BatchAborted,
+  isExpired,
+  type KeyRange,
+  Keyspace,
+  LimitExceeded,
+  type Page,
+  ReadSet,
+  type Store,
+  type Stored,
+  storeKeyOf,
+  timeOfDay,
+} from './keyspace.ts';
+import { isInternal, scanVisible } from './storage/effect-log.ts';
+import { decodeHead, typeOf } from './storage/encoding.ts';
+import type { LogCache } from './storage/log-cache.ts';
+import type { Type } from './values.ts';
+
+interface Source {
+  readonly get: (key: string) => Promise<Stored>;
+  readonly scan: Store['scan'];
+  readonly cache: LogCache;
+  /** Called before reads that may take long. */
+  readonly onBulk?: () => void;
+}
+
+/** More keys take long to read and to commit. */
+export const bulkKeysMin = 256;
+/** Far fewer than a client may have in flight, because several transactions run at once. */
+const readsMax = 2048;
+const runsMax = 256;
+
+/**
+ * Runs `work` until it has missed nothing, and then `finish`, which sees its changes. `keys` are loaded
+ * first, which usually makes one run enough.
+ */
+export async function evaluate<Outcome, Result>(
+  source: Source,
+  keys: Iterable<string>,
+  work: (space: Keyspace) => Outcome,
+  finish: (space: Keyspace, outcome: Outcome) => Result,
+): Promise<Result> {
+  const inputs = new ReadSet(source.cache);
+  await loadKeys(source, inputs, [...keys]);
+  // The reads may have waited for an election.
+  inputs.now = timeOfDay();
+  for (let run = 0; run < runsMax; run++) {
+    const space = new Keyspace(inputs);
+    try {
+      const outcome = work(space);
+      if (space.isComplete) return finish(space, outcome);
+    } catch (cause) {
+      if (cause instanceof BatchAborted) space.discard();
+      // With the true values, it may not fail.
+      if (space.isComplete || (cause instanceof BatchAborted && space.missedPages.size === 0))
+        throw cause;
+    } finally {
+      space.undo();
+    }
+    for (const [name, range] of space.missedPages)
+      inputs.pages.set(name, await readPage(source, range));
+    await loadKeys(source, inputs, [...space.missedKeys]);
+  }
+  const limit =
+    inputs.pages.size > runsMax / 2
+      ? `a transaction can read ${runsMax} pages of keys in dsys`
+      : `a script can find keys in ${runsMax} steps in dsys, so pass its keys in KEYS`;
+  throw new LimitExceeded(`ERR ${limit}: nothing was changed`);
+}
+
+async function loadKeys(source: Source, inputs: ReadSet, keys: string[]): Promise<void> {
+  const { get, cache, onBulk } = source;
+  if (inputs.keys.size + keys.length >= bulkKeysMin) onBulk?.();
+  const load = async (name: string): Promise<void> => {
+    const key = storeKeyOf(name);
+    const stored = await get(key);
+    inputs.keys.set(name, stored);
+    const head = decodeHead(stored.value);
+    if (head === null || isExpired(stored, inputs.now)) return;
+    if (cache.isFarBehind(head)) onBulk?.();
+    await cache.load({ key, head, version: stored.version?.index ?? 0 });
+  };
+  while (keys.length > 0) await Promise.all(keys.splice(0, readsMax).map(load));
+}
+
+/** Other clients are served at least this often. */
+const sliceMs = 5;
+
+async function readPage(source: Source, { pattern, ...range }: KeyRange): Promise<Page> {
+  const types = new Map<string, Type>();
+  const now = timeOfDay();
+  let [count, sliceEndsAt] = [0, performance.now() + sliceMs];
+  for await (const entry of scanVisible(source, { ...range, prefix: pattern.prefix })) {
+    const key = bytesOf(entry.key);
+    if (pattern.matches(key) && !isExpired(entry, now) && !isInternal(key))
+      types.set(key, typeOf(entry.value));
+    if (++count === range.limit) return { types, last: entry.key };
+    if (performance.now() < sliceEndsAt) continue;
+    await setImmediate();
+    sliceEndsAt = performance.now() + sliceMs;
+  }
+  return { types, last: null };
+}

@@ -1,0 +1,118 @@
+// What the faults of `dsys clients` do to each command of a Redis client. Clients match answers to
+// requests by their order, so a connection that has lost one of them can never answer again.
+
+import type { NetworkEffect } from '../foundation/faults/fault.ts';
+import type { Access, Losses } from '../foundation/faults/losses.ts';
+import { type Call, isWrite, keysOf } from './command.ts';
+import { nullArray, type Reply } from './resp.ts';
+
+/** `break`: the connection is closed. `silence`: it stays open until the fault ends. */
+export type Loss = 'break' | 'silence';
+
+export interface CommandFaults {
+  /** The command is not executed. */
+  readonly request?: Loss;
+  /** Called when the response is due. */
+  readonly answer?: (reply: Reply) => Promise<Loss | undefined>;
+}
+
+type Fault = Extract<NetworkEffect, { kind: 'clients' }>;
+
+export class GatewayFaults {
+  /** A new fault of the gateway replaces the one before. */
+  fault: Fault | undefined;
+  readonly #self: string;
+  readonly #losses: Losses;
+  /** How many more commands the fault affects. */
+  #left = 0;
+  /** Each ends the delay of a response. */
+  readonly #delays = new Set<() => void>();
+
+  constructor(self: string, losses: Losses) {
+    this.#self = self;
+    this.#losses = losses;
+  }
+
+  get isQuiet(): boolean {
+    return this.fault === undefined && this.#losses.isQuiet;
+  }
+
+  /** True if `fault` has changed. */
+  change(effects: readonly NetworkEffect[]): boolean {
+    this.#losses.change(effects);
+    const fault = effects
+      .filter((each) => each.kind === 'clients')
+      .find(({ node }) => node === this.#self);
+    if (fault === this.fault) return false;
+    this.fault = fault;
+    this.#left = fault?.first ?? Infinity;
+    for (const end of this.#delays) end();
+    return true;
+  }
+
+  /** `calls`: what the request would execute. */
+  faultsOf(calls: readonly Call[]): CommandFaults {
+    const attempt = { node: this.#self, accesses: accessesOf(calls) };
+    const fault = this.#strike(calls.some(usesData));
+    if (fault?.how === 'ignore') return { request: 'silence' };
+    if ((fault?.how === 'reset' && !fault.after) || this.#losses.loses('request', attempt))
+      return { request: 'break' };
+    const delay = fault?.how === 'slow' ? this.#delay(fault.delayMs) : null;
+    return {
+      answer: async (reply) => {
+        await delay;
+        if (fault?.how === 'lose' && fault === this.fault) return 'silence';
+        const isLost =
+          fault?.after || (hasSucceeded(reply) && this.#losses.loses('answer', attempt));
+        return isLost ? 'break' : undefined;
+      },
+    };
+  }
+
+  /** What a client library sends when it connects must not use up a fault that is meant for its user. */
+  #strike(isAboutData: boolean): Fault | undefined {
+    const isChoosy = this.fault?.first !== null || this.fault.after;
+    return (isAboutData || !isChoosy) && this.#left-- > 0 ? this.fault : undefined;
+  }
+
+  #delay(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#delays.delete(end);
+        resolve();
+      };
+      const timer = setTimeout(end, ms);
+      this.#delays.add(end);
+    });
+  }
+}
+
+function hasSucceeded(reply: Reply): boolean {
+  return reply !== nullArray && !(reply instanceof Object && 'error' in reply);
+}
+
+function usesData({ command: { kind } }: Call): boolean {
+  return kind !== 'instant' && kind !== 'setting';
+}
+
+function accessesOf(calls: readonly Call[]): Access[] {
+  const around = calls[0]?.name === 'exec' ? ['exec', 'multi', 'transaction'] : [];
+  return calls.filter(usesData).flatMap((call) => {
+    const [operations, keys] = [
+      [call.name.replace(/\|.*/, ''), ...familyOf(call), ...around],
+      keysOf(call),
+    ];
+    return (keys.length === 0 ? [''] : keys).map((key) => ({ operations, key }));
+  });
+}
+
+/** The operation of the client library that is most like the command. */
+function familyOf({ name, command }: Call): string[] {
+  // Clients choose between EVAL and EVALSHA by themselves.
+  if (command.kind === 'script') return ['transaction', 'eval', 'evalsha'];
+  if (command.kind === 'ordered') return [];
+  if (!isWrite(command)) return ['get'];
+  if (/^(del|unlink|getdel|flush)/.test(name)) return ['del'];
+  return [/incr|decr/.test(name) ? 'incr' : 'put'];
+}

@@ -1,0 +1,305 @@
+// What commands work on: some keys, in memory, so that no command has to await anything. A key that was not
+// loaded looks absent. `evaluate` (evaluation.ts) then loads it, undoes the commands and runs them again,
+// until they have missed nothing. Commands therefore take time and randomness from here, and leave all other
+// effects to `afterCommit`.
+
+import { limits } from '../core/model/limits.ts';
+import type { Db, TransactionValue } from '../database/client/api.ts';
+import type { Pattern } from '../foundation/wire/key-pattern.ts';
+import type { Collection, Effect } from './collections/collection.ts';
+import { Aborted, RedisError } from './resp.ts';
+import { type EncodedValue, type EncodingOptions, encodeChange } from './storage/changes.ts';
+import { internalPrefix, isInternal } from './storage/effect-log.ts';
+import { decodeHead, decodeValue, type LogHead } from './storage/encoding.ts';
+import type { LogCache } from './storage/log-cache.ts';
+import {
+  type CollectionType,
+  type Contents,
+  emptyValue,
+  hasEnded,
+  type Type,
+  type Value,
+} from './values.ts';
+
+/** What the gateway needs of the client library. */
+export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction' | 'watch'>;
+
+/** How far the time of the cluster has jumped. A process serves only one. */
+export const jumps = { aheadMs: (): number => 0 };
+
+/** Milliseconds since 1970. Nothing else in the gateway reads the time of day. */
+export function timeOfDay(): number {
+  return Date.now() + jumps.aheadMs();
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+/** The key in the store, whose keys are text. */
+export function storeKeyOf(key: string): string {
+  if (key === '') throw new RedisError('ERR the key is empty');
+  if (key.length > limits.keyBytesMax)
+    throw new RedisError(
+      `ERR the key has ${key.length} bytes; at most ${limits.keyBytesMax} are allowed`,
+    );
+  if (isInternal(key))
+    throw new RedisError(`ERR keys that begin with ${internalPrefix} belong to dsys`);
+  try {
+    return /[\x80-\xff]/.test(key) ? utf8.decode(Buffer.from(key, 'latin1')) : key;
+  } catch {
+    throw new RedisError('ERR a key must be valid UTF-8 text in dsys');
+  }
+}
+
+export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt'>;
+
+interface Slot {
+  value: Value | null;
+  expiresAt: number | null;
+  /** Also if it is the same as before. */
+  isChanged: boolean;
+}
+
+/** A large collection as it was read, and what has happened to it since. */
+interface Origin {
+  readonly head: LogHead;
+  readonly content: Collection;
+  readonly effects: Effect[];
+}
+
+/** What a transaction must write to a key. */
+export interface Change {
+  readonly key: string;
+  /** null: it is deleted. */
+  readonly value: EncodedValue | null;
+  readonly ttl: { readonly ttlMs?: number | 'keep' };
+  /** The log that the key no longer needs. */
+  readonly replacedLog: string | null;
+}
+
+export interface KeyRange {
+  readonly pattern: Pattern;
+  /** The `last` of the page before. */
+  readonly after?: string;
+  /** How many keys are looked at. */
+  readonly limit?: number;
+}
+
+export interface Page {
+  readonly types: ReadonlyMap<string, Type>;
+  /** null: no page follows. */
+  readonly last: string | null;
+}
+
+/** What is the same each time that the commands run. */
+export class ReadSet {
+  now = timeOfDay();
+  readonly seed = Math.floor(Math.random() * 2 ** 32);
+  readonly keys = new Map<string, Stored>();
+  readonly pages = new Map<string, Page>();
+  /** Absent: no key has a log. */
+  readonly cache: LogCache | undefined;
+
+  constructor(cache?: LogCache) {
+    this.cache = cache;
+  }
+}
+
+export class Keyspace {
+  readonly now: number;
+  readonly missedKeys = new Set<string>();
+  readonly missedPages = new Map<string, KeyRange>();
+  readonly afterCommit: (() => void)[] = [];
+  readonly #inputs: ReadSet;
+  readonly #slots = new Map<string, Slot>();
+  readonly #origins = new Map<string, Origin>();
+  /** For the collections that other transactions share. */
+  readonly #undos: (() => void)[] = [];
+  #seed: number;
+
+  constructor(inputs = new ReadSet()) {
+    this.#inputs = inputs;
+    this.now = inputs.now;
+    this.#seed = inputs.seed;
+  }
+
+  get isComplete(): boolean {
+    return this.missedKeys.size + this.missedPages.size === 0;
+  }
+
+  /** From 0 to `count` - 1. */
+  random(count: number): number {
+    this.#seed = (Math.imul(this.#seed, 1664525) + 1013904223) >>> 0;
+    return Math.floor((this.#seed / 2 ** 32) * count);
+  }
+
+  get(key: string): Value | null {
+    return this.#slot(key).value;
+  }
+
+  has(key: string): boolean {
+    return this.get(key) !== null;
+  }
+
+  /** The content, which must not be changed; null if the key is absent. */
+  find<Of extends Type>(key: string, type: Of): Contents[Of] | null {
+    const value = this.get(key);
+    if (value === null) return null;
+    if (value.type === type) return value.content as Contents[Of];
+    throw new RedisError('WRONGTYPE Operation against a key holding the wrong kind of value');
+  }
+
+  /** Like `find`, but an absent key is empty. */
+  read<Of extends Type>(key: string, type: Of): Contents[Of] {
+    return this.find(key, type) ?? emptyValue(type).content;
+  }
+
+  /** Like `read`, for changes in place. An empty collection is deleted when its key is next used. */
+  edit<Of extends CollectionType>(key: string, type: Of): Contents[Of] {
+    const content = this.read(key, type);
+    const slot = this.#slot(key);
+    if (slot.value === null) this.#watch(slot, content);
+    slot.value = { type, content };
+    return content;
+  }
+
+  /** Needs no read of the key. null deletes it, as does a time that has passed. */
+  set(key: string, value: Value | null, expiresAt: number | null = null): void {
+    const isOver = value === null || (expiresAt !== null && expiresAt <= this.now);
+    this.#add(key, isOver ? deleted() : { value, expiresAt, isChanged: true });
+  }
+
+  /** Keeps the TTL. */
+  replace(key: string, type: 'string', content: string): void {
+    this.set(key, { type, content }, this.expiryOf(key));
+  }
+
+  /** False if the key was absent. */
+  delete(key: string): boolean {
+    const existed = this.has(key);
+    if (existed) this.set(key, null);
+    return existed;
+  }
+
+  expiryOf(key: string): number | null {
+    return this.#slot(key).expiresAt;
+  }
+
+  /** For WATCH. 0: the key is absent; NaN: its new version is not known yet. */
+  versionOf(key: string): number {
+    const slot = this.#slot(key);
+    if (slot.value === null) return 0;
+    if (slot.isChanged) return Number.NaN;
+    return this.#inputs.keys.get(key)?.version?.index ?? 0;
+  }
+
+  /** The keys of the store with the changes in this copy. The transaction does not cover this read. */
+  page(range: KeyRange): Page {
+    const name = JSON.stringify([range.pattern.source, range.after, range.limit]);
+    const page = this.#inputs.pages.get(name);
+    if (page === undefined) this.missedPages.set(name, range);
+    const [types, last] = [new Map(page?.types), page?.last ?? null];
+    for (const key of this.#slots.keys()) {
+      const [value, text] = [this.get(key), storeKeyOf(key)];
+      const isOnPage = text > (range.after ?? '') && (last === null || text <= last);
+      if (value === null) types.delete(key);
+      else if (isOnPage && range.pattern.matches(key)) types.set(key, value.type);
+    }
+    return { types, last };
+  }
+
+  /** Call it before `undo`. */
+  changes(options: EncodingOptions): Change[] {
+    return [...this.#slots.keys()].flatMap((key): Change[] => {
+      const slot = this.#slot(key);
+      const before = this.#inputs.keys.get(key)?.value;
+      if (!slot.isChanged || (slot.value === null && before === null)) return [];
+      const origin = this.#origins.get(key);
+      const from = origin !== undefined && origin.content === slot.value?.content ? origin : null;
+      const value = slot.value && encodeChange(slot.value, from, options);
+      const log = decodeHead(before ?? null)?.log ?? null;
+      const replacedLog = log === value?.log?.name ? null : log;
+      return [{ key, value, ttl: this.#ttlOf(key, slot), replacedLog }];
+    });
+  }
+
+  /** Puts the shared collections back as they were. Nothing may be awaited between a command and this. */
+  undo(): void {
+    for (const { content } of this.#origins.values()) content.onChange = null;
+    for (const undo of this.#undos.splice(0).reverse()) undo();
+  }
+
+  /** Instead of `undo` after a script was stopped, which can happen in the middle of a change. */
+  discard(): void {
+    for (const { head } of this.#origins.values()) this.#inputs.cache?.forget(head.log);
+    this.#undos.length = 0;
+  }
+
+  #ttlOf(key: string, { expiresAt }: Slot): { ttlMs?: number | 'keep' } {
+    if (expiresAt === null) return {};
+    if (expiresAt === this.#inputs.keys.get(key)?.expiresAt?.getTime()) return { ttlMs: 'keep' };
+    return { ttlMs: Math.min(expiresAt - this.now, limits.ttlMsMax) };
+  }
+
+  #slot(key: string): Slot {
+    const slot = this.#slots.get(key) ?? this.#load(key);
+    return slot.value !== null && hasEnded(slot.value) ? this.#add(key, deleted()) : slot;
+  }
+
+  #load(key: string): Slot {
+    const stored = this.#inputs.keys.get(key);
+    // The cluster deletes it a moment later. Until then, a plain INCR would find it again.
+    if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
+    const head = decodeHead(stored?.value ?? null);
+    const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
+    const value = head === null ? whole : (this.#inputs.cache?.valueAt(head) ?? null);
+    const expiresAt = stored?.expiresAt?.getTime() ?? null;
+    const slot = this.#add(key, { value, expiresAt, isChanged: false });
+    if (stored === undefined || (head !== null && value === null)) this.missedKeys.add(key);
+    if (value === null || typeof value.content === 'string') return slot;
+    const origin = head && { head, content: value.content, effects: [] };
+    if (origin !== null) this.#origins.set(key, origin);
+    this.#watch(slot, value.content, origin);
+    return slot;
+  }
+
+  #watch(slot: Slot, content: Collection, origin: Origin | null = null): void {
+    content.onChange = (effect, undo) => {
+      slot.isChanged = true;
+      if (origin === null) return;
+      origin.effects.push(effect);
+      this.#undos.push(undo);
+    };
+  }
+
+  #add(key: string, slot: Slot): Slot {
+    storeKeyOf(key);
+    this.#slots.set(key, slot);
+    if (this.#slots.size <= limits.transactionKeysMax) return slot;
+    throw new LimitExceeded(
+      `ERR a transaction can have ${limits.transactionKeysMax} keys in dsys: nothing was changed`,
+    );
+  }
+}
+
+/** The commands may succeed if they do not share a transaction. */
+export class LimitExceeded extends Aborted {}
+
+/** A job was aborted halfway, perhaps after a long time, so its transaction must begin again. */
+export class BatchAborted extends Error {
+  readonly job: object;
+  readonly missedKeys: readonly string[];
+
+  constructor(job: object, { missedKeys }: Keyspace, cause: unknown) {
+    super('a command was aborted', { cause });
+    this.job = job;
+    this.missedKeys = [...missedKeys];
+  }
+}
+
+function deleted(): Slot {
+  return { value: null, expiresAt: null, isChanged: true };
+}
+
+export function isExpired({ expiresAt }: Pick<Stored, 'expiresAt'>, now: number): boolean {
+  return expiresAt !== undefined && expiresAt.getTime() <= now;
+}

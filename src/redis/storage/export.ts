@@ -1,0 +1,63 @@
+// Copies of large collections, for `dsys copy` and `dsys snapshot`. A scan reads partitions at different
+// moments, so the internal keys that it meets need not fit the heads. They are read for each head instead.
+
+import type { Db, Entry } from '../../database/client/api.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import {
+  chainOf,
+  encodeSegment,
+  isInternal,
+  newName,
+  registrationKey,
+  scanSegments,
+  scanVisible,
+  segmentKey,
+} from './effect-log.ts';
+import { decodeHead, encodeHead } from './encoding.ts';
+import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
+
+export type ExportedEntry = Pick<Entry, 'key' | 'value' | 'text' | 'expiresAt' | 'siblings'>;
+
+/** A head comes after its segments and before its registration. They must be written in that order. */
+export async function* exportEntries(
+  db: Pick<Db, 'get' | 'scan'>,
+  prefix = '',
+): AsyncGenerator<ExportedEntry> {
+  for await (const entry of scanVisible(db, { prefix }))
+    if (!isInternal(entry.key)) yield* await withLog(db, entry);
+}
+
+async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<ExportedEntry[]> {
+  const { key } = entry;
+  const head = decodeHead(entry.value);
+  if (head === null) return [entry];
+  const stored = await scanSegments(db, head.log, timeoutMs);
+  const chain = await chainOf(head, 0, (name) => stored.get(name));
+  if (chain === null) {
+    // A checkpoint may have replaced the log meanwhile.
+    const { value, version, expiresAt, text } = await db.get(key, { timeoutMs });
+    if (value === null || version === null) return [];
+    if (version.index === entry.version.index) throw damaged(key);
+    return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
+  }
+  // A gateway of the destination may have a later state of the original log in memory.
+  const log = newName();
+  return [
+    ...chain.segments.map((each) => ({
+      key: segmentKey(log, each.name),
+      value: encodeSegment(each),
+      text: null,
+    })),
+    { ...entry, value: encodeHead({ ...head, log }) },
+    { key: registrationKey(log), value: Buffer.from(key), text: key },
+  ];
+}
+
+function damaged(key: string): DsysError {
+  return new DsysError({
+    code: 'storage-corrupt',
+    message: `parts of the Redis collection ${key} were deleted from the store`,
+    hint: 'delete that key, then try again',
+    details: { key },
+  });
+}

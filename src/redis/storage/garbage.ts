@@ -1,0 +1,66 @@
+// Deletes logs to which no head refers any more: after a checkpoint, a failed attempt, or when a key was
+// deleted, overwritten or has expired.
+//
+// A transaction that begins a log checks its registration, and the transaction that gives a log up checks the
+// head and empties the registration. So only one of the two can commit, however late it arrives.
+
+import type { Db } from '../../database/client/api.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import {
+  internalPrefix,
+  logOfKey,
+  registrationKey,
+  registrationPrefix,
+  segmentKey,
+} from './effect-log.ts';
+import { decodeHead } from './encoding.ts';
+import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
+
+type Store = Pick<Db, 'scan' | 'del' | 'transaction'>;
+
+const deletesMax = 256;
+
+export async function registeredLogs(db: Pick<Db, 'scan'>): Promise<string[]> {
+  const logs: string[] = [];
+  for await (const { key } of db.scan({ prefix: registrationPrefix, timeoutMs }))
+    logs.push(key.slice(registrationPrefix.length));
+  return logs;
+}
+
+/** Returns false if the log is in use. It can be repeated after any failure. */
+export async function collectLog(db: Store, log: string): Promise<boolean> {
+  const registration = registrationKey(log);
+  const isGarbage = await db.transaction(
+    async (tx) => {
+      const { text: owner } = await tx.get(registration);
+      if (owner && decodeHead((await tx.get(owner)).value)?.log === log) return false;
+      if (owner !== '') tx.put(registration, '');
+      return true;
+    },
+    { timeoutMs },
+  );
+  if (isGarbage) await deleteLog(db, log);
+  return isGarbage;
+}
+
+async function deleteLog(db: Store, log: string): Promise<void> {
+  const keys: string[] = [];
+  for await (const { key } of db.scan({ prefix: segmentKey(log), timeoutMs })) keys.push(key);
+  while (keys.length > 0)
+    await Promise.all(keys.splice(-deletesMax).map((key) => db.del(key, { timeoutMs })));
+  await db.del(registrationKey(log), { timeoutMs });
+}
+
+/** Also finds segments without a registration, which an interrupted copy leaves. */
+export async function collectAllLogs(db: Store): Promise<void> {
+  const logs = new Set<string>();
+  for await (const { key } of db.scan({ prefix: internalPrefix, timeoutMs }))
+    logs.add(logOfKey(key));
+  for (const log of logs) {
+    await collectLog(db, log).catch((cause) => {
+      // A cluster without transactions has no gateway that could use the log.
+      if (cause instanceof DsysError && cause.code === 'unsupported') return deleteLog(db, log);
+      throw cause;
+    });
+  }
+}

@@ -1,0 +1,139 @@
+// Generates one fault of a given kind for an injection point. Its duration comes from the program: a fault
+// matters if it ends just before or well after one of the program's own timers, timeouts or TTLs.
+
+import { tick } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import { pick, type Random } from '../../../core/model/random.ts';
+import { effectOf } from '../../../foundation/faults/fault.ts';
+import { generateFault as generateClusterFault } from '../../../verification/faults/generate-faults.ts';
+import type {
+  CallFault,
+  CallTrigger,
+  ClusterEffect,
+  ConnectionEffect,
+} from '../../../verification/faults/planned-fault.ts';
+import { memberNames } from '../../cluster/machines/initial-cluster.ts';
+import type { FaultName } from '../types.ts';
+import { classOf, type Observations, type Site } from './injection-points.ts';
+
+export type GeneratedFault = Omit<CallFault, 'trigger'> & Pick<CallTrigger, 'when'>;
+
+interface Situation extends Omit<Observations, 'points'>, Pick<CallTrigger, 'when'> {
+  readonly site: Site;
+  readonly nodes: number;
+}
+
+/** After a lock has expired, it takes a while until another program gets it and has used it. */
+const outlastLock = {
+  effect: { kind: 'pause-program', outlastsLock: true },
+  durationMs: limits.coolingTicks * limits.tickMs + 3000,
+} as const;
+
+const slicesMax = 64;
+
+const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
+  timer: 'before',
+  connect: 'before',
+  listen: 'after',
+};
+
+export function generateFault(
+  random: Random,
+  kind: FaultName,
+  situation: Situation,
+): GeneratedFault {
+  const { site } = situation;
+  const when = fixedMoments[site.kind] ?? situation.when;
+  const durationMs = generateDuration(random, situation);
+  switch (kind) {
+    case 'pause':
+      if (site.kind === 'call' && site.holdsLock && random.chance(0.8))
+        return { when, ...outlastLock };
+      return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
+    case 'crash':
+    case 'power-cut': {
+      const effect =
+        kind === 'crash'
+          ? { kind }
+          : ({ kind: 'crash-host', seed: random.below(2 ** 30) } as const);
+      return { when, effect, durationMs: pick(random, [10, durationMs]) };
+    }
+    case 'skew': {
+      const offsetMs = pick(random, [-1, 1]) * pick(random, [durationMs, 60_000, 3_600_000]);
+      return { when, effect: { kind: 'skew-program', offsetMs }, durationMs: 0 };
+    }
+    case 'disk-full':
+    case 'disk-error': {
+      const code = kind === 'disk-full' ? 'ENOSPC' : 'EIO';
+      return { when: 'before', effect: { kind: 'file-error', code }, durationMs: 0 };
+    }
+    default:
+      if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
+      return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };
+  }
+}
+
+function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation): number {
+  // A deadline that the program only compares with the clock shows in no timer.
+  if (random.chance(0.15)) return random.between(1, 10) * 10 ** random.between(1, 4);
+  const classes = new Map(durationsMs.toSorted((a, b) => a - b).map((ms) => [classOf(ms), ms]));
+  // The length of the run stands for races that no timer shows.
+  const usesRun = classes.size === 0 || random.chance(0.2);
+  const ms = usesRun
+    ? Math.max(10, elapsedMs) * pick(random, [0.1, 0.5, 2])
+    : shorterOfTwo(random, [...classes.values()]) * pick(random, [0.4, 1.1, 1.1, 2.2, 4.5]);
+  return Math.ceil((ms * random.between(100, 125)) / 100);
+}
+
+/** Long faults cost more, and the longest timers are often defaults that nobody has chosen. */
+function shorterOfTwo(random: Random, durationsMs: readonly number[]): number {
+  return Math.min(pick(random, durationsMs), pick(random, durationsMs));
+}
+
+function atCall(
+  random: Random,
+  kind: FaultName,
+  timeoutMs: number,
+  situation: Situation,
+): GeneratedFault {
+  // A loss ends earlier, when the call gives up.
+  if (kind === 'lose') return { when: situation.when, effect: { kind }, durationMs: 3 * timeoutMs };
+  if (kind === 'delay') {
+    const durationMs = random.between(timeoutMs, Math.ceil(1.25 * timeoutMs));
+    return { when: 'before', effect: { kind }, durationMs };
+  }
+  const effect = effectOf(
+    generateClusterFault(random, {
+      kind: kind === 'kill' || kind === 'slow' ? kind : 'partition',
+      at: tick(0),
+      members: memberNames(situation.nodes),
+    }),
+  ) as ClusterEffect;
+  return {
+    when: 'before',
+    effect,
+    durationMs: random.between(100, Math.ceil(1.5 * timeoutMs) + 100),
+  };
+}
+
+function onConnection(
+  random: Random,
+  how: FaultName,
+  site: Site,
+  durationMs: number,
+): ConnectionEffect {
+  const kind = 'connection';
+  const bytes = site.kind === 'send' ? site.bytes : 1;
+  switch (how) {
+    case 'reset':
+      return { kind, how, afterBytes: random.chance(0.4) ? 0 : random.below(bytes) };
+    case 'slice': {
+      const sliceBytes = random.chance(0.5) ? 1 : random.between(1, Math.max(1, bytes - 1));
+      return { kind, how, sliceBytes: Math.max(sliceBytes, Math.ceil(bytes / slicesMax)) };
+    }
+    case 'slow':
+      return { kind, how, delayMs: Math.ceil(durationMs / pick(random, [4, 10, 30])) };
+    default:
+      return { kind, how: how as 'lose' | 'delay' | 'half-open' | 'refuse' | 'split' };
+  }
+}

@@ -1,0 +1,131 @@
+// Checks the options of `simulate`, which may come from JavaScript without types.
+
+import { realpathSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
+import { nodesRange } from '../cluster/plans/plan-file.ts';
+import { locationIn, stackHere } from '../runtime/source-locations.ts';
+import { consecutiveSeeds } from '../search/run-seeds.ts';
+import { redisHost } from './redis-gateway.ts';
+import { faultNames, type Program, type ProgramFile, type SimulateOptions } from './types.ts';
+
+export interface Settings
+  extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs'>> {
+  readonly seeds: readonly string[];
+  readonly test: Program;
+  readonly programs: Readonly<Record<string, Program | FileProgram>>;
+  /** False if `faults` is the default. */
+  readonly hasChosenFaults: boolean;
+}
+
+export interface FileProgram extends Required<Omit<ProgramFile, 'file'>> {
+  /** Absolute, and without symbolic links. */
+  readonly path: string;
+  /** The modules that it must not load afresh, by name. */
+  readonly shared: Readonly<Record<string, unknown>>;
+}
+
+const optionNames: readonly (keyof SimulateOptions)[] = [
+  'seeds',
+  'seed',
+  'nodes',
+  'programs',
+  'redis',
+  'setup',
+  'faults',
+  'strict',
+  'timeMs',
+  'out',
+  'artifacts',
+];
+const seedsMax = 1_000_000;
+const timeMsMax = 86_400_000;
+
+export function settingsOf(
+  options: SimulateOptions,
+  given: Program | undefined,
+  shared: FileProgram['shared'],
+): Settings {
+  if (typeof options !== 'object' || options === null)
+    throw wrongArgument('the options', 'an object', options);
+  for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
+  const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
+  const { redis = false } = options;
+  if (typeof redis !== 'boolean') throw wrongArgument('redis', 'true or false', redis);
+  if (options.artifacts !== undefined && typeof options.artifacts !== 'string')
+    throw wrongArgument('artifacts', 'the path of a directory', options.artifacts);
+  const names = Object.keys(programs);
+  const test = given ?? (names.length > 0 ? untilFinished : undefined);
+  if (test === undefined) throw wrongArgument('the test', 'a function', test);
+  const taken = names.find(
+    (name) => /^(test|setup|leader|node\d+)$/.test(name) || (redis && name === redisHost),
+  );
+  if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
+  for (const [name, program] of Object.entries({ setup, test }))
+    if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
+  if (!Array.isArray(faults)) throw wrongArgument('faults', 'a list', faults);
+  for (const fault of faults) expectAmong('fault', fault, faultNames);
+  return {
+    ...{ setup, faults, strict, test, redis },
+    programs: Object.fromEntries(
+      Object.entries(programs).map(([name, program]) => [name, programOf(name, program, shared)]),
+    ),
+    hasChosenFaults: options.faults !== undefined,
+    seeds: seedsOf(options),
+    nodes: whole('nodes', options.nodes ?? 3, nodesRange.min, nodesRange.max),
+    timeMs: whole('timeMs', options.timeMs ?? 300_000, 1, timeMsMax),
+  };
+}
+
+function programOf(
+  name: string,
+  program: Program | ProgramFile,
+  shared: FileProgram['shared'],
+): Program | FileProgram {
+  if (typeof program === 'function') return program;
+  if (typeof program !== 'object' || program === null)
+    throw wrongArgument(name, 'a function or { file }', program);
+  for (const key of Object.keys(program))
+    expectAmong(`option of ${name}`, key, ['file', 'args', 'env']);
+  const { file, args = [], env = {} } = program;
+  if (!Array.isArray(args)) throw wrongArgument(`args of ${name}`, 'a list', args);
+  if (typeof env !== 'object' || env === null)
+    throw wrongArgument(`env of ${name}`, 'an object', env);
+  const texts = Object.entries(env).map(([key, value]) => [key, String(value)]);
+  return {
+    path: pathOf(name, file),
+    args: args.map(String),
+    env: Object.fromEntries(texts),
+    shared,
+  };
+}
+
+function pathOf(name: string, file: unknown): string {
+  const text = typeof file === 'string' || file instanceof URL ? String(file) : '';
+  const caller = locationIn(stackHere()) ?? '.';
+  const candidates = text.startsWith('file:')
+    ? [fileURLToPath(text)]
+    : [resolve(text), resolve(dirname(caller), text)];
+  const path = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
+  if (path === undefined)
+    throw wrongArgument(`the file of ${name}`, 'a file that exists', text || file);
+  return realpathSync(path);
+}
+
+const untilFinished: Program = ({ finished }) => finished();
+
+function seedsOf({
+  seed,
+  seeds = seed === undefined ? 100 : 1,
+}: SimulateOptions): readonly string[] {
+  const given = seed ?? (process.env.DSYS_SEED || 1);
+  const first = whole('seed', /^\d+$/.test(String(given)) ? Number(given) : given, 0, 10 ** 15);
+  return [...consecutiveSeeds(first, whole('seeds', seeds, 1, seedsMax))];
+}
+
+function whole(name: string, value: unknown, min: number, max: number): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
+    return value;
+  throw wrongArgument(name, `a whole number from ${min} to ${max}`, value);
+}

@@ -1,0 +1,255 @@
+// `import { simulate } from 'dsys/sim'`: runs a user's programs hundreds of times with different faults, and
+// prints the shortest counterexample.
+//
+//   simulate ─► search ─► SimulationRun ─► SimulatedProgram ─► the user's function or file
+//                              ▲                                  │ calls, sockets, files
+//                         FaultSource ◄─── injection points ─── sites/
+
+import * as library from '../../database/client/connect.ts';
+import { connectOverride } from '../../database/client/platform/platform.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { wrongArgument } from '../../foundation/input/arguments.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import { setImmediate } from '../../foundation/real-time.ts';
+import { withTestName } from '../../timeline/program-timeline.ts';
+import {
+  artifactsDirectory,
+  errorWithArtifacts,
+  type FailureReport,
+  reportOfError,
+} from '../../verification/artifacts/artifacts.ts';
+import {
+  type Evidence,
+  missedAllFaults,
+  noEvidence,
+} from '../../verification/checkers/evidence.ts';
+import { awaitDebugger } from '../runtime/debugger.ts';
+import { withOrigins } from '../runtime/origins.ts';
+import { inRuntime, installRuntime } from '../runtime/runtime.ts';
+import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
+import { hashOf } from '../search/search.ts';
+import { decodePlan } from '../search/stored-plan.ts';
+import type { ProgramPlan } from './faults/fault-source.ts';
+import { formatPass } from './outcome.ts';
+import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
+import { type Settings, settingsOf } from './settings.ts';
+import { type ProgramRunResult, play } from './simulation-run.ts';
+import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
+import type { Program, SimulateOptions, SimulateResult } from './types.ts';
+import { currentWorld, sometimes } from './world.ts';
+
+export type {
+  Evidence,
+  FaultEvidence,
+  Omission,
+  Recovery,
+} from '../../verification/checkers/evidence.ts';
+export type {
+  FaultName,
+  Program,
+  ProgramFile,
+  SimulateOptions,
+  SimulateResult,
+  World,
+} from './types.ts';
+export { sometimes };
+
+// Now, because the modules of the program may keep references to timers when they are loaded.
+installRuntime();
+connectOverride.connect = () => currentWorld()?.connect();
+
+/**
+ * Calls `test` once or more for each seed. Rejects with `not-as-expected` if it or one of the programs
+ * throws, or if the runs prove nothing; with `not-simulated`; or with `not-deterministic`. Without `test`, a
+ * run ends when all programs have returned.
+ */
+export function simulate(test: Program): Promise<SimulateResult>;
+export function simulate(options: SimulateOptions, test?: Program): Promise<SimulateResult>;
+export async function simulate(
+  options: SimulateOptions | Program,
+  test?: Program,
+): Promise<SimulateResult> {
+  if (typeof options === 'function') {
+    if (test !== undefined)
+      throw wrongArgument('the first of two arguments', 'the options', options);
+    return simulate({}, options);
+  }
+  if (currentWorld() !== undefined)
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: 'a simulated program cannot call simulate',
+    });
+  try {
+    const settings = settingsOf(options, test, {
+      dsys: library,
+      'dsys/sim': { simulate, sometimes },
+    });
+    const { onFailure, ...caller } = noteCall();
+    const replayed = await replay(caller, settings);
+    if (replayed !== null) return replayed;
+    return await search(caller, settings, options).catch((error) => {
+      onFailure();
+      throw error;
+    });
+  } catch (error) {
+    if (!(error instanceof DsysError) || error.hint === '') throw error;
+    // Test runners print only the message.
+    const message = `${error.message}\n${formatAdvice(error.advice)}`;
+    const failure = error.with({ message, cause: error.cause });
+    // Node.js prints the source line of the first frame, which should be the user's call. After a new turn
+    // of the event loop, no frame of the scheduler is above it.
+    await new Promise((resolve) => setImmediate(resolve));
+    Error.captureStackTrace(failure, simulate);
+    throw failure;
+  }
+}
+
+async function search(
+  { args, ...caller }: Omit<NotedCall, 'onFailure'>,
+  settings: Settings,
+  { out, artifacts }: SimulateOptions,
+): Promise<SimulateResult> {
+  const directory = artifactsDirectory(artifacts);
+  let parts: Partial<FailureReport> = {};
+  try {
+    const found = await inRuntime(() => searchSeeds(settings));
+    const { seeds, undecided, traceHash, evidence, run } = found;
+    if (run.verdict !== 'valid') {
+      const test = { ...caller, args: args() };
+      const text = formatProgramReplay(found, test);
+      const recorded = directory === null ? {} : await recordedParts(found.plan, settings, test);
+      parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
+      throw failureOf(found, saveReplay(text, 'json', out));
+    }
+    expectEvidence(evidence, seeds);
+    if (seeds > 1) expectSituations(found);
+    const { excusedCrashes, mostCommonCause } = found.excuses;
+    const result = { seeds, undecided, excusedCrashes, mostCommonCause, traceHash, evidence };
+    if (mostCommonCause !== null) process.stderr.write(`${formatPass(result)}\n`);
+    return { ...result, sometimes: found.sometimes };
+  } catch (error) {
+    if (directory === null || !(error instanceof DsysError)) throw error;
+    const configuration = Object.values(settings.programs).map((program) =>
+      typeof program === 'function' ? null : [program.args, program.env],
+    );
+    const report = reportOfError(`simulate ${caller.test}`.trim(), error);
+    throw await errorWithArtifacts(error, directory, { ...report, ...parts, configuration });
+  }
+}
+
+/** Runs the plan once more. If that fails, only the page reports it. */
+async function recordedParts(
+  plan: ProgramPlan,
+  settings: Settings,
+  test: TestCall,
+): Promise<Partial<FailureReport>> {
+  const events = record(plan, settings).then((run) => withTestName(run.events, test));
+  const logs = new Map<string, { text: string }>();
+  for (const event of await events.catch(() => [])) {
+    if (event.kind !== 'step' || event.role !== 'log' || event.from === null) continue;
+    logs.set(event.from, { text: `${logs.get(event.from)?.text ?? ''}${event.text}\n` });
+  }
+  return { events: () => events, logs: Object.fromEntries(logs) };
+}
+
+function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult> {
+  return inRuntime(() => withOrigins(() => play(plan, settings, { detail: 'recorded' })));
+}
+
+const skipped: SimulateResult = {
+  seeds: 0,
+  undecided: 0,
+  excusedCrashes: 0,
+  mostCommonCause: null,
+  traceHash: '',
+  evidence: noEvidence,
+  sometimes: {},
+};
+
+/** null: no replay is wanted. If it is that of another call, this one is skipped. */
+async function replay(
+  caller: Omit<NotedCall, 'onFailure'>,
+  settings: Settings,
+): Promise<SimulateResult | null> {
+  const request = replayRequest();
+  if (request === null) return null;
+  const role = roleInReplay(caller, request.caller);
+  if (role === 'skip') return skipped;
+  if (role === 'fail')
+    throw new DsysError({
+      code: 'not-as-expected',
+      message: 'this call failed in the original run',
+    });
+  try {
+    const plan = decodePlan(request.plan);
+    // A search begins with the run without faults too, in which packages fill their caches and pools.
+    await inRuntime(() => play(baselinePlan(settings), settings));
+    if (request.port !== null) awaitDebugger(request.port);
+    const { cause, uses, excuses, ...run } = await record(plan, settings);
+    request.respond({
+      run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
+    });
+    const undecided = Number(run.verdict === 'unknown');
+    return { ...skipped, seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
+  } catch (error) {
+    if (error instanceof DsysError)
+      request.respond({ error: { ...error, message: error.message } });
+    throw error;
+  }
+}
+
+function expectEvidence(evidence: Evidence, seeds: number): void {
+  const unknown = (message: string, hint: string): DsysError =>
+    new DsysError({
+      code: 'not-as-expected',
+      message,
+      hint,
+      details: { seeds, verdict: 'unknown', evidence },
+    });
+  if (evidence.checked === 0)
+    throw unknown(
+      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
+      'await the work in the function that you pass to simulate',
+    );
+  const requested = evidence.faults?.requested.join(', ');
+  if (missedAllFaults(evidence.faults))
+    throw unknown(
+      `none of the requested faults took effect in a run with a verdict (${requested})`,
+      'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
+        'connections between programs, or files; to test without faults, pass faults: []',
+    );
+}
+
+function expectSituations({ seeds, undecided, evidence, sometimes }: Finding): void {
+  const unreached = Object.keys(sometimes).filter((label) => sometimes[label] === 0);
+  if (unreached.length === 0) return;
+  const uncounted = undecided > 0 ? ` (${undecided} undecided runs do not count)` : '';
+  const labels = unreached.map((label) => `"${label}"`).join(', ');
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
+    hint: 'run more seeds, allow more faults, or change the test so that this can happen',
+    details: { seeds, verdict: 'unknown', evidence, unreached },
+  });
+}
+
+function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: string): DsysError {
+  const { note = '' } = run;
+  const { verdict, why, story, cause } = run;
+  const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
+  const opening =
+    verdict === 'invalid'
+      ? `seed ${plan.seed}: ${why.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ')}`
+      : `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
+  return new DsysError({
+    code: 'not-as-expected',
+    message: [opening, ...story, ...(note === '' ? [] : [note])].join('\n'),
+    hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
+    // Not enumerable, or test runners would print the trace twice.
+    details: Object.defineProperties(details, {
+      story: { value: story },
+      evidence: { value: evidence },
+    }),
+    cause,
+  });
+}

@@ -1,0 +1,434 @@
+// One program of a simulation through all its starts: its host and its disk, which survive a crash, and the
+// faults that hit its process.
+
+import { seededRandom } from '../../core/model/random.ts';
+import type { Db } from '../../database/client/api.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { wrongArgument } from '../../foundation/input/arguments.ts';
+import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import { Disk } from '../files/disk.ts';
+import type { Host } from '../network/host.ts';
+import type { Network } from '../network/network.ts';
+import { ProcessSockets } from '../network/process-sockets.ts';
+import { type Guest, outside } from '../runtime/guest.ts';
+import type { UseLog } from '../runtime/leftover-state.ts';
+import { originHere, trackOrigins, waitingAt } from '../runtime/origins.ts';
+import type { Scheduler } from '../runtime/scheduler.ts';
+import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
+import { bugInLog } from './causes/bugs.ts';
+import { type Decision, Excuses } from './causes/excuses.ts';
+import type { FaultHistory } from './causes/fault-history.ts';
+import { LoggedBugs } from './causes/logged-bugs.ts';
+import { classOf, type InjectionPoint } from './faults/injection-points.ts';
+import { launch } from './launch.ts';
+import { redisGateway, redisUrl } from './redis-gateway.ts';
+import type { Servers } from './servers.ts';
+import type { FileProgram, Settings } from './settings.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import { ClientSite, retiredClient } from './sites/client-site.ts';
+import { FileSite } from './sites/file-site.ts';
+import { NetworkSite } from './sites/network-site.ts';
+import type { SiteContext } from './sites/site.ts';
+import type { FaultName, Program, World } from './types.ts';
+import { setWorld } from './world.ts';
+
+/** What the programs of a run share. */
+export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDuration'> {
+  readonly seed: string;
+  readonly settings: Settings;
+  readonly scheduler: Scheduler;
+  readonly network: Network;
+  readonly history: FaultHistory;
+  readonly servers: Servers;
+  readonly aheadMs: number;
+  /** True if its steps need their lines in the source. */
+  readonly isExplained: boolean;
+  readonly isHealed: boolean;
+  readonly uses: UseLog | null;
+  /** null: the run has none, and ends now so that it can begin again with one. */
+  needCluster(): SimulatedCluster | null;
+  wallMs(): number;
+  advance(time: string | number): Promise<void>;
+  record(step: Omit<Step, 't'>): void;
+  /** Counts a visit, and returns the faults that it triggers. */
+  reach(point: InjectionPoint): readonly CallFault[];
+  sometimes(label: string, isReached: boolean): void;
+  onFault(kind: FaultName, program: string, durationMs: number, delayMs?: number): void;
+  /** The process has been stopped. It is for the run to fail, or to restart it. */
+  onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void;
+  /** A bug that has not ended the process. */
+  onBug(program: SimulatedProgram, error: Error): void;
+  programNamed(name: string): SimulatedProgram | undefined;
+  onRefusal(error: DsysError): void;
+  crash(target: string): Promise<void>;
+  heal(caller: SimulatedProgram): Promise<void>;
+  finished(names: readonly string[], caller: SimulatedProgram): Promise<void>;
+}
+
+/** An error that nothing has caught, or an exit with a code other than 0. */
+export interface ProcessEnd extends Decision {
+  /** null: it is an error. */
+  readonly exitCode: number | null;
+  readonly startMs: number;
+}
+
+interface Process {
+  readonly startMs: number;
+  readonly guest: Guest;
+  readonly site: SiteContext;
+  readonly sockets: ProcessSockets;
+  /** Made by the first `connect`. */
+  clients: ClientSite | null;
+  isLoaded: boolean;
+  hasListened: boolean;
+}
+
+const awaitedMax = 3;
+
+export class SimulatedProgram {
+  readonly name: string;
+  /** Resolves when its function has first returned, or its file has first listened or exited. */
+  readonly returned: Promise<void>;
+  readonly #program: Program | FileProgram;
+  readonly #context: RunContext;
+  readonly #host: Host;
+  readonly #disk: Disk;
+  #onReturn = (): void => undefined;
+  #process: Process | null = null;
+  #starts = 0;
+  #clients = 0;
+  #clockOffMs = 0;
+  #hasChangedDisk = false;
+  /** Ends its pause, or starts it after a crash; null: it runs. */
+  #recover: (() => void) | null = null;
+
+  constructor(name: string, program: Program | FileProgram, context: RunContext) {
+    this.name = name;
+    this.#program = program;
+    this.#context = context;
+    this.#host = context.network.addHost(name);
+    context.servers.add(this.#host);
+    this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
+    this.returned = new Promise((resolve) => {
+      this.#onReturn = resolve;
+    });
+  }
+
+  get waitsForCluster(): boolean {
+    return (this.#process?.clients?.openCalls.length ?? 0) > 0;
+  }
+
+  /** The fault because of which it has stopped listening, to exit when its requests have ended. */
+  get shutdownFault(): FaultName | null {
+    return this.#process?.site.excuses.shutdown?.fault ?? null;
+  }
+
+  start(): void {
+    const context = this.#context;
+    this.#starts += 1;
+    if (this.#starts > 1) this.#record({ kind: 'restart' });
+    const excuses = new Excuses({
+      program: this.name,
+      scheduler: context.scheduler,
+      history: context.history,
+      canExit: typeof this.#program !== 'function',
+      onShutdown: (fault) => context.servers.onDown(this.name, fault),
+      isListening: () => this.#host.isListening,
+    });
+    const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
+    const guest = this.#launch(excuses, loggedBugs);
+    const site = this.#siteOf(guest, excuses);
+    const observer = new NetworkSite(site, {
+      network: context.network,
+      host: this.name,
+      servers: context.servers,
+      onListen: (port) => this.#onListen(site, port),
+      onServerError: (status) => loggedBugs.onServerError(status),
+      shutdownOf: (name) =>
+        context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),
+    });
+    const process: Process = {
+      startMs: context.scheduler.nowMs,
+      guest,
+      site,
+      sockets: new ProcessSockets(guest, context.network, this.#host, observer),
+      clients: null,
+      isLoaded: false,
+      hasListened: false,
+    };
+    this.#process = process;
+    excuses.errors.attach(guest);
+    excuses.errors.onAssertion = (error) => loggedBugs.onAssertion(error);
+    this.#disk.mount(
+      guest,
+      new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
+    );
+    setWorld(guest, this.#worldOf(process));
+    if (context.isExplained && !this.#isGateway) trackOrigins(guest);
+  }
+
+  /** `event` tells the user why. `fault` explains the errors that other programs get from the crash. */
+  crash(forMs: number, fault: FaultName, event: ProgramEvent, location: Location = null): void {
+    const { history, network, servers } = this.#context;
+    if (this.#process === null) return;
+    this.#record(event, location);
+    history.markBroken(network.connectionsOf(this.name), fault);
+    servers.onDown(this.name, fault);
+    this.stop();
+    this.#recoverAfter(forMs, () => this.start());
+  }
+
+  stop(): void {
+    const process = this.#process;
+    this.#process = null;
+    process?.guest.kill();
+    process?.site.excuses.errors.ignorePromises();
+    process?.clients?.close();
+    process?.sockets.closeAll();
+  }
+
+  heal(): void {
+    this.#clockOffMs = 0;
+    this.#process?.clients?.heal();
+    this.#recover?.();
+  }
+
+  /** For the report of a hang. */
+  recordWhatItAwaits(): void {
+    if (this.#process === null || this.#isGateway) return;
+    const { guest, clients, sockets } = this.#process;
+    const requests = this.#context.network
+      .connectionsOf(this.name)
+      .flatMap(({ hosts, unanswered }) => (hosts[0] === this.name ? unanswered : []));
+    for (const call of clients?.openCalls.slice(0, awaitedMax) ?? [])
+      this.#record({ kind: 'pending-call', call });
+    for (const message of requests.slice(0, awaitedMax))
+      this.#record({ kind: 'pending', site: { message } }, message.origin);
+    for (const peer of new Set(sockets.dialing.values()))
+      this.#record({ kind: 'pending', site: { peer } });
+    if (this.name === 'test') this.#record({ kind: 'waiting' }, waitingAt(guest));
+  }
+
+  /** The gateway is a part of dsys, so its timers and calls are not under test. */
+  get #isGateway(): boolean {
+    return this.#program === redisGateway;
+  }
+
+  /** None of the callbacks is called before the first event of the process. */
+  #launch(excuses: Excuses, loggedBugs: LoggedBugs): Guest {
+    const context = this.#context;
+    const usesHostModules = typeof this.#program === 'function' && !this.#isGateway;
+    return launch(this.#program, {
+      scheduler: context.scheduler,
+      random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
+      env: {
+        DSYS_DIR: this.#disk.directory,
+        ...(context.settings.redis && { REDIS_URL: redisUrl }),
+      },
+      ...(context.uses && usesHostModules && { uses: context.uses }),
+      wallMs: () => context.wallMs() + this.#clockOffMs,
+      log: (line) => {
+        this.#record({ kind: 'log', line }, originHere());
+        const bug = bugInLog(line);
+        if (bug === null) return;
+        const isAfterFault = excuses.events.current !== null;
+        // The log is the only trace of an error that a synchronous `catch` has turned into an exit.
+        if (isAfterFault) excuses.errors.add(bug);
+        loggedBugs.onLog(bug, isAfterFault);
+      },
+      onSchedule: (ms) => excuses.events.watch(ms),
+      onUncaught: (error) => excuses.errors.add(error, true),
+      onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
+      onRefusal: (error) => context.onRefusal(error),
+      onTimerSet: (ms) => this.#isGateway || context.noteDuration(ms),
+      onTimer: (ms) => this.#onTimer(ms),
+      onLoaded: () => this.#onProgress('isLoaded'),
+      onExitCode: () => excuses.onExitCode(),
+      onExit: (code) =>
+        code === 0 ? this.#onFinish() : this.#onEnd(code, () => excuses.decideExit(code)),
+    });
+  }
+
+  #onProgress(what: 'isLoaded' | 'hasListened'): void {
+    const process = this.#process;
+    if (process === null) return;
+    process[what] = true;
+    if (process.isLoaded && (process.hasListened || typeof this.#program === 'function'))
+      this.#onReturn();
+  }
+
+  /** Without this injection point, a server that gets no request would never have to restart. */
+  #onListen(site: SiteContext, port: number | string): void {
+    this.#context.servers.onListen(this.name);
+    this.#onProgress('hasListened');
+    if (this.#isGateway || this.name === 'test' || this.name === 'setup') return;
+    // The name is without the port, which may be different in each run.
+    const name = `${this.name}: listen`;
+    // The crash is an event of its own, so that the program can first complete its start.
+    for (const fault of this.#context.reach({
+      name,
+      kinds: this.#crashes,
+      site: { kind: 'listen' },
+    }))
+      site.guest.after(0, () => site.hitProcess(fault, { port }, null));
+  }
+
+  #onFinish(): void {
+    if (this.#process?.site.excuses.pendingFailure) this.#context.servers.onGiveUp(this.name);
+    this.#record({ kind: 'exit', code: 0 });
+    this.stop();
+    this.#onReturn();
+  }
+
+  /** The decision takes a few promises, so it is known before the next event. */
+  #onEnd(exitCode: number | null, decide: () => Promise<Decision>): void {
+    const process = this.#process;
+    if (process === null) return;
+    const decided = decide();
+    process.guest.kill();
+    void decided.then((decision) => {
+      if (this.#process === process)
+        this.#context.onProcessEnd(this, { ...decision, exitCode, startMs: process.startMs });
+    });
+  }
+
+  #recoverAfter(ms: number, work: () => void): void {
+    const recover = (): void => {
+      if (this.#recover !== recover) return;
+      this.#recover = null;
+      work();
+    };
+    this.#recover = recover;
+    this.#context.scheduler.after(ms, recover);
+  }
+
+  #siteOf(guest: Guest, excuses: Excuses): SiteContext {
+    const context = this.#context;
+    return {
+      guest,
+      history: context.history,
+      excuses,
+      reach: (point) => this.#reach(point),
+      hitProcess: (fault, site, location) => {
+        if (guest.isAlive && !context.isHealed) outside(() => this.#hit(fault, site, location));
+      },
+      onFault: (kind, durationMs, delayMs) => context.onFault(kind, this.name, durationMs, delayMs),
+      onOperation: (error) => this.#isGateway || context.onOperation(error),
+      noteDuration: (ms) => this.#isGateway || context.noteDuration(ms),
+      record: (event, location = null, who = this.name) => {
+        const isHidden = who === this.name && this.#isGateway && event.kind === 'network-failure';
+        if (!isHidden) context.record({ who, event, location });
+      },
+    };
+  }
+
+  #worldOf(process: Process): World {
+    const [context, { guest }] = [this.#context, process];
+    // The program goes on in an event of its own, so not while it is paused or after it has crashed.
+    const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
+    const world: World = {
+      seed: Number(context.seed),
+      name: this.name,
+      starts: this.#starts,
+      dir: this.#disk.directory,
+      redisUrl,
+      connect: () => this.#connect(process),
+      async sleep(ms) {
+        if (typeof ms !== 'number' || Number.isNaN(ms))
+          throw wrongArgument('the time to sleep', 'a number', ms);
+        await new Promise<void>((resolve) => guest.setTimer(Math.max(1, Math.ceil(ms)), resolve));
+      },
+      crash: (target = this.name === 'test' ? 'leader' : this.name) =>
+        ask(() => context.crash(target)),
+      advance: (time) => ask(() => context.advance(time)),
+      heal: () => ask(() => context.heal(this)),
+      finished: (...names) => ask(() => context.finished(names, this)),
+      sometimes(label, condition) {
+        if (typeof label !== 'string') throw wrongArgument('the label', 'a string', label);
+        if (guest.isAlive) context.sometimes(label, Boolean(condition));
+      },
+    };
+    const get = (): never => {
+      throw guest.refuse('Redis', 'pass the option redis: true');
+    };
+    if (context.settings.redis) return world;
+    return Object.defineProperty(world, 'redisUrl', { get, enumerable: false });
+  }
+
+  async #connect(process: Process): Promise<Db> {
+    const context = this.#context;
+    const cluster = context.needCluster();
+    if (cluster === null) return retiredClient;
+    process.clients ??= new ClientSite(process.site, cluster, context.scheduler);
+    this.#clients += 1;
+    // The name of a client is short and plain.
+    const id = process.guest.random.stream('client').below(2 ** 32);
+    const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
+    const aheadMs = () => context.aheadMs;
+    return process.clients[this.#isGateway ? 'connectUntraced' : 'connect'](name, aheadMs);
+  }
+
+  #reach({ name, group = name, kinds, site }: InjectionPoint): readonly CallFault[] {
+    if (this.name === 'setup') return [];
+    return this.#context.reach({
+      name: `${this.name}: ${name}`,
+      group: `${this.name}: ${group}`,
+      kinds: [...kinds, ...this.#processFaults()],
+      site,
+    });
+  }
+
+  #processFaults(): readonly FaultName[] {
+    if (this.#isGateway) return ['crash'];
+    if (this.name === 'test') return ['pause', 'skew'];
+    return ['pause', 'skew', ...this.#crashes];
+  }
+
+  get #crashes(): readonly FaultName[] {
+    return this.#hasChangedDisk ? ['crash', 'power-cut'] : ['crash'];
+  }
+
+  #onTimer(timerMs: number): void {
+    const site = this.#process?.site;
+    if (this.#isGateway || site === undefined) return;
+    site.onOperation(null);
+    const point = { name: 'timer', group: `timer ${classOf(timerMs)}`, kinds: [] };
+    for (const fault of site.reach({ ...point, site: { kind: 'timer' } }))
+      site.hitProcess(fault, { timerMs }, null);
+  }
+
+  #hit(fault: CallFault, site: FaultSite, location: Location): void {
+    const { effect, durationMs } = fault;
+    const { guest, sockets } = this.#process as Process;
+    const event = { kind: 'program-fault', fault, site } as const;
+    const kind = processFaultNames[effect.kind];
+    if (kind === undefined) return;
+    this.#context.onFault(kind, this.name, durationMs);
+    if (kind === 'power-cut') sockets.cutPower(durationMs);
+    if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, kind, event, location);
+    else this.#record(event, location);
+    if (effect.kind === 'crash-host') this.#loseUnsyncedData(effect.seed);
+    if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
+    if (kind === 'pause') {
+      guest.pause();
+      this.#recoverAfter(durationMs, () => guest.resume());
+    }
+  }
+
+  #loseUnsyncedData(seed: number): void {
+    const { directory } = this.#disk;
+    for (const loss of this.#disk.cutPower(seededRandom(seed)))
+      this.#record({ kind: 'data-loss', loss, directory });
+  }
+
+  #record(event: ProgramEvent, location: Location = null): void {
+    this.#context.record({ who: this.name, event, location });
+  }
+}
+
+const processFaultNames: Partial<Record<CallFault['effect']['kind'], FaultName>> = {
+  crash: 'crash',
+  'crash-host': 'power-cut',
+  'pause-program': 'pause',
+  'skew-program': 'skew',
+};

@@ -1,0 +1,419 @@
+// One run of `simulate`: the test and its programs run on a simulated network, with a simulated cluster if
+// they use one, until the test returns or something fails.
+
+import { nodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import { seededRandom } from '../../core/model/random.ts';
+import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
+import type { DsysError } from '../../foundation/errors.ts';
+import { expectAmong } from '../../foundation/input/arguments.ts';
+import type { TimelineEvent } from '../../timeline/event.ts';
+import { programTimeline } from '../../timeline/program-timeline.ts';
+import { withVerdict } from '../../timeline/verdict.ts';
+import { type Evidence, evidenceLines, faultName } from '../../verification/checkers/evidence.ts';
+import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
+import { type CallFault, isClusterEffect } from '../../verification/faults/planned-fault.ts';
+import { jumpOf } from '../../verification/time-jump.ts';
+import { memberNames } from '../cluster/machines/initial-cluster.ts';
+import { globalTimeMs } from '../cluster/machines/machine.ts';
+import { Network } from '../network/network.ts';
+import { UseLog } from '../runtime/leftover-state.ts';
+import { Scheduler } from '../runtime/scheduler.ts';
+import type { RecordedResult } from '../search/replay-file.ts';
+import { baselineSeed } from '../search/search.ts';
+import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
+import { counterexampleOf, traceOf } from '../trace/counterexample.ts';
+import { eventsOfSteps } from '../trace/step-events.ts';
+import type { Step } from '../trace/steps.ts';
+import { withErrorLogs } from './causes/error-log.ts';
+import { type Delay, FaultHistory } from './causes/fault-history.ts';
+import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
+import type { InjectionPoint, Observations } from './faults/injection-points.ts';
+import { describeEnd, type Excuse } from './outcome.ts';
+import { redisGateway, redisHost } from './redis-gateway.ts';
+import { Servers } from './servers.ts';
+import type { Settings } from './settings.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+import { type ProcessEnd, type RunContext, SimulatedProgram } from './simulated-program.ts';
+import { Tally } from './tally.ts';
+import type { FaultName } from './types.ts';
+import { Watchdog } from './watchdog.ts';
+
+export interface ProgramRunResult extends RecordedResult, Observations {
+  /** With the faults that were chosen. It repeats this run. */
+  readonly plan: FaultPlan;
+  /** For each label of `sometimes`, whether its condition was true. */
+  readonly situations: Readonly<Record<string, boolean>>;
+  /** Empty unless the run is examined for leftover state. */
+  readonly uses: UseLog;
+  /** The crashes of programs that faults have excused, and the end of the test if the run is undecided. */
+  readonly excuses: readonly Excuse[];
+  /** What the user may have to know about the failure. */
+  readonly note?: string;
+  /** What the program has thrown. */
+  readonly cause?: unknown;
+}
+
+export interface RunOptions {
+  /** `explained`: steps get their lines in the source. `recorded`: also with the events for the page. */
+  readonly detail?: 'explained' | 'recorded';
+  readonly isExamined?: boolean;
+  readonly onStep?: (steps: readonly Step[]) => void;
+}
+
+type Ending = Pick<ProgramRunResult, 'verdict' | 'why' | 'symptom' | 'note' | 'cause'>;
+
+const hang = 'never ends';
+const restartMs = 300;
+/** After the faults have ended, programs get this time to learn of broken connections. */
+const settleMs = 20;
+/**
+ * One program that exits can make the next one exit. But programs that still do that to each other after this
+ * time will never recover.
+ */
+const restartsMs = 30_000;
+/** For ports that a restarted server does not have to open again. */
+const optionalPortsMs = 30_000;
+/** After a fault of the cluster, it may have to elect a leader, and clients have to find that one. */
+const electionMs = 1000;
+
+/** A run begins without a cluster, because starting one takes longer than many whole runs. */
+export async function play(
+  plan: ProgramPlan,
+  settings: Settings,
+  options: RunOptions = {},
+): Promise<ProgramRunResult> {
+  const result = await withErrorLogs(() => new SimulationRun(plan, settings, options).play());
+  return result ?? play({ ...plan, withoutCluster: false }, settings, options);
+}
+
+function crashEventOf(exitCode: number | null): Step['event'] {
+  return exitCode === null
+    ? { kind: 'crash', isUnhandledError: true }
+    : { kind: 'exit', code: exitCode };
+}
+
+/** Of a run without a cluster. */
+function openingOf(seed: string): TimelineEvent {
+  const cluster = `seed ${seed}`;
+  return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
+}
+
+class SimulationRun implements RunContext {
+  readonly seed: string;
+  readonly settings: Settings;
+  readonly scheduler = new Scheduler();
+  readonly network: Network;
+  readonly history = new FaultHistory(this.scheduler);
+  readonly servers: Servers;
+  readonly isExplained: boolean;
+  readonly uses: UseLog | null;
+  aheadMs = 0;
+  isHealed = false;
+  readonly #options: RunOptions;
+  readonly #faults: FaultSource;
+  readonly #cluster: SimulatedCluster | null;
+  readonly #watchdog: Watchdog;
+  readonly #tally = new Tally();
+  readonly #setup: SimulatedProgram;
+  readonly #test: SimulatedProgram;
+  readonly #gateway: SimulatedProgram | null;
+  readonly #programs: ReadonlyMap<string, SimulatedProgram>;
+  readonly #steps: Step[] = [];
+  /** The open calls of `finished`, as steps for the report of a hang. */
+  readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
+  #startMs = 0;
+  #isSetUp = false;
+  /** Only the run without faults has them, and the other runs take them from its plan. */
+  #learnedRoles: ServerRoles = {};
+  readonly #clusterFaults = new Map<object, Delay | undefined>();
+  readonly #excuses: Excuse[] = [];
+  /** The programs that wait for servers to listen again. The run itself has an empty name. */
+  readonly #healers = new Set<string>();
+  /** null: the run is over. An ending of null asks for a cluster. */
+  #resolve: ((ending: Ending | null | Promise<never>) => void) | null = null;
+
+  constructor(plan: ProgramPlan, settings: Settings, options: RunOptions) {
+    const { scheduler } = this;
+    this.seed = plan.seed;
+    this.settings = settings;
+    this.isExplained = options.detail !== undefined;
+    this.uses = options.isExamined ? new UseLog() : null;
+    this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
+    this.servers = new Servers(this.history, plan);
+    this.#options = options;
+    this.#faults = new FaultSource(plan, settings);
+    this.#cluster = plan.withoutCluster ? null : this.#createCluster();
+    this.#watchdog = new Watchdog({
+      scheduler,
+      timeMs: settings.timeMs,
+      onLongFaults: () => scheduler.after(0, () => void this.#endFaults()),
+      onHang: (what) => this.#onHang(what),
+    });
+    this.#setup = new SimulatedProgram('setup', settings.setup, this);
+    this.#test = new SimulatedProgram('test', settings.test, this);
+    this.#gateway = settings.redis ? new SimulatedProgram(redisHost, redisGateway, this) : null;
+    const programs = Object.entries(settings.programs);
+    this.#programs = new Map(
+      programs.map(([name, program]) => [name, new SimulatedProgram(name, program, this)]),
+    );
+  }
+
+  /** null: it needs a cluster, and has none. */
+  async play(): Promise<ProgramRunResult | null> {
+    const over = new Promise<Ending | null>((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#runPrograms().catch(reject);
+    });
+    const ending = await this.scheduler.run(over);
+    if (ending === null) return null;
+    const steps = this.#steps;
+    const requested = this.seed === baselineSeed ? [] : this.#faults.requested;
+    const evidence = this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {});
+    return {
+      ...ending,
+      ...this.#faults.observations,
+      elapsedMs: this.scheduler.nowMs - this.#startMs,
+      isEndless: ending.symptom === hang,
+      plan: { ...this.#faults.plan, ...this.#learnedRoles },
+      excuses: this.#excuses,
+      uses: this.uses ?? new UseLog(),
+      situations: this.#tally.situations,
+      story: this.isExplained ? counterexampleOf(steps) : [],
+      trace: traceOf(steps),
+      evidence,
+      events: this.#options.detail === 'recorded' ? this.#timeline(ending, evidence) : [],
+    };
+  }
+
+  needCluster(): SimulatedCluster | null {
+    if (this.#cluster === null) this.#end(null);
+    return this.#cluster;
+  }
+
+  wallMs(): number {
+    return globalTimeMs(this.scheduler.nowMs, 1) + this.aheadMs;
+  }
+
+  async advance(time: string | number): Promise<void> {
+    const byMs = jumpOf(time, this.aheadMs);
+    this.aheadMs += byMs;
+    this.record({ who: '', event: { kind: 'advance', byMs } });
+    await Promise.all([this.#cluster?.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
+  }
+
+  record(step: Omit<Step, 't'>): void {
+    if (this.#resolve === null) return;
+    this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
+    this.#watchdog.onStep(this.#steps);
+    this.#options.onStep?.(this.#steps);
+  }
+
+  onFault(kind: FaultName, program: string, durationMs: number, delayMs = durationMs): void {
+    if (this.#resolve === null) return;
+    this.history.addFault(kind, program, delayMs);
+    this.#tally.addFault(kind);
+    this.#watchdog.onFault(durationMs);
+  }
+
+  onOperation(error: unknown): void {
+    if (this.#resolve !== null && this.#isSetUp) this.#tally.addOperation(error);
+  }
+
+  sometimes(label: string, isReached: boolean): void {
+    this.#tally.addSituation(label, isReached);
+  }
+
+  noteDuration(ms: number): void {
+    this.#faults.noteDuration(ms);
+  }
+
+  reach(point: InjectionPoint): readonly CallFault[] {
+    const faults = this.isHealed || !this.#isSetUp ? [] : this.#faults.at(point);
+    for (const { effect, durationMs } of faults)
+      if (isClusterEffect(effect)) this.#watchdog.onFault(durationMs);
+    return faults;
+  }
+
+  programNamed(name: string): SimulatedProgram | undefined {
+    return this.#programs.get(name);
+  }
+
+  onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void {
+    const { cause, exitCode, startMs } = end;
+    const { name } = program;
+    const { ending, step } = describeEnd(name, end);
+    // Once the test has ended, the run goes on only to see whether servers recover.
+    const isOver = this.#healers.has('') && !this.servers.isMissing(name);
+    if (isOver) {
+      if (this.#programs.has(name)) program.crash(restartMs, 'crash', crashEventOf(exitCode));
+      return;
+    }
+    const isLate = startMs > this.#watchdog.faultsUntilMs + restartsMs;
+    const isEndless = isLate && cause !== null && !this.servers.excuseLateCrash(name, cause);
+    if (cause === null || isEndless || this.settings.strict) {
+      this.record(step);
+      this.#end({ ...ending, verdict: 'invalid' });
+      return;
+    }
+    this.#excuses.push({ program: name, message: step.event.message, fault: cause.fault });
+    this.servers.onExcused(cause);
+    if (this.#programs.has(name)) {
+      this.history.addDelay(cause.fault, name, restartMs);
+      program.crash(restartMs, cause.fault, crashEventOf(exitCode));
+    } else {
+      // Its sockets stay open, so that the other programs need not deal with its end.
+      this.record(step);
+      void this.#finish({ ...ending, verdict: 'unknown' });
+    }
+  }
+
+  onBug(program: SimulatedProgram, error: Error): void {
+    const { ending, step } = describeEnd(program.name, { error, exitCode: null });
+    this.record(step);
+    this.#end({ ...ending, verdict: 'invalid' });
+  }
+
+  onRefusal(error: DsysError): void {
+    if (this.#resolve !== null) this.#end(Promise.reject(error));
+  }
+
+  async crash(target: string): Promise<void> {
+    const programs = this.#all.filter((each) => each !== this.#setup && each !== this.#test);
+    const nodes = ['leader', ...memberNames(this.settings.nodes)];
+    expectAmong('program or node', target, [...programs.map(({ name }) => name), ...nodes]);
+    const program = programs.find(({ name }) => name === target);
+    if (program !== undefined) {
+      this.onFault('crash', target, restartMs);
+      return program.crash(restartMs, 'crash', { kind: 'crash', isUnhandledError: false });
+    }
+    const cluster = this.needCluster();
+    const node = target === 'leader' ? await cluster?.leader() : target;
+    if (node) cluster?.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
+  }
+
+  async heal({ name }: SimulatedProgram): Promise<void> {
+    await this.#endFaults();
+    await this.#cluster?.untilReady();
+    if (this.network.isUsed) {
+      const untilMs = this.scheduler.nowMs + optionalPortsMs;
+      do {
+        await this.scheduler.sleep(settleMs);
+        await this.#untilServersListen(name);
+      } while (this.scheduler.nowMs < untilMs && this.servers.hasLostPorts(name));
+    }
+    this.servers.onHealed();
+    this.history.onHealed();
+  }
+
+  async finished(names: readonly string[], caller: SimulatedProgram): Promise<void> {
+    const others = [...this.#programs.keys()].filter((name) => name !== caller.name);
+    for (const name of names) expectAmong('program', name, others);
+    const wait = async (program: string): Promise<void> => {
+      const step = { who: caller.name, event: { kind: 'pending-program', program } } as const;
+      this.#awaitedPrograms.add(step);
+      await this.#programs.get(program)?.returned;
+      this.#awaitedPrograms.delete(step);
+    };
+    await Promise.all((names.length > 0 ? names : others).map(wait));
+  }
+
+  get #all(): readonly SimulatedProgram[] {
+    const gateway = this.#gateway === null ? [] : [this.#gateway];
+    return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
+  }
+
+  #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
+    const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
+    const cluster = this.#cluster?.timeline?.events ?? [openingOf(this.seed)];
+    const steps = eventsOfSteps(this.#steps, programs);
+    const events = programTimeline({ cluster, startMs: this.#startMs, programs, steps });
+    return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });
+  }
+
+  #createCluster(): SimulatedCluster {
+    return new SimulatedCluster({
+      scheduler: this.scheduler,
+      seed: this.seed,
+      nodes: this.settings.nodes,
+      isRecorded: this.#options.detail === 'recorded',
+      isAwaited: () => this.#all.some(({ waitsForCluster }) => waitsForCluster),
+      onFault: (event) => this.#onClusterFault(event),
+    });
+  }
+
+  #onClusterFault(event: NemesisEvent): void {
+    const { kind, effect } = event;
+    const name = faultName(effect.kind) as FaultName;
+    if (kind === 'fault-start')
+      this.#clusterFaults.set(effect, this.history.addFault(name, '', Infinity));
+    else this.history.endDelay(this.#clusterFaults.get(effect), electionMs);
+    this.record({ who: '', event });
+  }
+
+  async #runPrograms(): Promise<void> {
+    const cluster = this.#cluster;
+    if (cluster === null) this.#watchdog.checkRegularly();
+    else await cluster.start(() => this.#watchdog.onTimePassed(limits.tickMs, cluster.isDeserted));
+    this.#startMs = this.scheduler.nowMs;
+    for (const program of [this.#gateway ?? [], this.#setup].flat()) {
+      program.start();
+      await program.returned;
+    }
+    this.#isSetUp = true;
+    for (const program of [...this.#programs.values(), this.#test]) program.start();
+    await this.#test.returned;
+    // A rejection that the test has left unhandled is reported first.
+    await this.scheduler.sleep(0);
+    this.record({ who: 'test', event: { kind: 'return' } });
+    await this.#finish({ verdict: 'valid', why: '', symptom: '' });
+  }
+
+  /** The test may have ended while a server was down. That server must still prove that it can recover. */
+  async #finish(ending: Ending): Promise<void> {
+    if (this.seed === baselineSeed) this.#learnedRoles = this.servers.learnRoles();
+    if (this.servers.describeMissing() !== null) {
+      await this.#endFaults();
+      await this.#untilServersListen('');
+    }
+    this.#end(ending);
+  }
+
+  /** The watchdog fails the run if this takes too long. */
+  async #untilServersListen(healer: string): Promise<void> {
+    this.#healers.add(healer);
+    while (this.servers.describeMissing(healer) !== null) await this.servers.nextListen();
+    this.#healers.delete(healer);
+  }
+
+  async #endFaults(): Promise<void> {
+    this.isHealed = true;
+    this.#watchdog.onHeal();
+    this.history.onFaultsEnded();
+    this.#cluster?.nemesis.disarm();
+    this.record({ who: '', event: { kind: 'heal' } });
+    this.network.heal();
+    for (const program of this.#all) program.heal();
+    await this.#cluster?.nemesis.heal();
+  }
+
+  #onHang(what: string): void {
+    for (const program of this.#all) program.recordWhatItAwaits();
+    for (const step of this.#awaitedPrograms) this.record(step);
+    const [healer] = this.#healers;
+    const missing = healer === undefined ? null : this.servers.describeMissing(healer);
+    if (missing === null) this.#fail('', `the test ${what}`, hang);
+    else this.#fail(missing.program, `${missing.program} ${missing.what}`, 'does not recover');
+  }
+
+  #fail(who: string, why: string, symptom: string): void {
+    this.record({ who, event: { kind: 'failure', message: why } });
+    this.#end({ verdict: 'invalid', why, symptom });
+  }
+
+  #end(ending: Ending | null | Promise<never>): void {
+    this.#resolve?.(ending);
+    this.#resolve = null;
+    for (const program of this.#all) program.stop();
+  }
+}

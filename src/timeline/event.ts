@@ -1,0 +1,217 @@
+// What happens in a cluster, as plain events on one clock. Live clusters, recorded runs and simulations
+// produce them; the page, `dsys top`, `dsys explain`, reports and traces only read them.
+//
+//   nodes (recorder.ts) ──┐
+//   processes, faults ────┼─► events, sorted by time ─► cluster-state.ts · format-event.ts · diagram.ts
+//   clients ──────────────┘
+//
+// In a file, each event is one line of JSON. Readers skip kinds that they do not know.
+
+import type { ConsensusName } from '../core/model/configuration.ts';
+import type { NodeId } from '../core/model/ids.ts';
+import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
+import { describeEffect } from '../foundation/faults/description.ts';
+import { type Effect, isNetworkEffect } from '../foundation/faults/fault.ts';
+import { healthyLink, linkState } from '../foundation/faults/links.ts';
+import type { Passage } from './passage.ts';
+import type { ProgramActivity } from './program-events.ts';
+import type { ReplicaEvent } from './replica-event.ts';
+
+/** The first event. */
+export interface TimelineHeader extends Moment {
+  readonly kind: 'opening';
+  readonly source: 'live' | 'recorded' | 'simulated';
+  readonly cluster: string;
+  /** Milliseconds since the epoch at t = 0; null in a simulation. */
+  readonly epochMs: number | null;
+  /** 0: the nodes are a user's program, whose roles and keys are unknown. */
+  readonly partitions: number;
+  /** Default: raft. */
+  readonly consensus?: ConsensusName;
+  /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
+  readonly programs?: readonly string[];
+  /** For a history that tells only the order of its events: `t` is then their position, in thousandths. */
+  readonly isUntimed?: true;
+}
+
+export type NodeCondition =
+  | 'starting'
+  | 'up'
+  | 'paused'
+  | 'suspect'
+  | 'unreachable'
+  | 'stopped'
+  | 'killed'
+  | 'crashed'
+  | 'removed';
+
+/** What the process of a node does, seen from outside. */
+export interface ConditionEvent extends AtNode {
+  readonly kind: 'condition';
+  readonly condition: NodeCondition;
+  /** How a server has crashed, for example `exit code 1: Error: no such table`. */
+  readonly why?: string;
+}
+
+export interface FaultEvent extends Moment {
+  readonly kind: 'fault';
+  readonly id: string;
+  readonly phase: 'start' | 'end';
+  /** For people, for example `split node1 | node2 node3`. */
+  readonly text: string;
+  /** Missing in recordings of earlier versions. */
+  readonly effect?: Effect;
+  /** Affected nodes. */
+  readonly nodes: readonly string[];
+  /** Links that no message passes, by direction. */
+  readonly cuts: readonly (readonly [from: string, to: string])[];
+  /** Links that lose or delay messages, by direction. */
+  readonly disturbed: readonly (readonly [from: string, to: string])[];
+}
+
+/** The process that serves Redis clients. It is no member of the cluster. */
+export interface GatewayEvent extends Moment {
+  readonly kind: 'gateway';
+  /** Such as `127.0.0.1:6379`. */
+  readonly address: string;
+  readonly condition: NodeCondition;
+}
+
+/** A scenario or lesson says something. */
+export interface PassageEvent extends Moment {
+  readonly kind: 'passage';
+  readonly passage: Passage;
+}
+
+/** The verdict on a run. A violation is at the moment when it became visible, any other at the end. */
+export interface VerdictEvent extends Moment {
+  readonly kind: 'verdict';
+  readonly verdict: 'valid' | 'invalid' | 'unknown';
+  /** What is violated, or why there is no verdict; empty for a valid run. */
+  readonly why: string;
+  /** Further explanation by the checker, one step in each line. */
+  readonly story: readonly string[];
+  /** What was checked, what was left out, and which faults took effect. */
+  readonly evidence: readonly string[];
+  /** The operations that contradict each other. */
+  readonly witness: readonly WitnessOperation[];
+  /** Operations that show when the data went wrong. They may repeat those of the witness. */
+  readonly clues?: readonly Clue[];
+  /** For a test that has failed without a witness. `times`: those of the events that the sentences name. */
+  readonly explanation?: {
+    readonly sentences: readonly string[];
+    readonly times: readonly number[];
+  };
+}
+
+export interface Clue extends WitnessOperation {
+  /** The write that was lost or repeated, the last right read, the first wrong one, or a later one. */
+  readonly role: 'write' | 'right' | 'wrong' | 'result';
+  /** What it shows, as a sentence; may be empty. */
+  readonly remark: string;
+}
+
+export interface WitnessOperation extends OperationEvent {
+  readonly text: string;
+  /** In the history. */
+  readonly line: number;
+  /** The JSON of the value that it wrote, and of the value that it returned. */
+  readonly written: string | null;
+  readonly returned: string | null;
+}
+
+export type TimelineEvent =
+  | TimelineHeader
+  | ConditionEvent
+  | GatewayEvent
+  | NodeRecord
+  | FaultEvent
+  | PassageEvent
+  | ReplicaEvent
+  | ProgramActivity
+  | VerdictEvent;
+
+const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
+  opening: true,
+  condition: true,
+  gateway: true,
+  role: true,
+  election: true,
+  link: true,
+  belief: true,
+  message: true,
+  entry: true,
+  applied: true,
+  operation: true,
+  rate: true,
+  fault: true,
+  conflict: true,
+  note: true,
+  passage: true,
+  replica: true,
+  log: true,
+  source: true,
+  state: true,
+  topology: true,
+  step: true,
+  verdict: true,
+  skipped: true,
+};
+
+export function formatEvents(events: Iterable<TimelineEvent>): string {
+  let text = '';
+  for (const event of events) text += `${JSON.stringify(event)}\n`;
+  return text;
+}
+
+/** Skips lines that are damaged, such as the last one of an interrupted recording. */
+export function parseEvents(text: string): TimelineEvent[] {
+  return text.split('\n').flatMap((line) => parseEvent(line) ?? []);
+}
+
+function parseEvent(line: string): TimelineEvent | null {
+  if (line === '') return null;
+  try {
+    const value: unknown = JSON.parse(line);
+    return isEvent(value) ? value : null;
+  } catch {
+    return null;
+  }
+}
+
+function isEvent(value: unknown): value is TimelineEvent {
+  if (typeof value !== 'object' || value === null) return false;
+  const { kind, t } = value as { readonly kind?: unknown; readonly t?: unknown };
+  return typeof t === 'number' && typeof kind === 'string' && Object.hasOwn(kinds, kind);
+}
+
+/** A fault as an event, with the links that it cuts or degrades. */
+export function faultEvent(options: {
+  readonly t: number;
+  readonly id: string;
+  readonly phase: FaultEvent['phase'];
+  readonly effect: Effect;
+  /** All nodes of the cluster. */
+  readonly nodes: readonly NodeId[];
+}): FaultEvent {
+  const { t, id, phase, effect, nodes } = options;
+  const cuts: [string, string][] = [];
+  const disturbed: [string, string][] = [];
+  for (const from of isNetworkEffect(effect) ? nodes : []) {
+    for (const to of nodes) {
+      if (from === to || !isNetworkEffect(effect)) continue;
+      const state = linkState([effect], { from, to });
+      if (state.isCut) cuts.push([from, to]);
+      else if (state !== healthyLink) disturbed.push([from, to]);
+    }
+  }
+  const text = describeEffect(effect);
+  return { t, kind: 'fault', id, phase, text, effect, nodes: nodesOf(effect), cuts, disturbed };
+}
+
+function nodesOf(effect: Effect): readonly string[] {
+  if ('node' in effect) return [effect.node];
+  if (effect.kind === 'lose') return effect.nodes;
+  if ('groups' in effect) return effect.groups.flat();
+  return 'from' in effect ? [effect.from, effect.to].flat() : [];
+}

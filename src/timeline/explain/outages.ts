@@ -1,0 +1,94 @@
+// The faults of a run as intervals of time, and the choice of those that concern a violation.
+
+import { timeOf } from '../../foundation/faults/description.ts';
+import type { Row } from '../diagram.ts';
+import type { TimelineEvent } from '../event.ts';
+import { allLanes } from './steps.ts';
+
+/** A fault, or a node that is down or paused. */
+export interface Outage {
+  readonly start: Row;
+  /** null: it has not ended. */
+  end: Row | null;
+}
+
+export function outagesIn(rows: readonly Row[]): readonly Outage[] {
+  const all: Outage[] = [];
+  const open = new Map<string, Outage>();
+  for (const row of rows) {
+    if (row.kind !== 'fault' && row.kind !== 'recovery') continue;
+    const { event } = row;
+    // These are effects of a fault or of a bug.
+    if (
+      event.kind === 'condition' &&
+      ['suspect', 'unreachable', 'crashed'].includes(event.condition)
+    )
+      continue;
+    if (event.kind !== 'fault' && event.kind !== 'condition') {
+      all.push({ start: row, end: row });
+      continue;
+    }
+    const key = event.kind === 'fault' ? `fault ${event.id}` : event.node;
+    const before = open.get(key);
+    if (before !== undefined) before.end = row;
+    open.delete(key);
+    if (row.kind === 'recovery') continue;
+    const outage = { start: row, end: null };
+    open.set(key, outage);
+    all.push(outage);
+  }
+  return all;
+}
+
+interface Span {
+  readonly start: number;
+  readonly end: number;
+}
+
+const outagesMax = 4;
+
+interface Concern extends Readonly<Record<'first' | 'last', Span>> {
+  /** Those of the two operations. */
+  readonly nodes: readonly (string | null | undefined)[];
+  /** The starts of the faults that have dropped a message between them. */
+  readonly droppers: ReadonlySet<TimelineEvent>;
+  /** True if the run may have been reduced to the faults that its failure needs. */
+  readonly isReduced: boolean;
+}
+
+/** `first` and `last`: the times of the two operations that contradict each other. */
+export function relevantOutages(
+  all: readonly Outage[],
+  { first, last, nodes, droppers, isReduced }: Concern,
+): readonly Outage[] {
+  const past = all.filter(({ start }) => start.t <= last.end);
+  const during = (span: Span) =>
+    past.filter(({ start, end }) => start.t <= span.end && (end === null || end.t >= span.start));
+  const certain = past.filter(({ start }) => droppers.has(start.event));
+  const active = [...certain, ...during(first), ...during(last)];
+  // One of the few faults of a reduced run can matter long after its end.
+  if (isReduced && certain.length === 0 && past.length <= outagesMax) return past;
+  const later = past.filter(({ start }) => start.t > first.end);
+  const atNodes = later.filter(({ start }) => nodes.includes(start.from));
+  const next =
+    certain.length > 0
+      ? []
+      : active.length > 0
+        ? atNodes.slice(0, 1)
+        : [...atNodes.slice(0, 1), ...later];
+  const chosen = new Set([...active, ...next]);
+  return chosen.size > 0 ? [...chosen].slice(0, outagesMax) : past.slice(-outagesMax);
+}
+
+/** For example `split n1 | n2 n3`, or `n2 was killed`. */
+export function outageName({ start }: Outage): string {
+  const isNamed = start.from === allLanes || start.event.kind === 'fault';
+  return isNamed ? start.text : `${start.from} ${start.text}`;
+}
+
+/** For example `Fault: split n1 | n2 n3, for 1.2 s.` */
+export function outageText(outage: Outage): string {
+  const { start, end } = outage;
+  const hasLength = end !== null && end.t - start.t >= 1;
+  return `Fault: ${outageName(outage)}${hasLength ? `, for ${timeOf(Math.round(end.t - start.t))}` : ''}.`;
+}

@@ -1,0 +1,370 @@
+// Tells a timeline in plain sentences, with causes: `node3 was elected leader in term 4, because node1 was
+// killed`. Events that are too frequent or too small to tell have no sentence.
+
+import { byNumber } from '../core/model/ids.ts';
+import type {
+  EntryEvent,
+  MessageEvent,
+  OperationEvent,
+  RoleEvent,
+} from '../database/events/node-events.ts';
+import { describeEffect, scopeOf } from '../foundation/faults/description.ts';
+import type { Effect } from '../foundation/faults/fault.ts';
+import type { ClusterState } from './cluster-state.ts';
+import type {
+  ConditionEvent,
+  FaultEvent,
+  GatewayEvent,
+  NodeCondition,
+  TimelineEvent,
+} from './event.ts';
+import { fieldOf, type StateEvent } from './program-events.ts';
+
+/** Events with the same topic become one sentence: `node1 and node3 believe that node2 is dead`. */
+interface Statement {
+  readonly topic: string;
+  /** Sentences with the same state contradict each other, such as killed and started. */
+  readonly state: string;
+  readonly item: string;
+  readonly compose: (items: readonly string[]) => string;
+}
+
+export interface EventLine {
+  /** When the first of its events happened. */
+  readonly t: number;
+  readonly text: string;
+  /** The first of its events. */
+  readonly event: TimelineEvent;
+}
+
+/** `before`: the cluster just before the event. null: not worth telling. */
+export function sentenceOf(event: TimelineEvent, before: ClusterState): string | null {
+  const told = toldOf(event, before);
+  return told === null ? null : told.compose([told.item]);
+}
+
+interface Open extends Statement {
+  readonly line: { t: number; text: string; event: TimelineEvent };
+  readonly items: string[];
+}
+
+const togetherMs = 500;
+const openMax = 32;
+
+/** Tells events one after the other, and puts those together that belong together. */
+export class EventFormatter {
+  #open: Open[] = [];
+
+  /** Returns a new line, or null: there is nothing to tell, or an earlier line says it now. */
+  describe(event: TimelineEvent, before: ClusterState): EventLine | null {
+    const told = toldOf(event, before);
+    if (told === null) return null;
+    this.#open = this.#open.filter(({ line }) => event.t < line.t + togetherMs);
+    const at = this.#open.findLastIndex(({ topic }) => topic === told.topic);
+    const open = this.#open[at];
+    const since = this.#open.slice(at + 1);
+    if (open === undefined || since.some((other) => isTurn(other, told))) {
+      const line = { t: event.t, text: told.compose([told.item]), event };
+      this.#open = [...this.#open.slice(1 - openMax), { ...told, line, items: [told.item] }];
+      return line;
+    }
+    if (!open.items.includes(told.item)) open.items.push(told.item);
+    open.items.sort(byNumber);
+    open.line.text = told.compose(open.items);
+    return null;
+  }
+}
+
+/** True if `told` must come after this sentence: in an earlier one, it would change the meaning. */
+function isTurn({ state, item, items, line }: Open, told: Statement): boolean {
+  if (told.state !== 'condition') return state === told.state && items.includes(told.item);
+  const isElection = line.event.kind === 'role' && item === '';
+  return state === 'condition' || isElection;
+}
+
+function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
+  switch (event.kind) {
+    case 'condition':
+      return ofCondition(event, before);
+    case 'role':
+      if (event.group > 0) return before.isPbft ? null : ofPartitionRole(event);
+      return before.isPbft ? ofView(event, before) : ofControlRole(event, before);
+    case 'belief': {
+      const { node, peer, belief } = event;
+      const words = beliefWords[belief];
+      const wasAlive = (before.nodes.get(node)?.beliefs.get(peer) ?? 'alive') === 'alive';
+      if (words === undefined || (belief === 'alive' && wasAlive)) return null;
+      const compose = (nodes: readonly string[]): string =>
+        `${listOf(nodes)} ${nodes.length === 1 ? 'believes' : 'believe'} that ${peer} ${words}`;
+      return { topic: `belief ${peer} ${belief}`, state: `belief ${peer}`, item: node, compose };
+    }
+    case 'conflict': {
+      const text = `Partition ${event.group} merged concurrent writes of the same key`;
+      return { ...single(text), topic: text };
+    }
+    case 'fault':
+      return ofFault(event);
+    case 'gateway':
+      return single(gatewayText(event));
+    case 'note':
+      return single(event.node === null ? event.text : `${event.node} ${event.text}`);
+    case 'passage':
+      // A step that is repeated is told each time.
+      return { ...single(event.passage.text), topic: `passage ${event.t}` };
+    case 'state':
+      return ofState(event, before);
+    case 'step':
+      return event.role === 'fault' || event.role === 'failure'
+        ? single(event.from === null ? event.text : `${event.from}: ${event.text}`)
+        : null;
+    case 'verdict':
+      return event.verdict === 'invalid' ? single(event.why) : null;
+    default:
+      return null;
+  }
+}
+
+/** Also its state in one sentence. */
+export function gatewayText({
+  address,
+  condition,
+}: Pick<GatewayEvent, 'address' | 'condition'>): string {
+  if (condition === 'up') return `Redis clients can use ${address}`;
+  return `The Redis gateway ${conditionWords[condition]?.[0] ?? `is ${condition}`}`;
+}
+
+const beliefWords: Readonly<Record<string, string>> = {
+  alive: 'is alive again',
+  suspect: 'may have failed',
+  dead: 'is dead',
+  left: 'has left',
+};
+
+function single(text: string): Statement {
+  return { topic: text, state: text, item: '', compose: () => text };
+}
+
+function ofCondition(event: ConditionEvent, before: ClusterState): Statement | null {
+  const { node, condition, why } = event;
+  const previous = before.nodes.get(node)?.condition;
+  if (previous === condition) return null;
+  const words = condition === 'up' ? upWords(previous) : conditionWords[condition];
+  if (words === undefined) return null;
+  if (why !== undefined) return single(withReason(`${node} ${words[0]}`, event));
+  const compose = (nodes: readonly string[]): string => {
+    const [one, many] = words;
+    return `${listOf(nodes)} ${nodes.length === 1 ? one : many}`;
+  };
+  return { topic: `condition ${words[0]}`, state: 'condition', item: node, compose };
+}
+
+/** For example `crashed with exit code 1`. */
+export function withReason(text: string, { why }: ConditionEvent): string {
+  return why === undefined ? text : `${text} with ${why}`;
+}
+
+/** For example `was killed`. null: not worth telling. */
+export function conditionText(condition: NodeCondition, previous?: NodeCondition): string | null {
+  if (previous === condition) return null;
+  return (condition === 'up' ? upWords(previous) : conditionWords[condition])?.[0] ?? null;
+}
+
+type Words = readonly [one: string, many: string];
+const sameWords = (words: string): Words => [words, words];
+
+function upWords(previous: NodeCondition | undefined): Words {
+  if (previous === undefined || previous === 'starting') return sameWords('started');
+  if (previous === 'paused') return sameWords('resumed');
+  if (previous === 'suspect' || previous === 'unreachable') return ['is back', 'are back'];
+  return ['was started again', 'were started again'];
+}
+
+const conditionWords: Readonly<Partial<Record<NodeCondition, Words>>> = {
+  paused: ['was paused', 'were paused'],
+  suspect: ['is suspected to have failed', 'are suspected to have failed'],
+  unreachable: ['is unreachable', 'are unreachable'],
+  stopped: ['was stopped', 'were stopped'],
+  killed: ['was killed', 'were killed'],
+  crashed: sameWords('crashed'),
+  removed: ['was removed from the cluster', 'were removed from the cluster'],
+};
+
+function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): Statement | null {
+  const previous = before.nodes.get(node)?.replicas.get(0);
+  if (before.isForeign) return ofServerRole(node, role === 'leader', previous?.role === 'leader');
+  if (role === 'leader') {
+    if (previous?.role === 'leader' && previous.term === term) return null;
+    const old = before.elected.get(0);
+    if (old === undefined) return single(`${node} was elected leader in term ${term}`);
+    if (old.node === node) return single(`${node} was elected leader again, in term ${term}`);
+    return single(`${node} was elected leader in term ${term}${causeOf(old.node, before)}`);
+  }
+  if (previous?.role === 'leader') {
+    const why = term > previous.term ? `has heard of term ${term}` : 'cannot reach a majority';
+    return single(`${node} is no longer the leader: it ${why}`);
+  }
+  if (role !== 'candidate') return null;
+  const compose = (nodes: readonly string[]): string =>
+    `${listOf(nodes)} ${nodes.length === 1 ? 'asks' : 'ask'} the others for their votes`;
+  return { topic: 'candidate', state: 'candidate', item: node, compose };
+}
+
+/** Of all that a node publishes, only the beginning and the end of its leadership. */
+function ofState({ node, fields }: StateEvent, before: ClusterState): Statement | null {
+  const leads = fieldOf(fields, 'role')?.toLowerCase() === 'leader';
+  if (leads === (before.nodes.get(node)?.replicas.get(0)?.role === 'leader')) return null;
+  const term = fieldOf(fields, 'term');
+  if (!leads) return single(`${node} is no longer the leader`);
+  return single(`${node} became the leader${term === null ? '' : ` in term ${term}`}`);
+}
+
+/** An adapter says only who leads, not why. */
+function ofServerRole(node: string, leads: boolean, led: boolean): Statement | null {
+  if (leads === led) return null;
+  if (led) return single(`${node} is no longer a leader`);
+  return { topic: 'leads', state: 'leads', item: node, compose: leadersText };
+}
+
+/** For example `db1 and db2 lead`. */
+export function leadersText(nodes: readonly string[]): string {
+  return `${listOf(nodes)} ${nodes.length === 1 ? 'leads' : 'lead'}`;
+}
+
+/** A PBFT cluster moves from view to view. Each has another primary, in a fixed order. */
+function ofView(
+  { node, role, term: view, leader }: RoleEvent,
+  before: ClusterState,
+): Statement | null {
+  const latest = before.elected.get(0);
+  if (leader !== null && view > (latest?.term ?? -1)) {
+    const cause =
+      latest === undefined || latest.node === leader ? '' : causeOf(latest.node, before);
+    return single(`${leader} is the primary in view ${view}${cause}`);
+  }
+  if (role !== 'candidate' || view <= (latest?.term ?? -1)) return null;
+  const compose = (nodes: readonly string[]): string =>
+    `${listOf(nodes)} ${nodes.length === 1 ? 'wants' : 'want'} another primary, in view ${view}`;
+  return { topic: `view ${view}`, state: 'view', item: node, compose };
+}
+
+/** Why the cluster needed a leader other than `old`. */
+function causeOf(old: string, { nodes, faults }: ClusterState): string {
+  const condition = nodes.get(old)?.condition ?? 'removed';
+  const words = conditionWords[condition];
+  if (words !== undefined) return `, because ${old} ${words[0]}`;
+  const isCut = [...faults.values()].some(({ cuts }) => cuts.some((link) => link.includes(old)));
+  return isCut ? `, because ${old} is cut off` : `, after ${old}`;
+}
+
+function ofPartitionRole({ node, role, group }: RoleEvent): Statement | null {
+  if (role !== 'leader') return null;
+  const compose = (groups: readonly string[]): string => {
+    if (groups.length === 1) return `${node} leads partition ${groups[0]}`;
+    const few = groups.length <= 5;
+    return `${node} leads ${few ? `partitions ${listOf(groups)}` : `${groups.length} partitions`}`;
+  };
+  return { topic: `leads ${node}`, state: 'leads', item: String(group), compose };
+}
+
+function ofFault(event: FaultEvent): Statement | null {
+  const { phase, effect, text } = event;
+  if (isImpliedByCondition(event)) return null;
+  if (phase === 'end') {
+    if (effect?.kind === 'wipe') return null;
+    return single(
+      effect?.kind === 'partition' ? 'The split has ended' : `Ended: ${faultText(event)}`,
+    );
+  }
+  return single(effect === undefined ? `Fault: ${text}` : effectSentence(effect));
+}
+
+/** Killing a node, for example, also changes its condition. */
+export function isImpliedByCondition({ effect }: FaultEvent): boolean {
+  return effect !== undefined && ['kill', 'restart', 'pause'].includes(effect.kind);
+}
+
+/** Without details that only matter to a simulated network. */
+export function faultText({ effect, text }: FaultEvent): string {
+  if (effect === undefined) return text;
+  if (effect.kind === 'partition') {
+    const groups = effect.groups.map((nodes) => nodes.toSorted(byNumber));
+    const named = describeEffect({ ...effect, groups, breaks: false });
+    return groups.length === 1 ? named.replace(/(, one way)?$/, ' | the others$1') : named;
+  }
+  return describeEffect('breaks' in effect ? { ...effect, breaks: false } : effect);
+}
+
+function effectSentence(effect: Effect): string {
+  switch (effect.kind) {
+    case 'partition': {
+      const [first = '', ...others] = effect.groups.map((nodes) =>
+        listOf([...nodes].sort(byNumber)),
+      );
+      const rest = others.length === 0 ? 'the others' : others.join(', and from ');
+      return `A split separates ${first} from ${rest}`;
+    }
+    case 'isolate':
+      return `No message reaches or leaves ${effect.node}`;
+    case 'slow':
+      return `Messages are slow: ${scopeOf(effect)}`;
+    case 'flaky':
+      return `${effect.share > 0 ? 'Messages are lost' : 'Connections break'}: ${scopeOf(effect)}`;
+    case 'dup':
+      return `Messages arrive twice: ${scopeOf(effect)}`;
+    case 'reorder':
+      return `Messages overtake each other: ${scopeOf(effect)}`;
+    case 'corrupt':
+      return `A node is corrupt: ${scopeOf(effect)}`;
+    case 'skew':
+      return `A clock is wrong: ${scopeOf(effect)}`;
+    case 'disk-slow':
+      return `A disk is slow: ${scopeOf(effect)}`;
+    case 'disk-full':
+      return `A disk is full: ${effect.node}`;
+    case 'wipe':
+      return `All data was deleted from the disk of ${effect.node}`;
+    default:
+      return `Fault: ${describeEffect(effect)}`;
+  }
+}
+
+/** For example `read_ok {"value":3}`. */
+export function messageText({ what, program }: MessageEvent): string {
+  const fields = program === undefined || program.fields === '{}' ? '' : ` ${program.fields}`;
+  return `${what}${fields}`;
+}
+
+/** For example `get x → 2`. */
+export function operationText({ text, what, keys, value, outcome }: OperationEvent): string {
+  const isTold = outcome === 'ok' || /→ (unknown|refused)$/.test(text ?? '');
+  const end = isTold ? '' : ` (${outcome === 'failed' ? outcome : 'outcome unknown'})`;
+  if (text !== undefined) return `${text}${end}`;
+  const isRead = /^(get|read|scan)/.test(what);
+  const data = value === undefined ? '' : `${isRead ? ' → ' : ' = '}${value ?? 'nothing'}`;
+  return `${[what, ...keys].join(' ')}${data}${end}`;
+}
+
+/** What a client or a log did with a key. */
+export function activityOf(
+  event: OperationEvent | EntryEvent,
+  { isPbft }: Pick<ClusterState, 'isPbft'>,
+): string {
+  const what = [event.what, ...event.keys].join(' ');
+  if (event.kind === 'entry') {
+    if (isPbft) return `${event.node} has ${what} in batch ${event.index}`;
+    const where = event.group === 0 ? 'the control group' : `partition ${event.group}`;
+    return `${event.node} logged ${what}: entry ${event.index} of ${where}`;
+  }
+  const { client, level, outcome, why, node } = event;
+  const result =
+    outcome === 'ok' ? 'ok' : [outcome, why].filter((each) => each !== null).join(', ');
+  // Every node answers, and the name of a client is a long key.
+  if (isPbft && node !== null) return `${node} answered ${what}: ${result}`;
+  return `${client}: ${what}${level === null ? '' : ` at ${level}`}: ${result}`;
+}
+
+/** For example `node1, node2 and node3`. */
+export function listOf(words: readonly string[]): string {
+  const last = words.at(-1) ?? '';
+  return words.length < 2 ? last : `${words.slice(0, -1).join(', ')} and ${last}`;
+}

@@ -1,0 +1,71 @@
+// The page as one file that contains its events, for `--html`. It works without a server.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { deflateRawSync } from 'node:zlib';
+import { packageRoot } from '../foundation/package.ts';
+import type { TimelineEvent } from './event.ts';
+import { type PageFacts, packEvents } from './packed-events.ts';
+import { startOf } from './verdict.ts';
+
+/** Of the packed events. The page around them has about 130 kB. */
+const bytesMax = 1_700_000;
+/** What happens so close to a violation is always kept, unless even that is too much. */
+const nearMs = [60_000, 5000, 500];
+
+export function offlinePage(options: {
+  readonly title: string;
+  readonly events: readonly TimelineEvent[];
+}): string {
+  const { title } = options;
+  const events = options.events.map(asPast);
+  let packed = pack(events);
+  for (const ms of nearMs) {
+    if (packed.length > bytesMax) packed = pack(nearViolation(events, ms));
+  }
+  return pageWith({ title, canRun: false, canReply: false, packed });
+}
+
+/** The page would follow a live cluster into the present. */
+function asPast(event: TimelineEvent): TimelineEvent {
+  return event.kind === 'opening' && event.source === 'live'
+    ? { ...event, source: 'recorded' }
+    : event;
+}
+
+function pack(events: readonly TimelineEvent[]): string {
+  return deflateRawSync(packEvents(events), { level: 6 }).toString('base64');
+}
+
+function isFrequent(event: TimelineEvent): boolean {
+  if (event.kind === 'step') return !event.isRelevant;
+  return ['message', 'entry', 'applied', 'operation', 'replica', 'log'].includes(event.kind);
+}
+
+/** Leaves out frequent events that are far from the operations of the violation, and says so. */
+function nearViolation(events: readonly TimelineEvent[], ms: number): readonly TimelineEvent[] {
+  const verdict = events.findLast((event) => event.kind === 'verdict');
+  const isViolation = verdict?.verdict === 'invalid';
+  // Without a violation, the end is kept.
+  const times = isViolation
+    ? [verdict.t, ...verdict.witness.flatMap((each) => [startOf(each), each.t])]
+    : [events.at(-1)?.t ?? 0];
+  const kept = events.filter(
+    (event) => !isFrequent(event) || times.some((t) => Math.abs(event.t - t) <= ms),
+  );
+  const left = (events.length - kept.length).toLocaleString('en');
+  const where = isViolation ? 'far from the violation' : 'before the end';
+  const text = `This report leaves out ${left} operations, messages and log lines ${where}`;
+  const note: TimelineEvent = { t: events[0]?.t ?? 0, kind: 'note', node: null, text };
+  return [...kept.slice(0, 1), note, ...kept.slice(1)];
+}
+
+const placeholder = '{"facts":null}';
+
+/** The page that the build has made (.build/page.ts), with the facts that it starts with. */
+export function pageWith(facts: PageFacts): string {
+  const page = readFileSync(join(packageRoot(), 'dist', 'viewer.html'), 'utf8');
+  // `<` could end the element that contains the facts.
+  const json = JSON.stringify(facts).replaceAll('<', '\\u003c');
+  return page.replace(placeholder, () => json);
+}

@@ -1,0 +1,105 @@
+// What a user's program does besides sending messages, as events of a timeline (event.ts).
+
+import type { Moment, Stack } from '../database/events/node-events.ts';
+
+/** One line of the standard error of a node, or of the log of a server. */
+export interface LogEvent extends Moment {
+  readonly kind: 'log';
+  readonly node: string;
+  readonly text: string;
+  readonly stack?: Stack;
+}
+
+/** The code at a place. It comes before the first event whose stack has that place. */
+export interface SourceEvent extends Moment {
+  readonly kind: 'source';
+  readonly place: string;
+  readonly code: string;
+}
+
+/** What a node has published about itself. It replaces what the node has published before. */
+export interface StateEvent extends Moment {
+  readonly kind: 'state';
+  readonly node: string;
+  readonly fields: PublishedState;
+  readonly stack?: Stack;
+}
+
+export type PublishedState = readonly (readonly [name: string, text: string])[];
+
+/** Which nodes a broadcast workload has told to talk to each other, unless that is all with all. */
+export interface Topology {
+  readonly shape: 'grid' | 'line' | 'tree';
+  readonly neighbors: Readonly<Record<string, readonly string[]>>;
+}
+
+interface TopologyEvent extends Moment, Topology {
+  readonly kind: 'topology';
+}
+
+/** A step of a program in `simulate`. */
+export interface StepEvent extends Moment {
+  readonly kind: 'step';
+  readonly role: 'fault' | 'failure' | 'log' | 'action';
+  readonly text: string;
+  /** The program that acts or sends; null: the step concerns the whole run. */
+  readonly from: string | null;
+  /** The receiver of a message: a program, or `clusterLane`. */
+  readonly to: string | null;
+  readonly isLost: boolean;
+  /** How long its fault lasts; null: it starts none. */
+  readonly ms: number | null;
+  /** True for the few steps near the faults and the failure. */
+  readonly isRelevant: boolean;
+  readonly stack: Stack;
+}
+
+/** All nodes of the simulated cluster together. */
+export const clusterLane = 'the cluster';
+
+export type ProgramActivity = LogEvent | SourceEvent | StateEvent | TopologyEvent | StepEvent;
+
+const statePrefix = 'dsys.state ';
+const lineLengthMax = 300;
+const fieldsMax = 16;
+const fieldLengthMax = 80;
+
+/** A line that begins with `dsys.state` and continues with a JSON object publishes that object. */
+export function eventOfLogLine(t: number, node: string, line: string): LogEvent | StateEvent {
+  const fields = readState(line, fieldsIn);
+  if (fields !== null) return { t, kind: 'state', node, fields };
+  return { t, kind: 'log', node, text: shortened(line.trimEnd(), lineLengthMax) };
+}
+
+/** Converts the object that the line publishes. null: it is an ordinary line, or `convert` has thrown. */
+export function readState<State>(line: string, convert: (state: object) => State): State | null {
+  if (!line.startsWith(statePrefix)) return null;
+  try {
+    const value: unknown = JSON.parse(line.slice(statePrefix.length));
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
+    return convert(value);
+  } catch {
+    return null;
+  }
+}
+
+function fieldsIn(state: object): PublishedState {
+  const textOf = (each: unknown) =>
+    shortened(typeof each === 'string' ? each : JSON.stringify(each), fieldLengthMax);
+  return Object.entries(state)
+    .slice(0, fieldsMax)
+    .map(([name, each]) => [textOf(name), textOf(each)]);
+}
+
+export function fieldOf(fields: PublishedState | null, name: string): string | null {
+  return fields?.find(([each]) => each === name)?.[1] ?? null;
+}
+
+/** For example `leader, term 3, commit 7`. */
+export function stateText(fields: PublishedState): string {
+  return fields.map(([name, text]) => (name === 'role' ? text : `${name} ${text}`)).join(', ');
+}
+
+export function shortened(text: string, lengthMax: number): string {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
+}

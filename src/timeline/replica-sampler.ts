@@ -1,0 +1,86 @@
+// Chooses the keys whose replicas a timeline shows, and turns samples of these replicas into events. Whoever
+// watches or records a cluster takes the samples; the nodes keep nothing for it.
+
+import type { ReplicaState } from '../core/model/replica-view.ts';
+import type { TimelineEvent } from './event.ts';
+import type { ReplicaEvent } from './replica-event.ts';
+
+const usedMax = 8;
+/** Several pages may show the same cluster. */
+const selectedMax = 4;
+/** A load with ever new keys must not replace a key before anybody has seen it. */
+const keptMsMin = 2000;
+
+interface Sampled {
+  readonly since: number;
+  /** By node: its last sample, as JSON. */
+  readonly states: Map<string, string>;
+}
+
+export class ReplicaSampler {
+  /** Both have the latest key last. */
+  readonly #used = new Set<string>();
+  readonly #selected = new Set<string>();
+  readonly #sampled = new Map<string, Sampled>();
+
+  readonly #since: number;
+
+  /** Keys that were last used before `since` are not sampled. */
+  constructor(since = Number.NEGATIVE_INFINITY) {
+    this.#since = since;
+  }
+
+  /** Notes the keys that clients use. */
+  onEvent(event: TimelineEvent): void {
+    if (event.t < this.#since || (event.kind !== 'entry' && event.kind !== 'operation')) return;
+    for (const key of event.keys) addLatest(this.#used, key, usedMax);
+  }
+
+  /** Somebody looks at this key, so it is sampled even if it is not used. */
+  select(key: string): void {
+    addLatest(this.#selected, key, selectedMax);
+  }
+
+  /** The keys to sample, since the last `chooseKeys`. */
+  get keys(): readonly string[] {
+    return [...this.#sampled.keys()];
+  }
+
+  /** True if a key was used that is not sampled yet. */
+  get hasNewKeys(): boolean {
+    return [...this.#used].some((key) => !this.#sampled.has(key));
+  }
+
+  /** Updates `keys`. Returns the events that end the samples of the keys that it drops. */
+  chooseKeys(t: number): ReplicaEvent[] {
+    const ended: ReplicaEvent[] = [];
+    for (const [key, { since, states }] of this.#sampled) {
+      if (this.#used.has(key) || this.#selected.has(key) || t < since + keptMsMin) continue;
+      this.#sampled.delete(key);
+      for (const node of states.keys()) ended.push({ t, kind: 'replica', node, key, state: null });
+    }
+    const room = usedMax + this.#selected.size - this.#sampled.size;
+    const waiting = [...this.#used].filter((key) => !this.#sampled.has(key));
+    for (const key of [...this.#selected, ...(room > 0 ? waiting.slice(-room) : [])]) {
+      if (!this.#sampled.has(key)) this.#sampled.set(key, { since: t, states: new Map() });
+    }
+    return ended;
+  }
+
+  /** Returns an event if the sample differs from the last one. `state` null: the node has no replica. */
+  onSample(t: number, node: string, key: string, state: ReplicaState | null): ReplicaEvent[] {
+    const states = this.#sampled.get(key)?.states;
+    const json = state === null ? undefined : JSON.stringify(state);
+    if (states === undefined || states.get(node) === json) return [];
+    if (json === undefined) states.delete(node);
+    else states.set(node, json);
+    return [{ t, kind: 'replica', node, key, state }];
+  }
+}
+
+function addLatest(keys: Set<string>, key: string, sizeMax: number): void {
+  keys.delete(key);
+  keys.add(key);
+  const [oldest] = keys;
+  if (keys.size > sizeMax && oldest !== undefined) keys.delete(oldest);
+}

@@ -1,0 +1,150 @@
+// `node test/harness/testing/examples.mjs TARBALL`: follows docs/guide/testing.md in an empty project with the
+// installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several
+// versions of TypeScript. Needs the npm registry, so `.ci/run examples` calls it, not `npm test`.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+const [, , tarball = ''] = process.argv;
+const page = readFileSync(new URL('../../../docs/guide/testing.md', import.meta.url), 'utf8');
+const examples = [...page.matchAll(/```(?:ts|js)\n(\/\/ (\S+\.test\.m?[jt]s).*?)```/gs)];
+if (examples.length !== 4) throw new Error(`found ${examples.length} examples instead of 4`);
+const [, pnpmSettings = ''] = /```yaml\n(.*?)```/s.exec(page) ?? [];
+
+const project = mkdtempSync(join(tmpdir(), 'dsys-examples-'));
+const write = (path, text) => writeFileSync(join(project, path), text);
+const writeJson = (path, value) => write(path, JSON.stringify(value));
+const run = (file, args, { cwd = project, ...env } = {}) =>
+  execFileSync(file, args, { cwd, stdio: 'inherit', env: { ...process.env, ...env } });
+
+const strict = {
+  strict: true,
+  exactOptionalPropertyTypes: true,
+  noUncheckedIndexedAccess: true,
+  target: 'es2022',
+  module: 'nodenext',
+};
+
+const use = `
+import { connect, DsysError, type Db } from 'dsys';
+import { startCluster, type TestCluster } from 'dsys/testing';
+import { simulate } from 'dsys/sim';
+export const simulated = simulate({ faults: ['lose'] }, ({ sleep }) => sleep(1));
+export async function use(): Promise<string | null> {
+  const cluster: TestCluster = await startCluster({ nodes: 3 });
+  const db: Db = await connect({ home: cluster.home });
+  for await (const { key } of db.scan({ prefix: 'a' })) await db.del(key);
+  return (await db.get('a', { timeoutMs: 10 })).text;
+}
+// @ts-expect-error: fails if the types were not found
+export const wrong: number = DsysError;
+`;
+
+/** Without the types of Node.js, and with the oldest and newest versions. */
+function compileEverywhere() {
+  const resolutions = {
+    nodenext: {},
+    bundler: { module: 'esnext', moduleResolution: 'bundler' },
+    node10: { module: 'commonjs', moduleResolution: 'node10' },
+    'without other libraries': { lib: ['es2022'] },
+  };
+  write('use.ts', use);
+  for (const version of ['5.4', '5.9', 'latest'])
+    for (const [name, options] of Object.entries(resolutions)) {
+      // TypeScript 7 has no such option.
+      if (version === 'latest' && name === 'node10') continue;
+      console.log(`TypeScript ${version}, ${name}`);
+      const compilerOptions = { ...strict, noEmit: true, types: [], ...options };
+      writeJson('tsconfig.json', { compilerOptions, files: ['use.ts'] });
+      run(process.execPath, [`node_modules/typescript-${version}/bin/tsc`]);
+    }
+}
+
+/** The examples of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
+function simulateEverywhere() {
+  const text = readFileSync(
+    new URL('../../../docs/guide/simulating-your-code.md', import.meta.url),
+    'utf8',
+  );
+  const [pay, service, checkout] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  write('src/payments.mjs', service);
+  const env = {
+    ...process.env,
+    DSYS_HOME: join(project, 'home'),
+    NODE_OPTIONS: '--experimental-vm-modules',
+  };
+  const expectFailure = (line, pattern) => {
+    const { status, output } = spawnSync(line, { cwd: project, env, shell: true });
+    const found = pattern.exec(output.join(''));
+    if (status !== 1 || found === null) throw new Error(`${line}: ${output.join('')}`);
+    return found;
+  };
+  const runners = {
+    'node:test': 'node --test',
+    vitest: 'npx vitest run',
+    '@jest/globals': 'npx jest',
+  };
+  const tests = {
+    'src/pay.test.mjs': [pay, / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s],
+    'src/checkout.test.mjs': [
+      checkout,
+      /RPUSH charges 7[^\n]*\(src.payments.mjs:8:.*?replay (\S+json)/s,
+    ],
+  };
+  for (const [name, command] of Object.entries(runners))
+    for (const [path, [example, pattern]] of Object.entries(tests)) {
+      write(path, example.replace('node:test', name));
+      const timeout = name === 'node:test' ? '' : '--testTimeout=600000';
+      const [, file] = expectFailure(`${command} ${path} ${timeout}`, pattern);
+      expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace \w+, as before/ms);
+    }
+  run('npx', ['dsys', 'test', '--new', 'ts']);
+  run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
+}
+
+/** An error ends the installation in other projects, too. */
+function installWithPnpm() {
+  const cwd = join(project, 'pnpm');
+  mkdirSync(cwd);
+  writeJson('pnpm/package.json', { private: true, type: 'module' });
+  write('pnpm/pnpm-workspace.yaml', pnpmSettings);
+  run('npx', ['--yes', 'pnpm@latest', 'add', '--save-dev', resolve(tarball)], { cwd });
+  const program = `import { startCluster } from 'dsys/testing'; await (await startCluster()).stop();`;
+  run(process.execPath, ['--input-type=module', '--eval', program], { cwd });
+}
+
+try {
+  mkdirSync(join(project, 'src'));
+  writeJson('package.json', { type: 'module', private: true });
+  for (const [, text, name] of examples) write(`src/${name}`, text);
+  const packages = [
+    '@types/node@20',
+    'vitest@4',
+    'jest@30',
+    '@jest/globals@30',
+    'express@5',
+    'ioredis@6',
+  ];
+  const compilers = ['5.4', '5.9', 'latest'].map(
+    (version) => `typescript-${version}@npm:typescript@${version}`,
+  );
+  run('npm', ['install', '--no-audit', '--no-fund', resolve(tarball), ...packages, ...compilers]);
+  const compilerOptions = { ...strict, types: ['node'], lib: ['es2022', 'esnext.disposable'] };
+  writeJson('tsconfig.json', {
+    compilerOptions: { ...compilerOptions, rootDir: 'src', outDir: 'out' },
+    include: ['src/*.ts'],
+  });
+  run(process.execPath, ['node_modules/typescript-latest/bin/tsc']);
+  for (const pool of ['forks', 'threads'])
+    run('npx', ['vitest', 'run', `--pool=${pool}`, 'src/orders.test.ts']);
+  run('npx', ['vitest', 'run', 'src/retry.test.ts']);
+  run(process.execPath, ['--test', 'out/split.test.js']);
+  run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
+  simulateEverywhere();
+  compileEverywhere();
+  installWithPnpm();
+} finally {
+  rmSync(project, { recursive: true, force: true });
+}
