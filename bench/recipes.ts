@@ -28,7 +28,7 @@ interface Report {
   readonly outcomes?: { readonly ok: number };
 }
 
-interface Run {
+interface Attempt {
   readonly isExpected: boolean;
   readonly summary: string;
   readonly seconds: number;
@@ -41,7 +41,7 @@ interface Place {
   readonly cleanup: Cleanup;
 }
 
-async function runOnce({ words, anomaly }: RecipeCase, place: Place): Promise<Run> {
+async function runOnce({ words, anomaly }: RecipeCase, place: Place): Promise<Attempt> {
   const located = words
     .split(' ')
     .map((word) => (word.startsWith('templates/') ? join(packageRoot(), word) : word));
@@ -65,7 +65,7 @@ async function runOnce({ words, anomaly }: RecipeCase, place: Place): Promise<Ru
   };
 }
 
-function rate({ name, anomaly }: RecipeCase, runs: readonly Run[]) {
+function rate({ name, anomaly }: RecipeCase, runs: readonly Attempt[]) {
   const expected = runs.filter(({ isExpected }) => isExpected);
   const inTime = expected.filter(({ seconds }) => seconds < secondsMax).length;
   const times = runs.map(({ seconds }) => seconds);
@@ -98,7 +98,7 @@ function casesNamed(only: string | undefined): readonly RecipeCase[] {
 await runProgram({
   defaults: { seconds: 1, rounds: 10, seed: '1', nodes: 3 },
   async run({ rounds, only, hasGoals }, { say, cleanup }): Promise<Outcome> {
-    const results = new Map(casesNamed(only).map((each) => [each, [] as Run[]]));
+    const results = new Map(casesNamed(only).map((each) => [each, [] as Attempt[]]));
     const home = mkdtempSync(join(tmpdir(), 'dsys-recipes-'));
     cleanup(() => rm(home, { recursive: true, force: true }));
     const needsDrivers = [...results.keys()].some(({ name }) => name.startsWith('mongodb'));

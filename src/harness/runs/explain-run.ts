@@ -11,7 +11,7 @@ import type { Explanation } from '../../timeline/explain/explain.ts';
 import { explainRequest } from '../../timeline/explain/request.ts';
 import { explainSpread } from '../../timeline/explain/spread.ts';
 import { clientLane, type DiagramStep } from '../../timeline/explain/steps.ts';
-import type { RecordedRun } from '../../timeline/explain/witness.ts';
+import type { RunDiagram } from '../../timeline/explain/witness.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
 import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import { isClient } from '../maelstrom/protocol.ts';
@@ -53,7 +53,7 @@ export async function explainRun(
   );
 }
 
-function recordedRun(events: readonly TimelineEvent[]): RecordedRun {
+function recordedRun(events: readonly TimelineEvent[]): RunDiagram {
   const stateAt = (t: number) => clusterStateAt(events, t);
   return { rows: diagramOf(events).rows, stateAt, groupOf: groupOfKey };
 }

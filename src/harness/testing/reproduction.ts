@@ -9,7 +9,7 @@ import { consecutiveSeeds, runSeeds } from '../../simulation/search/run-seeds.ts
 import { parseScenario } from '../../verification/scenarios/scenario.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { bugOf, simulatorWith } from '../cluster/processes/known-bugs.ts';
-import { type RecordedRun, scenarioOf } from './scenario-export.ts';
+import { type RecordedTest, scenarioOf } from './scenario-export.ts';
 
 export interface Reproduction {
   /** Its path. */
@@ -23,7 +23,7 @@ export interface Reproduction {
 
 export async function reproduce(
   cluster: Cluster,
-  happened: RecordedRun,
+  happened: RecordedTest,
   timeMs: number,
 ): Promise<Reproduction> {
   const steps = scenarioOf(happened);

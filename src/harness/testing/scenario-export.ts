@@ -8,7 +8,7 @@ import { isStreamEffect, type LiveEffect } from '../../foundation/faults/fault.t
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 
-export interface RecordedRun {
+export interface RecordedTest {
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
   readonly start: RecordingStart;
@@ -24,7 +24,7 @@ const actions = ['kill', 'stop', 'start', 'restart', 'pause', 'resume'];
 const check = { check: 'linearizable', expect: ['ok', 'unknown'] };
 const anyOutcome = ['ok', 'unknown', 'unavailable', 'failed'];
 
-export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedRun): string {
+export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedTest): string {
   const atOf = (micros: number): number => start.at + (micros - start.micros) / 1000;
   const faults = events.flatMap((event) => {
     // A node can answer before the command that has resumed it is done.

@@ -40,7 +40,7 @@ export interface Program extends Code {
   readonly description?: string | null;
 }
 
-interface Run {
+interface Execution {
   readonly keys: Words;
   readonly args: Words;
   /** Of `math.random`. */
@@ -59,7 +59,7 @@ export class Scripts {
   #sourceBytes = 0;
   /** Only a cache: it can be made again from the sources. */
   #lua: { readonly machine: Machine; readonly hashes: Set<string>; bytes: number } | null = null;
-  #running: { readonly execute: Run['execute']; protocol: Protocol } | null = null;
+  #running: { readonly execute: Execution['execute']; protocol: Protocol } | null = null;
 
   get count(): number {
     return this.#scripts.size;
@@ -124,7 +124,7 @@ export class Scripts {
   }
 
   /** As in Redis, what a script has written before an error stays. */
-  run(program: Program, { keys, args, seed, execute }: Run): Reply {
+  run(program: Program, { keys, args, seed, execute }: Execution): Reply {
     const { hash, name } = program;
     if (!this.#lua?.hashes.has(hash)) this.#compile(program);
     const running = { execute, protocol: 2 as Protocol };

@@ -14,7 +14,7 @@ import { SimulatedDisk } from './machines/disk.ts';
 import { bootstrapOf, SimulatedClusterFile, storageOf } from './machines/initial-cluster.ts';
 import { globalTimeMs, Machine, Machines, Schedule } from './machines/machine.ts';
 import { LinkConditions, SimulatedNetwork } from './machines/network.ts';
-import { Nemesis } from './nemesis.ts';
+import { TickNemesis } from './nemesis.ts';
 import { combine, type Observer, observerHooks } from './observers/observers.ts';
 import type { DiskDelay, Plan } from './plans/plan.ts';
 
@@ -31,7 +31,7 @@ export class Environment {
   readonly machines: Machines;
   readonly schedule: Schedule;
   readonly operator: Operator;
-  readonly nemesis: Nemesis;
+  readonly nemesis: TickNemesis;
   readonly clients: SimulatedClients;
   readonly #bootstrap: Bootstrap;
   readonly #file: SimulatedClusterFile;
@@ -82,7 +82,7 @@ export class Environment {
       mayLose: (node) => !elastic || quorumGuard.mayLose(node, this.machines),
       isElastic: elastic,
     });
-    this.nemesis = new Nemesis({
+    this.nemesis = new TickNemesis({
       faults: plan.faults,
       machines: this.machines,
       operator: this.operator,

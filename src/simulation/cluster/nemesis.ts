@@ -52,7 +52,7 @@ interface Active {
   readonly endsAt: number;
 }
 
-export class Nemesis {
+export class TickNemesis {
   readonly #options: NemesisOptions;
   readonly #nodeFaults: NodeFaults;
   /** Faults that have not started yet, the next one last. */

@@ -1,8 +1,8 @@
 // A deterministic simulator (after FoundationDB, Zhou et al. 2021, and TigerBeetle's VOPR): it runs
 // the real nodes and clients in a simulated environment that a plan describes.
 //
-//   Plan ─► Environment (network, machines, faults, clients) ─► Run (tick by tick) ─► Outcome
-//             ▲ requests              ▲ everything that happens
+//   Plan ─► Environment (network, machines, faults, clients) ─► ClusterSimulation ─► Outcome
+//             ▲ requests              ▲ everything that happens     (tick by tick)
 //          Workload                 Checks (invariants, coverage, checks at the end)
 
 import { seededRandom } from '../../core/model/random.ts';
@@ -45,7 +45,7 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     random: random.stream('workload'),
     mayReadLast: (level) => run.mayReadLast(level),
   });
-  const run: Run = new Run({
+  const run: ClusterSimulation = new ClusterSimulation({
     environment,
     ticks: plan.ticks,
     workload,
@@ -59,7 +59,7 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
 
 function outcomeOf(parts: {
   readonly plan: Plan;
-  readonly run: Run;
+  readonly run: ClusterSimulation;
   readonly environment: Environment;
   readonly failure: Outcome['failure'];
   readonly trace: Trace;
@@ -99,7 +99,7 @@ interface RunOptions {
   readonly script?: ((environment: Environment) => Promise<void>) | undefined;
 }
 
-export class Run {
+export class ClusterSimulation {
   failureScope: FailureScope = {};
   readonly #environment: Environment;
   readonly #options: RunOptions;

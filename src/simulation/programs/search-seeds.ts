@@ -8,8 +8,8 @@ import type { Step } from '../trace/steps.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
 import { ExcuseCounts } from './outcome.ts';
+import { type ProgramRunResult, play } from './program-simulation.ts';
 import type { Settings } from './settings.ts';
-import { type ProgramRunResult, play } from './simulation-run.ts';
 import type { SimulateResult } from './types.ts';
 import { loopIn } from './watchdog.ts';
 

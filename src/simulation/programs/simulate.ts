@@ -1,9 +1,9 @@
 // `import { simulate } from 'dsys/sim'`: runs a user's programs hundreds of times with different faults, and
 // prints the shortest counterexample.
 //
-//   simulate ─► search ─► SimulationRun ─► SimulatedProgram ─► the user's function or file
-//                              ▲                                  │ calls, sockets, files
-//                         FaultSource ◄─── injection points ─── sites/
+//   simulate ─► search ─► ProgramSimulation ─► SimulatedProgram ─► the user's function or file
+//                                ▲                                    │ calls, sockets, files
+//                           FaultSource ◄──── injection points ──── sites/
 
 import * as library from '../../database/client/connect.ts';
 import { connectOverride } from '../../database/client/platform/platform.ts';
@@ -31,9 +31,9 @@ import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { formatPass } from './outcome.ts';
+import { type ProgramRunResult, play } from './program-simulation.ts';
 import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
 import { type Settings, settingsOf } from './settings.ts';
-import { type ProgramRunResult, play } from './simulation-run.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';

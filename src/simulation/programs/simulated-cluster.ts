@@ -3,7 +3,7 @@
 
 import { limits } from '../../core/model/limits.ts';
 import { seededRandom } from '../../core/model/random.ts';
-import { Nemesis, type NemesisEvent } from '../../verification/faults/nemesis.ts';
+import { type NemesisEvent, TriggerNemesis } from '../../verification/faults/nemesis.ts';
 import { leaderOf, repeatUntil } from '../../verification/system-under-test.ts';
 import { unsettledGroups } from '../../verification/time-jump.ts';
 import { Environment } from '../cluster/environment.ts';
@@ -31,7 +31,7 @@ interface SimulatedClusterOptions {
 export class SimulatedCluster {
   readonly environment: Environment;
   readonly system: SimulatedSystem;
-  readonly nemesis: Nemesis;
+  readonly nemesis: TriggerNemesis;
   readonly timeline: TimelineObserver | null;
   readonly #scheduler: Scheduler;
   /** All jumps of the cluster, whether they are wanted or save ticks. */
@@ -58,7 +58,7 @@ export class SimulatedCluster {
       observers: [observer],
     });
     this.system = new SimulatedSystem(this.environment, 'raft', observer);
-    this.nemesis = new Nemesis(this.system, scheduler, onFault);
+    this.nemesis = new TriggerNemesis(this.system, scheduler, onFault);
   }
 
   /** True if no program has anything left to wait for. */

@@ -17,19 +17,19 @@ import { explainSpread } from './spread.ts';
 import { allLanes } from './steps.ts';
 import { causeOfUndecided } from './undecided.ts';
 import { causeInOperations } from './violation.ts';
-import { explainOperation, groupOf, type RecordedRun, rowsOfOperation } from './witness.ts';
+import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
 
 /** A broken protocol or invariant has no operations, so it is shown with the rows just before it. */
 const endingRows = 12;
 
 /** True if `causeOf` has something to say. */
-export function hasCause({ verdict, t, explanation }: VerdictEvent, run: RecordedRun): boolean {
+export function hasCause({ verdict, t, explanation }: VerdictEvent, run: RunDiagram): boolean {
   if (explanation !== undefined) return true;
   if (verdict !== 'unknown') return verdict === 'invalid';
   return hasOnlyOperations(run) && run.stateAt(t).nodes.size > 0;
 }
 
-export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
+export function causeOf(verdict: VerdictEvent, run: RunDiagram): Cause {
   if (verdict.explanation !== undefined)
     return causeOfFailedTest(verdict.t, verdict.explanation, run);
   if (run.stateAt(verdict.t).opening?.programs !== undefined) return causeInSteps(run.rows);
@@ -39,7 +39,7 @@ export function causeOf(verdict: VerdictEvent, run: RecordedRun): Cause {
 }
 
 /** True for a workload or a history file, of which dsys has seen the operations but no messages. */
-function hasOnlyOperations({ rows }: RecordedRun): boolean {
+function hasOnlyOperations({ rows }: RunDiagram): boolean {
   const has = (kind: string): boolean => rows.some(({ event }) => event.kind === kind);
   return has('operation') && !has('message');
 }
@@ -47,7 +47,7 @@ function hasOnlyOperations({ rows }: RecordedRun): boolean {
 function causeOfFailedTest(
   t: number,
   { sentences, times }: NonNullable<VerdictEvent['explanation']>,
-  run: RecordedRun,
+  run: RunDiagram,
 ): Cause {
   const named = run.rows.filter((row) => times.includes(row.t));
   const rows = named.length > 0 ? named : run.rows.slice(-endingRows);
@@ -73,7 +73,7 @@ function causeInSteps(all: readonly Row[]): Cause {
   };
 }
 
-function causeInCluster({ witness, t }: VerdictEvent, run: RecordedRun): Cause {
+function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
   const past = run.rows.filter((row) => row.t <= t);
   const { nodes, opening, isForeign } = run.stateAt(t);
   const [last, write] = [lastOf(witness), missedWriteOf(witness)];

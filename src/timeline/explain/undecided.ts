@@ -11,14 +11,14 @@ import { startOf } from '../verdict.ts';
 import { lastErrorIn } from './crash.ts';
 import { type Cause, type Finding, findingAt, inOrder, noFault, summaryAt } from './findings.ts';
 import { type Outage, outagesIn, outageText } from './outages.ts';
-import type { RecordedRun } from './witness.ts';
+import type { RunDiagram } from './witness.ts';
 
 type Request = Row & { readonly event: OperationEvent };
 
 const faultsMax = 4;
 const textLengthMax = 80;
 
-export function causeOfUndecided({ t }: VerdictEvent, run: RecordedRun): Cause {
+export function causeOfUndecided({ t }: VerdictEvent, run: RunDiagram): Cause {
   const requests = run.rows
     .filter((row): row is Request => row.event.kind === 'operation')
     .sort((a, b) => startOf(a.event) - startOf(b.event));

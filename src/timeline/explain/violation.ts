@@ -8,12 +8,12 @@ import { type Cause, type Finding, findingAt, inOrder, noFault, summaryAt } from
 import { leaderFindings } from './leadership.ts';
 import { outagesIn, outageText } from './outages.ts';
 import { type Suspects, suspectsAmong, type Told } from './suspects.ts';
-import { explainOperation, groupOf, type RecordedRun, rowsOfOperation } from './witness.ts';
+import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
 
 /** Of a longer witness, such as a cycle, the sentences tell only the two ends. */
 const toldMax = 5;
 
-export function causeInOperations(verdict: VerdictEvent, run: RecordedRun): Cause {
+export function causeInOperations(verdict: VerdictEvent, run: RunDiagram): Cause {
   const operations: readonly Told[] = operationsOf(verdict);
   const last = lastOf(verdict.witness);
   const group = groupOf(last, run);
@@ -63,7 +63,7 @@ function withRemark(finding: Finding, { remark, why }: Told): Finding {
 function faultFindings(
   { chosen, overlaps, more }: Suspects,
   operations: readonly Told[],
-  run: RecordedRun,
+  run: RunDiagram,
 ): readonly Finding[] {
   const start = Math.min(...operations.map(startOf));
   // Of a history file, the faults are not known.

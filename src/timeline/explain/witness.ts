@@ -10,7 +10,7 @@ import { type Finding, findingAt } from './findings.ts';
 import { outagesIn } from './outages.ts';
 import { namesOf } from './spread.ts';
 
-export interface RecordedRun {
+export interface RunDiagram {
   readonly rows: readonly Row[];
   stateAt(t: number): ClusterState;
   /** The Raft group of a key of the store. */
@@ -18,7 +18,7 @@ export interface RecordedRun {
 }
 
 /** The Raft group whose leaders concern the operation. */
-export function groupOf(operation: WitnessOperation | undefined, run: RecordedRun): number {
+export function groupOf(operation: WitnessOperation | undefined, run: RunDiagram): number {
   const [key] = operation?.keys ?? [];
   const { partitions = 0, consensus } = run.stateAt(operation?.t ?? 0).opening ?? {};
   const isPartitioned = key !== undefined && partitions > 0 && consensus !== 'pbft';
@@ -64,7 +64,7 @@ interface Situation {
 /** For example `n2 (leader, term 3) answered read → 5 while it was cut off from n1.` */
 export function explainOperation(
   operation: WitnessOperation,
-  run: RecordedRun,
+  run: RunDiagram,
   { group, tone }: { readonly group: number; readonly tone: Finding['tone'] },
 ): { readonly findings: readonly Finding[]; readonly states: readonly Row[] } {
   const { node, client, outcome, written } = operation;
@@ -94,7 +94,7 @@ export function explainOperation(
 }
 
 /** Several things can happen in one simulated millisecond, so the order of the rows decides. */
-function situationAt(row: Row, node: string, run: RecordedRun, group: number): Situation {
+function situationAt(row: Row, node: string, run: RunDiagram, group: number): Situation {
   const at = run.rows.indexOf(row);
   const past = at === -1 ? run.rows.filter(({ t }) => t <= row.t) : run.rows.slice(0, at);
   const cuts = outagesIn(past).flatMap(({ start: { event }, end }) =>

@@ -39,7 +39,7 @@ interface Clock {
 
 type MessageFault = PlannedFault & { readonly trigger: MessageTrigger };
 
-export class Nemesis {
+export class TriggerNemesis {
   readonly #system: SystemUnderTest;
   readonly #clock: Clock;
   readonly #onEvent: (event: NemesisEvent) => void;

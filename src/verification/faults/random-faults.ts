@@ -9,7 +9,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import { effectOf } from '../../foundation/faults/fault.ts';
 import { faultName } from '../checkers/evidence.ts';
 import { leaderOf, type SystemUnderTest } from '../system-under-test.ts';
-import { type BasicFaultKind, generateFault } from './generate-faults.ts';
+import { type BasicFaultKind, generateFault } from './fault-details.ts';
 import {
   countFaults,
   type EndFault,

@@ -9,7 +9,7 @@ import type { Checks } from '../../../src/simulation/cluster/checks/checks.ts';
 import type { Workload } from '../../../src/simulation/cluster/clients/workload.ts';
 import { Environment } from '../../../src/simulation/cluster/environment.ts';
 import type { Plan } from '../../../src/simulation/cluster/plans/plan.ts';
-import { Run } from '../../../src/simulation/cluster/simulator.ts';
+import { ClusterSimulation } from '../../../src/simulation/cluster/simulator.ts';
 import { planWith } from '../../simulation/cluster/plans.ts';
 
 export interface Simulated {
@@ -62,7 +62,7 @@ export async function inCluster(
     openWork: () => null,
     checkEnd: () => undefined,
   };
-  const run = new Run({
+  const run = new ClusterSimulation({
     environment: world,
     ticks: plan.ticks,
     workload: workload as Workload,

@@ -1,7 +1,7 @@
 // How a simulated test is fitted to the timers of a program.
 
 import { expect, test } from 'vitest';
-import { generatePlan } from '../../../src/harness/maelstrom/simulated/generate-faults.ts';
+import { generatePlan } from '../../../src/harness/maelstrom/simulated/fault-strategies.ts';
 import type { Observations } from '../../../src/harness/maelstrom/simulated/observations.ts';
 import { slowedDown, timeScalesOf } from '../../../src/harness/maelstrom/simulated/time-scales.ts';
 import type { TestPlan } from '../../../src/harness/maelstrom/test-run.ts';

@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { memberNames } from '../../../src/simulation/cluster/machines/initial-cluster.ts';
 import { Fingerprint } from '../../../src/simulation/cluster/observers/trace.ts';
-import { generateFaults } from '../../../src/simulation/cluster/plans/generate-faults.ts';
 import { generatePlan } from '../../../src/simulation/cluster/plans/generate-plan.ts';
+import { generateFaults } from '../../../src/simulation/cluster/plans/swarm-faults.ts';
 import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 
 async function traceOf(seed: string, nodes: number) {

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
-import { Nemesis } from '../../../src/verification/faults/nemesis.ts';
+import { TriggerNemesis } from '../../../src/verification/faults/nemesis.ts';
 import type { PlannedFault, Trigger } from '../../../src/verification/faults/planned-fault.ts';
 
 const at = (afterMs: number): Trigger => ({ kind: 'time', afterMs });
@@ -22,13 +22,13 @@ const fault = (trigger: Trigger, kind: 'kill' | 'pause', durationMs = 100): Plan
 /** `events`: what the run reports to the nemesis, by time. Returns the actions on the system. */
 async function play(
   faults: PlannedFault[],
-  events: Record<number, (nemesis: Nemesis) => unknown> = {},
+  events: Record<number, (nemesis: TriggerNemesis) => unknown> = {},
 ) {
   const scheduler = new Scheduler();
   const actions: string[] = [];
   const act = async (action: string, node: string) =>
     void actions.push(`${scheduler.nowMs} ${action} ${node}`);
-  const nemesis = new Nemesis(
+  const nemesis = new TriggerNemesis(
     { nodes: ['n1', 'n2', 'n3'], act } as never,
     scheduler,
     () => undefined,
@@ -68,7 +68,7 @@ test('a message trigger aims at the sender, and ends the fault of the one before
 
 test('idle clients wait for the rest of the duration', async () => {
   const waits: number[] = [];
-  const ask = (nemesis: Nemesis) => waits.push(nemesis.idleMs);
+  const ask = (nemesis: TriggerNemesis) => waits.push(nemesis.idleMs);
   await play([{ trigger: at(10), effect: { kind: 'idle' }, durationMs: 100 }], {
     5: ask,
     40: ask,

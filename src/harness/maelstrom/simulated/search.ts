@@ -11,7 +11,7 @@ import {
 } from '../../../simulation/search/search.ts';
 import { createRun, programTests, type Run } from '../../runs/runs.ts';
 import type { TestPlan } from '../test-run.ts';
-import { baselinePlan, generatePlan, type SimulatedTestPlan } from './generate-faults.ts';
+import { baselinePlan, generatePlan, type SimulatedTestPlan } from './fault-strategies.ts';
 import { scriptIn } from './script.ts';
 import type { SimulatedTestResult } from './test-run.ts';
 import { baselineOf, type WantedTest } from './time-scales.ts';

@@ -16,7 +16,7 @@ import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
 import type { InterruptedEvent, Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
-import { Nemesis, type NemesisEvent } from '../../../verification/faults/nemesis.ts';
+import { type NemesisEvent, TriggerNemesis } from '../../../verification/faults/nemesis.ts';
 import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/run-timeline.ts';
 import type { Run } from '../../runs/runs.ts';
@@ -27,7 +27,7 @@ import { isClient, type Message } from '../protocol.ts';
 import { type CheckedRun, commandOf, logOf, recordTestRun, TestRun } from '../test-run.ts';
 import { TimelineWriter } from '../timeline-writer.ts';
 import { DiskFaults, diskEventOf } from './disk-faults.ts';
-import type { SimulatedTestPlan } from './generate-faults.ts';
+import type { SimulatedTestPlan } from './fault-strategies.ts';
 import { type Observations, Observer } from './observations.ts';
 import { InsideCuts, isInsideCut } from './power-cuts.ts';
 
@@ -70,7 +70,7 @@ export class SimulatedTestRun implements ProgramHost {
   readonly #refused = new AbortController();
   readonly #test: TestRun;
   readonly #timeline: TimelineWriter | null;
-  readonly #nemesis: Nemesis;
+  readonly #nemesis: TriggerNemesis;
   readonly #diskFaults: DiskFaults;
   readonly #observer = new Observer();
   readonly #insideCuts = new InsideCuts();
@@ -116,7 +116,7 @@ export class SimulatedTestRun implements ProgramHost {
       const { interrupts, location } = this.#interrupted ?? {};
       this.#record('', { ...event, ...(interrupts && { interrupts }) }, location);
     };
-    this.#nemesis = new Nemesis(system, this.#scheduler, onEvent, this.#diskFaults);
+    this.#nemesis = new TriggerNemesis(system, this.#scheduler, onEvent, this.#diskFaults);
   }
 
   async play(): Promise<SimulatedTestResult> {

@@ -9,7 +9,7 @@ import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts'
 import { packageRoot } from '../../../foundation/package.ts';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import type { Run } from '../../runs/runs.ts';
-import type { SimulatedTestPlan } from './generate-faults.ts';
+import type { SimulatedTestPlan } from './fault-strategies.ts';
 import type { SimulatedTestResult } from './test-run.ts';
 
 export interface Job {

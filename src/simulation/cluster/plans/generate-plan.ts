@@ -10,13 +10,6 @@ import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
-import {
-  diskLosses,
-  generateFaults,
-  generateMembership,
-  generateMix,
-  inOrder,
-} from './generate-faults.ts';
 import { classOf, generateOperations } from './generate-operations.ts';
 import type {
   Clocks,
@@ -27,6 +20,13 @@ import type {
   PlannedOperation,
   ScheduledFault,
 } from './plan.ts';
+import {
+  diskLosses,
+  generateFaults,
+  generateMembership,
+  generateMix,
+  inOrder,
+} from './swarm-faults.ts';
 
 export interface GeneratorOptions {
   /** Default: Raft. */

@@ -11,8 +11,8 @@ import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
-import { type GeneratedFault, generateFault } from './generate-fault.ts';
 import type { InjectionPoint, Observations } from './injection-points.ts';
+import { type GeneratedFault, generateFault } from './point-faults.ts';
 
 /** The faults of the cluster find few bugs, because dsys mostly hides them. */
 const weights: Readonly<Record<FaultName, number>> = {

@@ -1,7 +1,7 @@
 // `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
 
 import { existsSync } from 'node:fs';
-import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/generate-faults.ts';
+import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/fault-strategies.ts';
 import { scriptIn } from '../../../harness/maelstrom/simulated/script.ts';
 import { recordPlan } from '../../../harness/maelstrom/simulated/search.ts';
 import { replayInTest } from '../../../simulation/programs/test-runner.ts';

@@ -3,7 +3,7 @@
 import type { PageFacts } from '../../../timeline/packed-events.ts';
 import { CausePanel } from './cause.tsx';
 import { Cluster, type ClusterProps } from './cluster.tsx';
-import { type Result, ResultLine, type Run } from './commands.tsx';
+import { type Result, ResultLine, type RunCommand } from './commands.tsx';
 import { groupCaption, timeText } from './descriptions.ts';
 import { DetailsPanel } from './details.tsx';
 import { Header } from './header.tsx';
@@ -26,7 +26,7 @@ interface AppProps {
   readonly cluster: Omit<ClusterProps, 'group' | 'selected' | 'onSelect'>;
   /** Changes a few times a second. */
   readonly slow: { readonly version: number; readonly window: Range };
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
   readonly reply: Reply | null;
   readonly result: Result | null;
 }

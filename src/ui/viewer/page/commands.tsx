@@ -3,7 +3,7 @@
 import { adviceText, dsys } from '../../../foundation/errors.ts';
 import { useState } from './preact.ts';
 
-export type Run = (words: readonly string[]) => Promise<void>;
+export type RunCommand = (words: readonly string[]) => Promise<void>;
 
 export interface Result {
   readonly command: string;
@@ -18,7 +18,7 @@ export function CommandRow(props: {
   readonly label: string;
   readonly words: readonly string[];
   /** null: the run cannot be changed, so the command is not offered. */
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
   readonly isReady?: boolean;
 }) {
   const { label, words, run, isReady = true } = props;

@@ -5,7 +5,7 @@ import type { EntryEvent, OperationEvent } from '../../../database/events/node-e
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { activityOf } from '../../../timeline/format-event.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
-import { CommandRow, type Run } from './commands.tsx';
+import { CommandRow, type RunCommand } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
 import { partitionOfKey } from './key-partition.ts';
@@ -22,7 +22,7 @@ const searchedMax = 200_000;
 export function KeysPanel(props: {
   readonly state: State;
   readonly clusterState: ClusterState;
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
 }) {
   const { state, clusterState, run } = props;
   const { eventStore } = state;
@@ -79,7 +79,7 @@ export function KeysPanel(props: {
 function Requests(props: {
   readonly clusterState: ClusterState;
   readonly keyText: string;
-  readonly run: Run;
+  readonly run: RunCommand;
 }) {
   const { clusterState, keyText: key, run } = props;
   const [value, setValue] = useState('hello');

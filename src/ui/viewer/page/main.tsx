@@ -3,7 +3,7 @@
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { type PageFacts, unpackEvents } from '../../../timeline/packed-events.ts';
 import { App, showPanel } from './app.tsx';
-import { commandOf, type Result, type Run, send } from './commands.tsx';
+import { commandOf, type Result, type RunCommand, send } from './commands.tsx';
 import { type Picture, pictureOf } from './labels.ts';
 import { Motion, type Size } from './layout.ts';
 import type { Reply } from './lesson.tsx';
@@ -20,7 +20,7 @@ const state = new State({ now: Date.now, autoplay: !prefersStillness.matches });
 const motion = new Motion();
 let result: Result | null = null;
 
-const run: Run = async (words) => {
+const run: RunCommand = async (words) => {
   result = { command: commandOf(words), isDone: false, isFailed: false, text: '' };
   showPanel();
   result = await send(`/run?token=${token}`, words, commandOf(words));

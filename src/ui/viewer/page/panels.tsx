@@ -4,7 +4,7 @@
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import type { TimelineEvent, TimelineHeader } from '../../../timeline/event.ts';
 import type { EventLine } from '../../../timeline/format-event.ts';
-import { CommandRow, type Run } from './commands.tsx';
+import { CommandRow, type RunCommand } from './commands.tsx';
 import { standingOf, timeText, visible } from './descriptions.ts';
 import { PublishedStates } from './details.tsx';
 import { useEffect, useRef, useState } from './preact.ts';
@@ -66,7 +66,7 @@ function toneOf(event: TimelineEvent, opening: TimelineHeader | null): string {
 export function NodesPanel(props: {
   readonly clusterState: ClusterState;
   readonly selected: string | null;
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
 }) {
   const { clusterState, selected, run } = props;
   const node = selected === null ? undefined : clusterState.nodes.get(selected);
@@ -92,7 +92,7 @@ export function NodesPanel(props: {
 function NodeFacts(props: {
   readonly node: ObservedNode;
   readonly clusterState: ClusterState;
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
 }) {
   const { node, clusterState, run } = props;
   const { name, condition, replicas } = node;
@@ -208,7 +208,7 @@ function titleOf(name: string, peer: string, belief: string | null): string {
 /** The faults that are active, and the commands that start and end them. */
 export function FaultsPanel(props: {
   readonly clusterState: ClusterState;
-  readonly run: Run | null;
+  readonly run: RunCommand | null;
 }) {
   const { clusterState, run } = props;
   const faults = [...clusterState.faults.values()];
@@ -240,7 +240,7 @@ function SplitForm({
   run,
 }: {
   readonly clusterState: ClusterState;
-  readonly run: Run;
+  readonly run: RunCommand;
 }) {
   const [side, setSide] = useState<readonly string[]>([]);
   const names = clusterState.sortedNodes.map(({ name }) => name);

@@ -6,7 +6,7 @@ import { type NodeId, tick } from '../../../core/model/ids.ts';
 import { pick, type Random, seededRandom, shuffled } from '../../../core/model/random.ts';
 import { effectOf } from '../../../foundation/faults/fault.ts';
 import type { FaultPlan } from '../../../simulation/search/stored-plan.ts';
-import { generateFault } from '../../../verification/faults/generate-faults.ts';
+import { generateFault } from '../../../verification/faults/fault-details.ts';
 import {
   type ClusterEffect,
   diskFaultKinds,

@@ -5,7 +5,7 @@ import { tick } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import { effectOf } from '../../../foundation/faults/fault.ts';
-import { generateFault as generateClusterFault } from '../../../verification/faults/generate-faults.ts';
+import { generateFault as generateClusterFault } from '../../../verification/faults/fault-details.ts';
 import type {
   CallFault,
   CallTrigger,

@@ -83,7 +83,7 @@ export async function play(
   settings: Settings,
   options: RunOptions = {},
 ): Promise<ProgramRunResult> {
-  const result = await withErrorLogs(() => new SimulationRun(plan, settings, options).play());
+  const result = await withErrorLogs(() => new ProgramSimulation(plan, settings, options).play());
   return result ?? play({ ...plan, withoutCluster: false }, settings, options);
 }
 
@@ -99,7 +99,7 @@ function openingOf(seed: string): TimelineEvent {
   return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
 }
 
-class SimulationRun implements RunContext {
+class ProgramSimulation implements RunContext {
   readonly seed: string;
   readonly settings: Settings;
   readonly scheduler = new Scheduler();

@@ -17,7 +17,7 @@ import {
   type BasicFaultKind,
   basicFaultKinds,
   generateFault,
-} from '../../../verification/faults/generate-faults.ts';
+} from '../../../verification/faults/fault-details.ts';
 import type { ScheduledFault } from './plan.ts';
 
 type FaultMix = Readonly<Partial<Record<FaultKind, number>>>;
