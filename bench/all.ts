@@ -46,7 +46,8 @@ function run([program, ...flags]: readonly string[]): Verdict {
 }
 
 function runAll(names: readonly string[]): number {
-  const [broken, missed]: [string[], string[]] = [[], []];
+  const broken: string[] = [];
+  const missed: string[] = [];
   for (const name of names) {
     process.stdout.write(`\n== ${name}\n`);
     const verdict = run(benchmarks.get(name) ?? []);

@@ -56,10 +56,12 @@ await runProgram({
     const cluster = await BenchCluster.prepare();
     cleanup(() => cluster.close());
     const lines = await record(cluster, seconds);
-    const [short, long] = [join(cluster.home, 'short.jsonl'), join(cluster.home, 'long.jsonl')];
+    const short = join(cluster.home, 'short.jsonl');
+    const long = join(cluster.home, 'long.jsonl');
     writeRepeated(short, lines, 72_000);
     writeRepeated(long, lines, 1_000_000);
-    const [own, others]: [number[], number[]] = [[], []];
+    const own: number[] = [];
+    const others: number[] = [];
     for (let round = 0; round < rounds; round++) {
       own.push((await timed(process.execPath, [dsysProgram, 'check', short])).ms);
       if (peer !== undefined) others.push((await timed(peer, [short])).ms);

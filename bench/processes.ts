@@ -32,7 +32,8 @@ export function cpuMs(pid: number): number {
   // The process name may contain spaces and parentheses, so fields are counted from its closing
   // parenthesis. The first one is field 3.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [user, system] = [Number(fields[11]), Number(fields[12])];
+  const user = Number(fields[11]);
+  const system = Number(fields[12]);
   return (user + system) * 10;
 }
 

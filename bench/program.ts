@@ -123,8 +123,10 @@ function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean
       'no-goals': { type: 'boolean', default: false },
     },
   });
-  const [seconds, rounds] = [Number(values.seconds), Number(values.rounds)];
-  const [nodes, keys] = [Number(values.nodes), Number(values.keys)];
+  const seconds = Number(values.seconds);
+  const rounds = Number(values.rounds);
+  const nodes = Number(values.nodes);
+  const keys = Number(values.keys);
   const jobs = Number(values.jobs);
   if (![seconds, rounds, nodes, keys, jobs].every((number) => number > 0))
     throw new Error('--seconds, --rounds, --nodes, --keys and --jobs must be greater than 0');

@@ -20,7 +20,8 @@ const goals = { messagesPerSecond: 30_000, errorMs: 5 };
 
 /** Writes each message on its own, as ordinary programs do. */
 function beNode(): void {
-  let [next, tokens] = ['', tokensPerNode];
+  let next = '';
+  let tokens = tokensPerNode;
   createInterface({ input: process.stdin }).on('line', (line) => {
     const { src, dest, body } = JSON.parse(line);
     const send = (to: string, fields: object) =>

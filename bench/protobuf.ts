@@ -33,7 +33,8 @@ export function readFields(message: Uint8Array): Field[] {
   const fields: Field[] = [];
   for (let at = 0; at < message.length; ) {
     const tag = readVarint(message, at);
-    const [number, wireType] = [Number(tag.value >> 3n), Number(tag.value & 7n)];
+    const number = Number(tag.value >> 3n);
+    const wireType = Number(tag.value & 7n);
     const next = readVarint(message, tag.end);
     if (wireType === 0) {
       fields.push({ number, kind: 'varint', value: next.value });

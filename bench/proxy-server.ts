@@ -3,7 +3,8 @@
 
 import { type AddressInfo, connect, createServer } from 'node:net';
 
-const [role, port] = [process.argv[2], Number(process.argv[3])];
+const role = process.argv[2];
+const port = Number(process.argv[3]);
 const host = '127.0.0.1';
 
 const server = createServer({ noDelay: true }, (socket) => {

@@ -16,7 +16,8 @@ import { EchoClient } from './echo-client.ts';
 import { type Cleanup, type Flags, median, runProgram } from './program.ts';
 
 const server = fileURLToPath(new URL('proxy-server.js', import.meta.url));
-const [small, large] = [randomBytes(100), randomBytes(100_000)];
+const small = randomBytes(100);
+const large = randomBytes(100_000);
 const ratioMin = 0.9;
 const connectionsPerSecond = 200;
 

@@ -17,8 +17,10 @@ import { type Cleanup, median, runProgram } from './program.ts';
 
 const sizeRatioMax = 1.5;
 const queueRatioMax = 5;
-const [restartMsMax, gatewayMbMax] = [5000, 500];
-const [queueLength, elementBytes] = [1000, 200];
+const restartMsMax = 5000;
+const gatewayMbMax = 500;
+const queueLength = 1000;
+const elementBytes = 200;
 /** For two such queues and their garbage. Keeping a million elements would add 200 MB. */
 const usageMax = {
   'stored keys': 100,
@@ -150,7 +152,8 @@ function diskMb(directory: string): number {
 type Usage = Record<keyof typeof usageMax, number>;
 
 async function storedIn(db: Db) {
-  let [keys, bytes] = [0, 0];
+  let keys = 0;
+  let bytes = 0;
   for await (const { value } of db.scan()) [keys, bytes] = [keys + 1, bytes + value.length];
   return { keys, bytes };
 }
@@ -230,7 +233,9 @@ await runProgram({
     const { cluster, client, port } = await startGateway(nodes, cleanup);
     const bullmq = await installBullmq(cluster.home);
     const ports = { dsys: port, redis: await startRedis(cluster.home, cleanup) };
-    const [lines, missed, broken]: [string[], string[], string[]] = [[], [], []];
+    const lines: string[] = [];
+    const missed: string[] = [];
+    const broken: string[] = [];
     const bench: Bench = {
       cluster,
       client,

@@ -89,7 +89,9 @@ await runProgram({
     const env = { ...process.env, GOCACHE: join(home, 'go') };
     execFileSync('go', ['build', '-o', ...ids, sample('ids.go')], { env });
     execFileSync('rustc', ['--edition', '2021', '-o', ...counter, sample('counter.rs')]);
-    const [lines, broken, missed]: [string[], string[], string[]] = [[], [], []];
+    const lines: string[] = [];
+    const broken: string[] = [];
+    const missed: string[] = [];
     const testRight = async ({
       name,
       command,

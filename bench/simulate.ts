@@ -74,7 +74,9 @@ await runProgram({
     const home = mkdtempSync(join(tmpdir(), 'dsys-simulate-'));
     cleanup(() => rm(home, { recursive: true, force: true }));
     process.env.DSYS_HOME = home;
-    const [lines, broken, missed]: [string[], string[], string[]] = [[], [], []];
+    const lines: string[] = [];
+    const broken: string[] = [];
+    const missed: string[] = [];
     /** Returns how many seconds it took. */
     const expect = async (name: string, wanted: string, work: () => Promise<Searched>) => {
       say(name);

@@ -94,7 +94,8 @@ else
     async run({ seconds, seed, rounds }, { cleanup }): Promise<Outcome> {
       const home = mkdtempSync(join(tmpdir(), 'dsys-viewer-'));
       cleanup(() => rm(home, { recursive: true, force: true }));
-      const [env, report] = [{ ...process.env, DSYS_HOME: home }, join(home, 'report.html')];
+      const env = { ...process.env, DSYS_HOME: home };
+      const report = join(home, 'report.html');
       const test = `test broadcast --duration ${seconds}s --faults split --settle 1s --seed ${seed}`;
       const program = [process.execPath, fileURLToPath(import.meta.url), 'node'];
       const words = [dsys, ...test.split(' '), '--json', '--html', report, '--', ...program];
@@ -117,7 +118,8 @@ else
           opened[kind].push(ms);
           await page.close();
         }
-      const [openMs, reportMs] = [median(opened.served), median(opened.report)];
+      const openMs = median(opened.served);
+      const reportMs = median(opened.report);
       const used = await use((await open(browser, address)).page);
       const reportMB = (statSync(report).size / 1e6).toFixed(1);
       return {

@@ -26,11 +26,13 @@ export default class Copy extends DsysCommand<typeof Copy> {
 
   async execute({ args, flags }: Input<typeof Copy>): Promise<CommandResult> {
     const { copyKeys } = await import('../src/harness/cluster/data/copy.ts');
-    const [from, to] = [await openCluster(args.from), await openCluster(args.to)];
+    const from = await openCluster(args.from);
+    const to = await openCluster(args.to);
     const startedAt = performance.now();
     const keys = await copyKeys(from, to, flags.prefix ?? '');
     const elapsedMs = Math.round(performance.now() - startedAt);
-    const [source, target] = [from.paths.name, to.paths.name];
+    const source = from.paths.name;
+    const target = to.paths.name;
     return {
       json: { from: source, to: target, keys, elapsedMs },
       text: () => [`copied ${keys} keys from ${source} to ${target} in ${durationText(elapsedMs)}`],

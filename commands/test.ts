@@ -299,7 +299,11 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   if (flags.tolerate !== undefined && nodes === 1)
     throw usage('--tolerate needs other nodes that serve', 'use more nodes, or --recover-from');
   return {
-    ...{ ...target, nodes, rate, topology, timeMs },
+    ...target,
+    nodes,
+    rate,
+    topology,
+    timeMs,
     isolation: models === undefined ? flags.isolation : isolationOf(models),
     clients: flags.clients ?? clientsOf(concurrency ?? `${defaults.clientsPerNode}n`, nodes),
     faults: faultsOf(

@@ -65,7 +65,8 @@ function hangUp(host: ProcessContext): void {
 async function dispatch(argv: readonly string[]): Promise<void> {
   const words = commandFirst(argv);
   const [command, ...rest] = words[0] === 'help' ? helpWords(words) : words;
-  const [json, load] = [wantsJson(argv), loaderOf(command)];
+  const json = wantsJson(argv);
+  const load = loaderOf(command);
   if (command === undefined && !json) return print(firstScreen);
   if (command === undefined || helpFlags.includes(command)) return showRootHelp(json);
   if (command === '--version') return showVersion(json);

@@ -39,7 +39,9 @@ const heartbeatsPerClock = 10;
 /** What most parts of a node need, and the parts that implement the consistency levels. */
 function partsOf(node: NodeOptions) {
   const { self, members, bounds = limits } = node;
-  const [replicas, outbox, durability] = [new Replicas(), new Outbox(), new Durability()];
+  const replicas = new Replicas();
+  const outbox = new Outbox();
+  const durability = new Durability();
   const clock = new HybridClock();
   clock.wallMs = node.wallMs;
   const liveness = new Liveness(
@@ -114,7 +116,12 @@ export class Node {
     const now = () => calls.now;
     this.#status = new StatusQueries({
       ...parts,
-      ...{ incarnation, members, detector, now, counters, records },
+      incarnation,
+      members,
+      detector,
+      now,
+      counters,
+      records,
     });
     const { partitions } = bootstrap.settings;
     this.#parts = parts;
@@ -123,7 +130,10 @@ export class Node {
     this.#leadership = new PreferredLeaders(parts);
     this.#announcements = new Announcements(parts);
     this.#router = new Router({
-      ...{ ...parts, hash, partitions, forwarding },
+      ...parts,
+      hash,
+      partitions,
+      forwarding,
       status: this.#status,
       featureLevelAtBirth: bootstrap.featureLevel,
     });

@@ -69,7 +69,8 @@ export class Waiter {
   }
 
   async #wait(first: Attempt, transact: Transact, deadline: number, firstPauseMs: number) {
-    let [next, pauseMs] = [first, firstPauseMs];
+    let next = first;
+    let pauseMs = firstPauseMs;
     const attempt: Attempt = (space) => (this.#stop === null ? next(space) : undefined);
     for (;;) {
       if (!this.#hasNews) await this.#sleep(Math.min(pauseMs, deadline - timeOfDay()));

@@ -48,7 +48,8 @@ export class Commit<Result> {
   }
 
   async run(deadline: Deadline): Promise<Committed<Result>> {
-    const [unused, inUse] = [new Set<string>(), new Set<string>()];
+    const unused = new Set<string>();
+    const inUse = new Set<string>();
     try {
       const { changes, ...committed } = await this.#untilCommitted(deadline);
       for (const { replacedLog } of changes) if (replacedLog !== null) unused.add(replacedLog);

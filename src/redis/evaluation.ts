@@ -93,7 +93,8 @@ const sliceMs = 5;
 async function readPage(source: Source, { pattern, ...range }: KeyRange): Promise<Page> {
   const types = new Map<string, Type>();
   const now = timeOfDay();
-  let [count, sliceEndsAt] = [0, performance.now() + sliceMs];
+  let count = 0;
+  let sliceEndsAt = performance.now() + sliceMs;
   for await (const entry of scanVisible(source, { ...range, prefix: pattern.prefix })) {
     const key = bytesOf(entry.key);
     if (pattern.matches(key) && !isExpired(entry, now) && !isInternal(key))

@@ -127,7 +127,8 @@ export class Execution {
 
   #once(call: Call): Promise<Reply> {
     const { name, command, args } = call;
-    const [keys, run] = [keysOf(call), this.#workOf(call)];
+    const keys = keysOf(call);
+    const run = this.#workOf(call);
     const [key = ''] = keys;
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
     const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
@@ -153,7 +154,8 @@ export class Execution {
   }
 
   async #block(call: Call): Promise<Reply> {
-    const [keys, waiter] = [keysOf(call), new Waiter()];
+    const keys = keysOf(call);
+    const waiter = new Waiter();
     this.waiter = waiter;
     this.#database.waiters.add(waiter, keys);
     try {
@@ -213,7 +215,8 @@ function withoutKeys(run: Work): Reply {
 function singleRead(cache: LogCache, key: string, run: Work): FastPath {
   return async (db, storeKey, limit) => {
     const stored = await db.get(storeKey, limit);
-    const [inputs, head] = [new ReadSet(cache), decodeHead(stored.value)];
+    const inputs = new ReadSet(cache);
+    const head = decodeHead(stored.value);
     if (isExpired(stored, inputs.now) || (head !== null && cache.isFarBehind(head)))
       return undefined;
     inputs.keys.set(key, stored);

@@ -99,10 +99,8 @@ function usesData({ command: { kind } }: Call): boolean {
 function accessesOf(calls: readonly Call[]): Access[] {
   const around = calls[0]?.name === 'exec' ? ['exec', 'multi', 'transaction'] : [];
   return calls.filter(usesData).flatMap((call) => {
-    const [operations, keys] = [
-      [call.name.replace(/\|.*/, ''), ...familyOf(call), ...around],
-      keysOf(call),
-    ];
+    const operations = [call.name.replace(/\|.*/, ''), ...familyOf(call), ...around];
+    const keys = keysOf(call);
     return (keys.length === 0 ? [''] : keys).map((key) => ({ operations, key }));
   });
 }

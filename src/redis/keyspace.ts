@@ -197,9 +197,11 @@ export class Keyspace {
     const name = JSON.stringify([range.pattern.source, range.after, range.limit]);
     const page = this.#inputs.pages.get(name);
     if (page === undefined) this.missedPages.set(name, range);
-    const [types, last] = [new Map(page?.types), page?.last ?? null];
+    const types = new Map(page?.types);
+    const last = page?.last ?? null;
     for (const key of this.#slots.keys()) {
-      const [value, text] = [this.get(key), storeKeyOf(key)];
+      const value = this.get(key);
+      const text = storeKeyOf(key);
       const isOnPage = text > (range.after ?? '') && (last === null || text <= last);
       if (value === null) types.delete(key);
       else if (isOnPage && range.pattern.matches(key)) types.set(key, value.type);

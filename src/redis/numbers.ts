@@ -56,7 +56,8 @@ export function sliceOf(first: number, last: number, length: number): [number, n
 
 /** The first position at which a condition holds that holds for all later items, too. */
 export function firstWhere<Item>(items: Indexed<Item>, holds: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (holds(items.at(middle) as Item)) high = middle;
@@ -92,7 +93,8 @@ export function formatDouble(number: number, digits = 17): string {
   const exact = number.toExponential(100);
   const isTie = /^[02468]50*e/.test(exact.slice(digits));
   const [mantissa = '', power] = (isTie ? exact : number.toExponential(digits - 1)).split('e');
-  const [figures, exponent] = [mantissa.replace('.', '').slice(0, digits), Number(power)];
+  const figures = mantissa.replace('.', '').slice(0, digits);
+  const exponent = Number(power);
   if (exponent >= -4 && exponent < digits) return withPoint(figures, digits - 1 - exponent);
   const size = String(Math.abs(exponent)).padStart(2, '0');
   return `${withPoint(figures, digits - 1)}e${exponent < 0 ? '-' : '+'}${size}`;
@@ -123,7 +125,8 @@ export function longDoubleOf(word: string, complaint = notAFloat): LongDouble {
   const [, sign, whole, places = '', power = '0'] = decimal.exec(word) ?? [];
   if (whole === undefined || Math.abs(Number(power)) > exponentMax)
     throw new RedisError(`ERR ${complaint}`);
-  const [figures, exponent] = [BigInt(sign + whole + places), Number(power) - places.length];
+  const figures = BigInt(sign + whole + places);
+  const exponent = Number(power) - places.length;
   const scale = 10n ** BigInt(Math.abs(exponent));
   return toLongDouble(exponent < 0 ? [figures, scale] : [figures * scale, 1n]);
 }

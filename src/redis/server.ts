@@ -129,7 +129,9 @@ class Connection implements Link {
 
   /** Until the client stops sending. */
   async #readRequests(): Promise<void> {
-    const [reader, session, answers] = [new RequestReader(), this.#session, this.#answers];
+    const reader = new RequestReader();
+    const session = this.#session;
+    const answers = this.#answers;
     for await (const chunk of this.#input.iterator({ destroyOnReturn: false })) {
       for (const words of reader.requests(chunk)) {
         if (this.#input.destroyed) return;

@@ -117,7 +117,8 @@ export class Diagram {
 }
 
 export function diagramOf(events: readonly TimelineEvent[]): Diagram {
-  const [diagram, clusterState] = [new Diagram(), new ClusterState()];
+  const diagram = new Diagram();
+  const clusterState = new ClusterState();
   for (const event of events) {
     diagram.add(event, clusterState);
     clusterState.apply(event);

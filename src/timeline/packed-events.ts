@@ -32,7 +32,8 @@ export function packEvents(events: readonly TimelineEvent[]): string {
   let before = 0;
   for (const event of events) {
     const { program, ...own } = event as unknown as Fields & { readonly program?: Fields };
-    const [fields, inner] = [definedIn(own), definedIn(program ?? {})];
+    const fields = definedIn(own);
+    const inner = definedIn(program ?? {});
     const name = `${event.kind} ${fields} ${inner}`;
     const at = known.get(name) ?? tables.length;
     if (at === tables.length) {
@@ -40,7 +41,8 @@ export function packEvents(events: readonly TimelineEvent[]): string {
       tables.push({ fields, inner, columns: [...fields, ...inner].map(() => []) });
     }
     order.push(at);
-    const [t, columns] = [micros(event.t), tables[at]?.columns ?? []];
+    const t = micros(event.t);
+    const columns = tables[at]?.columns ?? [];
     let column = 0;
     for (const field of fields)
       columns[column++]?.push(field === 't' ? t - before : rounded(own[field]));

@@ -14,8 +14,13 @@ const self = process.env.DSYS_NODE;
 const file = `${process.env.DSYS_DIR}/raft.jsonl`;
 
 const log = [{ term: 0 }];
-let [term, votedFor] = [0, null];
-let [peers, leader, votes, applied, electAt] = [[], null, new Set(), 0, Infinity];
+let term = 0;
+let votedFor = null;
+let peers = [];
+let leader = null;
+let votes = new Set();
+let applied = 0;
+let electAt = Infinity;
 /** On a leader, for each peer: the next entry to send, and the last one that it has confirmed. */
 let progress = new Map();
 /** A request that the network has doubled can be in the log twice. */

@@ -83,7 +83,8 @@ it('shows a stale read when the report opens', async () => {
     { f: 'read', key: 'x', call: 7000, return: 9000, out: { ok: true, value: 'old' } },
   ];
   const lines = operations.map((each, id) => JSON.stringify({ id, client: id, ...each }));
-  const [history, report] = [join(lab.home, 'stale.jsonl'), join(lab.home, 'report.html')];
+  const history = join(lab.home, 'stale.jsonl');
+  const report = join(lab.home, 'report.html');
   writeFileSync(history, `${lines.join('\n')}\n`);
   expect((await lab.run(['check', history, '--html', report])).code).toBe(1);
   const { page, errors } = await openPage(browser, pathToFileURL(report).href);

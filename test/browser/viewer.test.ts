@@ -96,7 +96,8 @@ describe('a simulated run', () => {
 
   it('shows both sides of a partition, with the former leader', async () => {
     const address = await serve(finished(story));
-    const [former, leader] = [leaderAt(12_000), leaderAt(13_050)];
+    const former = leaderAt(12_000);
+    const leader = leaderAt(13_050);
     expect(former.node).not.toBe(leader.node);
     for (const colorScheme of ['light', 'dark'] as const) {
       const { page } = await openPage(browser, address, { colorScheme });

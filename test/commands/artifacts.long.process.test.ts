@@ -100,7 +100,8 @@ test('test: a program that crashes keeps its log', async () => {
 });
 
 test('test --simulate: the replay file works in a checkout at another path', async () => {
-  const [ci, own] = [join(lab.home, 'ci.checkout'), join(lab.home, 'own.checkout')];
+  const ci = join(lab.home, 'ci.checkout');
+  const own = join(lab.home, 'own.checkout');
   mkdirSync(ci);
   writeFileSync(join(ci, 'leaky.cjs'), leaky.replace("+ 'y'.repeat(1e6)", ''));
   const words = 'test echo --simulate --seed 1 --nodes 1 --time 1s -- node leaky.cjs';

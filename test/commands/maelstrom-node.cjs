@@ -2,8 +2,13 @@
 // A node for echo, unique-ids, broadcast and kafka that uses n0 as its hub. Its argument names a variant.
 
 const variant = process.argv[2];
-const [seen, logs, commits] = [new Set(), {}, {}];
-let [self, nodes, ids, polls] = ['', [], 0, 0];
+const seen = new Set();
+const logs = {};
+const commits = {};
+let self = '';
+let nodes = [];
+let ids = 0;
+let polls = 0;
 
 // With `large-offsets`, the offset 7 is 1750000000000000007 in messages.
 const isLarge = variant === 'large-offsets';

@@ -10,8 +10,13 @@ import { runCommand } from './run-command.ts';
 const write = '{"client":0,"f":"write","key":"k","value":1,"call":1,"return":2,"out":{"ok":true}}';
 const read = '{"client":0,"f":"read","key":"k","call":3,"return":4,"out":{"ok":true,"value":null}}';
 const verdict = JSON.stringify({
-  ...{ t: 1, kind: 'verdict', verdict: 'valid', why: 'x'.repeat(20_000) },
-  ...{ story: [], evidence: [], witness: [] },
+  t: 1,
+  kind: 'verdict',
+  verdict: 'valid',
+  why: 'x'.repeat(20_000),
+  story: [],
+  evidence: [],
+  witness: [],
 });
 
 let home = '';

@@ -63,7 +63,8 @@ describe('dsys sim', () => {
       const { json } = await lab.json(['sim', '--seed', 'twice', '--trace', path, ...short]);
       return [json.at('traceHash'), readFileSync(path)];
     };
-    const [[hash, trace], [hashAgain, again]] = [await traceOf('a'), await traceOf('b')];
+    const [hash, trace] = await traceOf('a');
+    const [hashAgain, again] = await traceOf('b');
     expect(hashAgain).toBe(hash);
     expect(trace.length).toBeGreaterThan(10_000);
     expect(again.equals(trace)).toBe(true);
@@ -174,7 +175,8 @@ describe('dsys replay', () => {
 
   it('reports that a plan passes now, and writes its trace', async () => {
     const plan = { ...hopeless, faults: [] };
-    const [path, trace] = [keep('passes.json', { ...neverEnds, plan }), join(lab.home, 'trace')];
+    const path = keep('passes.json', { ...neverEnds, plan });
+    const trace = join(lab.home, 'trace');
     const { code, stdout } = await lab.run(['replay', path, '--trace', trace]);
     expect(code).toBe(0);
     expect(stdout).toContain('passes; it previously failed with liveness, progress');

@@ -15,8 +15,12 @@ const saved = fs.existsSync(path)
   ? JSON.parse(fs.readFileSync(path, 'utf8'))
   : { term: 0, vote: null, log: [] };
 const data = {};
-let [role, leader, applied, ids] = ['follower', null, 0, 0];
-let [ticks, timeoutTicks] = [0, 0];
+let role = 'follower';
+let leader = null;
+let applied = 0;
+let ids = 0;
+let ticks = 0;
+let timeoutTicks = 0;
 let supporters = new Set();
 let progress = new Map();
 let outbox = [];

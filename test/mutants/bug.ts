@@ -54,7 +54,8 @@ export function readBugs(root: string): readonly Bug[] {
   const names = readdirSync(folder).filter((name) => name.endsWith('.json'));
   return names.sort().map((name) => {
     const file: BugFile = JSON.parse(readFileSync(join(folder, name), 'utf8'));
-    const [replace, by] = [file.replace.join('\n'), file.by.join('\n')];
+    const replace = file.replace.join('\n');
+    const by = file.by.join('\n');
     return { ...file, id: name.slice(0, -'.json'.length), replace, by };
   });
 }

@@ -50,7 +50,8 @@ test('etcd as a foreign program is split, slowed and killed, and checked valid',
   await dsys('record on --name judged');
   await dsys('use servers');
   await using db = await connect({ cluster: 'judged', home: lab.home });
-  let [writes, isOver] = [0, false];
+  let writes = 0;
+  let isOver = false;
   onTestFinished(() => {
     isOver = true;
   });
@@ -136,9 +137,16 @@ test('a workload with splits is checked valid', async () => {
 
 test('a cluster that was started without a proxy gets one at its next start', async () => {
   const cluster = await createCluster({
-    ...{ paths: clusterPaths('lab', lab.home), basePort: lab.basePort, engine: 'etcd', seed: '1' },
-    ...{ nodes: 3, replication: 3, partitions: 1, deadNodeTimeoutMs: 600_000 },
-    ...{ leaders: 'together', zones: [] },
+    paths: clusterPaths('lab', lab.home),
+    basePort: lab.basePort,
+    engine: 'etcd',
+    seed: '1',
+    nodes: 3,
+    replication: 3,
+    partitions: 1,
+    deadNodeTimeoutMs: 600_000,
+    leaders: 'together',
+    zones: [],
   });
   for (const node of cluster.nodes)
     await spawnNode(cluster.paths, node, etcdCommand(cluster, node));

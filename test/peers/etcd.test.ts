@@ -109,7 +109,8 @@ describe('a server with TLS and passwords', () => {
     ]);
     const port = await randomBlock();
     address = `127.0.0.1:${port}`;
-    const [client, peer] = [`https://${address}`, `http://127.0.0.1:${port + 1}`];
+    const client = `https://${address}`;
+    const peer = `http://127.0.0.1:${port + 1}`;
     startEtcd([
       `--data-dir=${file('data')}`,
       `--listen-client-urls=${client}`,
@@ -137,7 +138,8 @@ describe('a server with TLS and passwords', () => {
 
   test('tells why it refuses a client without a certificate', async () => {
     const port = await randomBlock();
-    const [client, peer] = [`https://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
+    const client = `https://127.0.0.1:${port}`;
+    const peer = `http://127.0.0.1:${port + 1}`;
     startEtcd([
       `--data-dir=${file('strict')}`,
       `--listen-client-urls=${client}`,
@@ -200,7 +202,8 @@ test('exported settings start a cluster', async () => {
   const path = join(directory, 'compose.yaml');
   const { value } = await parseYaml(readFileSync(path, 'utf8'), path);
   const { services } = value as { services: Record<string, { command: string[] }> };
-  const [client, peer] = [await randomBlock(), await randomBlock()];
+  const client = await randomBlock();
+  const peer = await randomBlock();
   // Each container becomes an address of the loopback interface.
   for (const [at, { command }] of Object.values(services).entries()) {
     const own = (flag: string) =>

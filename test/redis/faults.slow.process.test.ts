@@ -7,7 +7,8 @@ import { startCluster, type TestCluster } from '../../src/harness/testing/testin
 import { connectOnce, numbers, patiently } from './large-collections.ts';
 
 const entry = new URL('../../bin/dsys.js', import.meta.url).pathname;
-const [accounts, balance] = [500, 100];
+const accounts = 500;
+const balance = 100;
 /** Makes segments and checkpoints frequent. */
 const padding = '.'.repeat(1500);
 const transfer = `redis.call('hincrby', KEYS[1], ARGV[2], -1) redis.call('hincrby', KEYS[2], ARGV[2], 1)
@@ -61,7 +62,9 @@ function faultsOf(cluster: TestCluster): (() => Promise<unknown>)[] {
 test('queues, hashes and transfers survive kills, splits and power cuts', async () => {
   await using cluster = await startCluster({ redis: true });
   using redis = connectOnce(cluster.redisUrl);
-  const [jobs, fields, transfers] = [new Ledger(), new Ledger(), new Ledger()];
+  const jobs = new Ledger();
+  const fields = new Ledger();
+  const transfers = new Ledger();
   const first = numbers(accounts);
   await redis.rpush('waiting', ...first.map((id) => id + padding));
   await redis.hset('fields', ...first.flatMap((id) => [id, 1]));
@@ -83,7 +86,8 @@ test('queues, hashes and transfers survive kills, splits and power cuts', async 
     (client, id) =>
       transfers.record(id, client.eval(transfer, 3, 'from', 'to', 'journal', id, accountOf(id))),
   ];
-  let [isRunning, nextId] = [true, accounts];
+  let isRunning = true;
+  let nextId = accounts;
   const workers = [...steps, ...steps, ...steps].map(async (step) => {
     using client = connectOnce(cluster.redisUrl);
     while (isRunning) await step(client, String(nextId++));

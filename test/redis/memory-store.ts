@@ -67,10 +67,8 @@ export class MemoryStore implements Store {
     callback: (tx: Transaction) => Promise<Result> | Result,
   ): Promise<Result> {
     await this.#ask('transaction');
-    const [reads, writes] = [
-      new Map<string, Promise<ReadResult>>(),
-      new Map<string, Buffer | null>(),
-    ];
+    const reads = new Map<string, Promise<ReadResult>>();
+    const writes = new Map<string, Buffer | null>();
     const ttls = new Map<string, Ttl | undefined>();
     const result = await callback({
       id: null,

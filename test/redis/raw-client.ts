@@ -6,7 +6,8 @@ import { connect, type Socket } from 'node:net';
 function endOf(bytes: string, start: number): number {
   const lineEnd = bytes.indexOf('\r\n', start);
   if (lineEnd < 0) return Infinity;
-  const [type, count] = [bytes.charAt(start), Number(bytes.slice(start + 1, lineEnd))];
+  const type = bytes.charAt(start);
+  const count = Number(bytes.slice(start + 1, lineEnd));
   let end = lineEnd + 2;
   if ('$='.includes(type) && count >= 0) end += count + 2;
   const parts = '*~>%'.includes(type) ? count * (type === '%' ? 2 : 1) : 0;

@@ -70,7 +70,8 @@ type CrashPoint = 'after the first segment' | 'before the commit' | 'after the c
 function migrateUntil(point: CrashPoint, db: Db): Promise<void> {
   return new Promise((resolve, reject) => {
     const never = new Promise<never>(() => undefined);
-    let [hasCrashed, segments] = [false, 0];
+    let hasCrashed = false;
+    let segments = 0;
     const crashAt = async (here: CrashPoint): Promise<void> => {
       hasCrashed ||= here === point;
       if (!hasCrashed) return;
@@ -134,7 +135,8 @@ test.each([
   async (point, count, logs) => {
     const { lab, dsys, openDb, startGateway } = await unpack('kept');
     expect(await lab.up('--name', 'kept')).toMatchObject({ code: 0 });
-    const [db, dbOfGateway] = [await openDb(), await openDb()];
+    const db = await openDb();
+    const dbOfGateway = await openDb();
     await migrateUntil(point, dbOfGateway);
     await dsys('kill all --lose-unsynced');
     await dbOfGateway.close();

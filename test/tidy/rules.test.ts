@@ -220,6 +220,13 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
     breaks: [{ 'src/a.ts': 'enum A { B }' }, { 'src/a.ts': 'namespace A { export const b = 1; }' }],
     passes: [{ 'src/a.ts': "type A = 'b' | 'c';" }],
   },
+  'declarations and properties are not packed to save lines': {
+    breaks: [
+      { 'src/a.ts': 'const [a, b] = [c, d];' },
+      { 'src/a.ts': 'const a = { ...{ b, c } };' },
+    ],
+    passes: [{ 'src/a.ts': 'const [a] = [...b]; const c = { ...(a && { b }) };' }],
+  },
   'programs do not read the sentences that dsys writes': {
     breaks: [
       { 'src/a.ts': "if (error.message === 'no') b();" },

@@ -100,6 +100,16 @@ export const erasableSyntax = everyNode('erasable', everywhere, (node) => {
     : null;
 });
 
+export const noPackedLines = everyNode('packed-line', everywhere, (node, _file, parent) => {
+  if (node.type === 'SpreadElement' && parent?.type === 'ObjectExpression')
+    return node.argument.type === 'ObjectExpression' ? 'write the properties without ...{ }' : null;
+  if (node.type !== 'VariableDeclarator' || node.id.type !== 'ArrayPattern') return null;
+  const isList =
+    node.init?.type === 'ArrayExpression' &&
+    node.init.elements.every((each) => each?.type !== 'SpreadElement');
+  return isList ? 'write one declaration for each variable' : null;
+});
+
 /** etcd and oclif say what happened only in words, and the command sequences test what people read. */
 const hasOnlyWords = (path: string): boolean =>
   path.startsWith('src/database/etcd/') ||

@@ -130,10 +130,8 @@ describe('a lost write', () => {
 
 it('finds the restart between two equal ids among many faults', () => {
   const splits = [30, 40, 50, 60, 70].map((t) => `${t} split n3\n${t + 5} heal`);
-  const [first, second] = [
-    operationAt('n1', 'generate → 1', [20, 22]),
-    operationAt('n1', 'generate → 1', [800, 801]),
-  ];
+  const first = operationAt('n1', 'generate → 1', [20, 22]);
+  const second = operationAt('n1', 'generate → 1', [800, 801]);
   const { texts } = causeWith(
     `${splits.join('\n')}\n500 n1 killed\n600 n1 up`,
     violationOf(first, second),

@@ -9,7 +9,12 @@ import { mermaidLines } from '../../src/ui/terminal/sequence-diagram.ts';
 const group = 4;
 const replicas = ['node1', 'node2', 'node3'];
 const facts: KeyFacts = {
-  ...{ key: 'k', partition: group, replicas, version: 7, isRead: true, conflicts: [] },
+  key: 'k',
+  partition: group,
+  replicas,
+  version: 7,
+  isRead: true,
+  conflicts: [],
 };
 const failed: FailedOperation = {
   id: 'put-1',
@@ -24,25 +29,66 @@ const failed: FailedOperation = {
 };
 
 const leads = (t: number, node: string, term: number): TimelineEvent => ({
-  ...{ t, kind: 'role', node, group, role: 'leader', term, leader: node },
+  t,
+  kind: 'role',
+  node,
+  group,
+  role: 'leader',
+  term,
+  leader: node,
 });
 const follows = (t: number, node: string, leader: string, term: number): TimelineEvent => ({
-  ...{ t, kind: 'role', node, group, role: 'follower', term, leader },
+  t,
+  kind: 'role',
+  node,
+  group,
+  role: 'follower',
+  term,
+  leader,
 });
 const entry = (t: number, node: string, more: object = {}): TimelineEvent => ({
-  ...{ t, kind: 'entry', node, group, index: 7, term: 2, what: 'put', keys: ['k'] },
-  ...{ client: 'me', transaction: null },
+  t,
+  kind: 'entry',
+  node,
+  group,
+  index: 7,
+  term: 2,
+  what: 'put',
+  keys: ['k'],
+  client: 'me',
+  transaction: null,
   ...more,
 });
 const message = (t: number, from: string, node: string, what: string): TimelineEvent => ({
-  ...{ t, kind: 'message', node, from, what, group, index: 7, term: 2, transaction: null },
+  t,
+  kind: 'message',
+  node,
+  from,
+  what,
+  group,
+  index: 7,
+  term: 2,
+  transaction: null,
 });
 const applied = (t: number, node: string): TimelineEvent => ({
-  ...{ t, kind: 'applied', node, group, index: 7 },
+  t,
+  kind: 'applied',
+  node,
+  group,
+  index: 7,
 });
 const answered = (t: number, node: string): TimelineEvent => ({
-  ...{ t, kind: 'operation', node, client: 'me', what: 'put', keys: ['k'], level: 'quorum' },
-  ...{ ms: 5, outcome: 'ok', why: null, index: 7 },
+  t,
+  kind: 'operation',
+  node,
+  client: 'me',
+  what: 'put',
+  keys: ['k'],
+  level: 'quorum',
+  ms: 5,
+  outcome: 'ok',
+  why: null,
+  index: 7,
 });
 const condition = (t: number, node: string, found: 'killed' | 'paused' | 'up'): TimelineEvent => ({
   t,
@@ -156,8 +202,14 @@ describe('a failed operation', () => {
     ]);
     const text = why([
       {
-        ...{ t: 50, kind: 'fault', id: 'f1', phase: 'start', text: 'split node1', nodes: [] },
-        ...{ cuts, disturbed: [] },
+        t: 50,
+        kind: 'fault',
+        id: 'f1',
+        phase: 'start',
+        text: 'split node1',
+        nodes: [],
+        cuts,
+        disturbed: [],
       },
     ]);
     expect(text).toContain('Fault f1 (split node1) kept node1 from reaching a majority');
@@ -168,7 +220,11 @@ describe('a failed operation', () => {
     const lock = entry(90, 'node1', { what: 'prepare', client: 'other', transaction: 'other/9' });
     expect(why([lock])).toContain('Transaction other/9 had locked the key');
     const over = entry(95, 'node1', {
-      ...{ index: 8, what: 'resolve-committed', keys: [], client: null, transaction: 'other/9' },
+      index: 8,
+      what: 'resolve-committed',
+      keys: [],
+      client: null,
+      transaction: 'other/9',
     });
     expect(why([lock, over])).not.toContain('Transaction');
   });

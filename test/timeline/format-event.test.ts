@@ -37,7 +37,9 @@ const role = (
   facts: { readonly role: 'leader' | 'follower'; readonly term: number; readonly group?: number },
 ): TimelineEvent => ({ t, kind: 'role', node, group: 0, leader: null, ...facts });
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const nodes = [node1, node2, node3];
 const fault = (t: number, effect: Effect, phase: 'start' | 'end' = 'start'): TimelineEvent =>
   faultEvent({ t, id: 'f1', phase, effect, nodes });

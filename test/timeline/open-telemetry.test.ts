@@ -5,8 +5,16 @@ import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { tracesOf } from '../../src/timeline/open-telemetry.ts';
 
 const entry = (t: number, node: string): TimelineEvent => ({
-  ...{ t, kind: 'entry', node, group: 4, index: 7, term: 2, what: 'put', keys: ['k'] },
-  ...{ client: 'me', transaction: null },
+  t,
+  kind: 'entry',
+  node,
+  group: 4,
+  index: 7,
+  term: 2,
+  what: 'put',
+  keys: ['k'],
+  client: 'me',
+  transaction: null,
 });
 
 const events: readonly TimelineEvent[] = [
@@ -21,12 +29,30 @@ const events: readonly TimelineEvent[] = [
   entry(11, 'node1'),
   entry(12, 'node2'),
   {
-    ...{ t: 15, kind: 'operation', node: 'node1', client: 'me', what: 'put', keys: ['k'] },
-    ...{ level: 'quorum', ms: 5, outcome: 'ok', why: null, index: 7 },
+    t: 15,
+    kind: 'operation',
+    node: 'node1',
+    client: 'me',
+    what: 'put',
+    keys: ['k'],
+    level: 'quorum',
+    ms: 5,
+    outcome: 'ok',
+    why: null,
+    index: 7,
   },
   {
-    ...{ t: 20, kind: 'operation', node: 'node2', client: 'me', what: 'get', keys: ['k'] },
-    ...{ level: 'quorum', ms: 1, outcome: 'failed', why: 'unavailable', index: null },
+    t: 20,
+    kind: 'operation',
+    node: 'node2',
+    client: 'me',
+    what: 'get',
+    keys: ['k'],
+    level: 'quorum',
+    ms: 1,
+    outcome: 'failed',
+    why: 'unavailable',
+    index: null,
   },
 ];
 

@@ -15,7 +15,8 @@ import { EventFormatter } from '../../src/timeline/format-event.ts';
 
 /** Nodes have executed all writes that are older than this. */
 const settledMs = 700;
-const [node1, node4] = [nodeId('node1'), nodeId('node4')];
+const node1 = nodeId('node1');
+const node4 = nodeId('node4');
 let events: readonly TimelineEvent[];
 
 beforeAll(async () => {
@@ -36,11 +37,9 @@ beforeAll(async () => {
 });
 
 it('names the next primary, and why there is one', () => {
-  const [clusterState, formatter, lines] = [
-    new ClusterState(),
-    new EventFormatter(),
-    [] as (string | undefined)[],
-  ];
+  const clusterState = new ClusterState();
+  const formatter = new EventFormatter();
+  const lines = [] as (string | undefined)[];
   for (const event of events) {
     lines.push(formatter.describe(event, clusterState)?.text);
     clusterState.apply(event);

@@ -56,8 +56,19 @@ export function operationAt(
   const [what = '', ...rest] = text.split(' ');
   const value = rest.at(-1) ?? null;
   return {
-    ...{ t, kind: 'operation', node, client: `client ${node.slice(1)}`, what, keys: [], text },
-    ...{ level: null, ms: t - start, outcome: 'ok', why: null, index: null, line: start },
+    t,
+    kind: 'operation',
+    node,
+    client: `client ${node.slice(1)}`,
+    what,
+    keys: [],
+    text,
+    level: null,
+    ms: t - start,
+    outcome: 'ok',
+    why: null,
+    index: null,
+    line: start,
     written: text.includes('→') ? null : value,
     returned: text.includes('→') ? value : null,
   };

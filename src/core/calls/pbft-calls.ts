@@ -121,7 +121,10 @@ export class PbftStatusQueries {
     const raft = { role, term, leader };
     const { executed: executedBatch } = facts.view;
     return {
-      ...{ appliedIndex, executedBatch, raft, machine },
+      appliedIndex,
+      executedBatch,
+      raft,
+      machine,
       hasLeftGroup: false,
       isCopy: () => true,
     };

@@ -267,7 +267,8 @@ export function tentativeVersion(write: TentativeWrite): Version {
 function isSameRow(a: KeyRow | null | undefined, b: KeyRow | null): boolean {
   if (a === b) return true;
   if (!a || !b || a.siblings !== undefined || b.siblings !== undefined) return false;
-  const [before, after] = [a.version, b.version];
+  const before = a.version;
+  const after = b.version;
   return (
     before.index === after.index &&
     dominates(before.vector, after.vector) &&

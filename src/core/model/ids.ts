@@ -131,7 +131,8 @@ export function laterOf(a: Timestamp, b: Timestamp): Timestamp {
  * most commands.
  */
 export function byNumber(a: string, b: string): number {
-  const [left, right] = [padded(a), padded(b)];
+  const left = padded(a);
+  const right = padded(b);
   if (left === right) return 0;
   return left < right ? -1 : 1;
 }

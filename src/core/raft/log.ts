@@ -470,7 +470,8 @@ export class RaftOutbox {
 
 /** True when a later acknowledgement to the same leader in the same term covers the earlier one. */
 function supersedes(later: Envelope, earlier: Envelope): boolean {
-  const [a, b] = [later.message, earlier.message];
+  const a = later.message;
+  const b = earlier.message;
   if (a.kind !== 'appended' || b.kind !== 'appended' || later.to !== earlier.to) return false;
   return a.success && b.success && a.term === b.term && a.index >= b.index;
 }

@@ -120,7 +120,8 @@ export const noticeMsMax = 2;
 
 /** Asking the file system takes a tenth of the time of a call, so calls share a recent answer. */
 export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => boolean {
-  let [answer, askedMs] = [false, Number.NEGATIVE_INFINITY];
+  let answer = false;
+  let askedMs = Number.NEGATIVE_INFINITY;
   return () => {
     const atMs = nowMs();
     if (atMs - askedMs >= noticeMsMax) [answer, askedMs] = [ask(), atMs];
@@ -192,7 +193,9 @@ export class CallRecord {
     accesses: readonly KeyAccess[],
   ): void {
     const { write, isOn, options, ...fields } = this.#given;
-    const [id, via, consistency] = [`${idPrefix}.${number}`, options?.via, options?.consistency];
+    const id = `${idPrefix}.${number}`;
+    const via = options?.via;
+    const consistency = options?.consistency;
     const times = { call: this.#call, return: end };
     write({ ...fields, id, via, consistency, accesses, ...times, outcome, node: this.#node });
   }

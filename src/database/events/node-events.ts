@@ -1,5 +1,5 @@
-// The events that a node records about itself (recorder.ts). A timeline (timeline/event.ts) combines them with
-// what is seen from outside, such as faults and crashes.
+// The events that a node records about itself (recorder.ts). A timeline (timeline/event.ts) combines them
+// with what is seen from outside, such as faults and crashes.
 
 import type { Consistency } from '../../core/model/operation.ts';
 import type { ElectionDecision } from '../../core/raft/contract.ts';

@@ -104,7 +104,8 @@ export class Operations implements Activity {
     this.#rate = { since: t, done: 0, failed: 0, tookMs: [] };
     if (done + failed === 0) return;
     const sorted = tookMs.sort((a, b) => a - b);
-    const [p50, p99] = [percentile(sorted, 0.5), percentile(sorted, 0.99)];
+    const p50 = percentile(sorted, 0.5);
+    const p99 = percentile(sorted, 0.99);
     // After a pause, the operations have ended in the latest period.
     const ms = rounded(Math.min(t - since, 5 * ratePeriodMs));
     this.#emit({ t, kind: 'rate', node: this.#node, ms, done, failed, p50, p99 });

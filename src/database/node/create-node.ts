@@ -58,12 +58,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const self = nodeId(options.name);
   const member = memberOf(cluster, self);
   const directory = join(options.home, self);
-  const log = new NodeLog({
-    self,
-    eventsPath: join(options.home, 'events.jsonl'),
-    wallMs: systemClock.wallMs,
-    write: (line) => process.stdout.write(line),
-  });
+  const log = openLog(options.home, self);
   const line = (text: string): void => log.line(text);
   const { clusterId, members, clientPublicKey } = cluster;
   const { storageId } = member;
@@ -77,7 +72,9 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const seed = `${cluster.seed}/${incarnation}`;
   const keys = await readKeys(options);
   const { node, forge } = await createNode(keys, {
-    ...{ self, storageId, incarnation },
+    self,
+    storageId,
+    incarnation,
     bootstrap: bootstrapOf(cluster),
     members,
     recovered,
@@ -107,7 +104,10 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
     onSignal: () => failIfRequested(directory, () => files.logEnd),
   });
   const loop = new Loop({
-    ...{ node, recorder, storage, transport },
+    node,
+    recorder,
+    storage,
+    transport,
     clock: faults.clock,
     aheadMs: followJumps(options.home, systemClock.wallMs),
     faults,
@@ -121,6 +121,15 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const port = metricsPortOf(cluster, member);
   const monitoring = { node: { machine: node, recorder, loop }, directory, port, log: line };
   return { loop, log, monitoring };
+}
+
+function openLog(home: string, self: NodeId): NodeLog {
+  return new NodeLog({
+    self,
+    eventsPath: join(home, 'events.jsonl'),
+    wallMs: systemClock.wallMs,
+    write: (line) => process.stdout.write(line),
+  });
 }
 
 interface CreatedNode {

@@ -14,7 +14,8 @@ export function lossesIn(home: string): Losses {
 }
 
 export function counterIn(home: string, rule: LossRule): LossCounter {
-  const [path, { times }] = [join(home, tallyFileOf(rule)), rule];
+  const path = join(home, tallyFileOf(rule));
+  const { times } = rule;
   const hit = new Set<string>();
   let readBytes = 0;
   return (identity = randomUUID()) => {

@@ -150,7 +150,9 @@ class ItemPack {
   }
 
   value(number: number): Span {
-    const [memory, start, end] = [this.#memory[number], this.#starts[number], this.#ends[number]];
+    const memory = this.#memory[number];
+    const start = this.#starts[number];
+    const end = this.#ends[number];
     const isThere = memory !== undefined && start !== undefined && end !== undefined;
     assert(isThere, () => `there is no row ${number}`);
     return { memory, start, end };

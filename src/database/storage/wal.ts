@@ -273,7 +273,8 @@ export class Segments {
   apply(record: LogRecord): void {
     if (record.kind === 'group-dropped' && this.#lives.begin(record)) this.#forget(record);
     if (record.kind !== 'entries') return;
-    const [first, last] = [record.entries[0], record.entries.at(-1)];
+    const first = record.entries[0];
+    const last = record.entries.at(-1);
     if (first === undefined || last === undefined) return;
     const { group } = record;
     if (first.index <= (this.#lastIndexes.get(group) ?? 0)) {
@@ -297,7 +298,8 @@ export class Segments {
 
   /** Removes and returns the oldest segment, if it is not needed. Keeps the newest checkpoint. */
   takeUnneeded(): Segment | undefined {
-    const [oldest, active] = [this.#list[0], this.active];
+    const oldest = this.#list[0];
+    const active = this.active;
     if (oldest === undefined || oldest === active || active?.isEmpty === true) return undefined;
     return oldest.isNeeded(this.#released) ? undefined : this.#list.shift();
   }

@@ -99,7 +99,8 @@ function cuts(effect: CutEffect, { from, to }: Direction): boolean {
   if (effect.kind === 'isolate') return effect.node === from || effect.node === to;
   const { groups, oneWay } = effect;
   const groupsOf = (node: NodeId) => groups.filter((group) => group.includes(node));
-  const [own, others] = [groupsOf(from), groupsOf(to)];
+  const own = groupsOf(from);
+  const others = groupsOf(to);
   const isTogether =
     own.length + others.length === 0 || own.some((group) => others.includes(group));
   return !isTogether && (!oneWay || groups[0]?.includes(from) === true);

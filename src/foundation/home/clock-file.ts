@@ -42,7 +42,9 @@ export function writeJump(root: string, jump: Jump): void {
 
 /** Returns a function that says how far the cluster is ahead now. Its result never gets smaller. */
 export function followJumps(root: string, machineMs: () => number): () => number {
-  let [jump, readAtMs, aheadMs] = [never, 0, 0];
+  let jump = never;
+  let readAtMs = 0;
+  let aheadMs = 0;
   const readIfPossible = (): Jump => {
     try {
       return readJump(root);

@@ -182,7 +182,8 @@ export async function selectedCluster(): Promise<string | null> {
 
 /** True if commands find a cluster here without --name. */
 export async function hasCluster(): Promise<boolean> {
-  const [selected, names] = [await selectedCluster(), clusterNames()];
+  const selected = await selectedCluster();
+  const names = clusterNames();
   return selected === null ? names.length === 1 : names.includes(selected);
 }
 

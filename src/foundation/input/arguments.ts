@@ -50,7 +50,8 @@ export function optionsOf<Options>(checks: OptionChecks<Options>): Check {
   return optional((options, name, owner) => {
     if (!isObject(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
     for (const option of Object.keys(options)) {
-      const [value, check] = [options[option], known.get(option)];
+      const value = options[option];
+      const check = known.get(option);
       if (value === undefined || value === null) continue;
       if (check === undefined) warnOfUnknown(owner, option, [...known.keys()]);
       else check(value, option, owner);

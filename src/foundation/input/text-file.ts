@@ -99,7 +99,8 @@ function* textPieces(path: string): Generator<string> {
 
 /** Reads the first pieces again, so that valid files need no counting. */
 function linesInPieces(path: string, count: number): number {
-  let [lines, left] = [0, count];
+  let lines = 0;
+  let left = count;
   for (const bytes of bytePieces(path)) {
     if (left-- === 0) break;
     lines += lineAt(bytes.toString('latin1'), bytes.length) - 1;

@@ -37,8 +37,10 @@ export function patternOf(source: string): Pattern {
 
 /** A `*` first stands for nothing, then for one more byte each time that the rest does not fit. */
 function fits(text: string, places: readonly ByteSet[]): boolean {
-  let [at, next] = [0, 0];
-  let [lastStar, starEnd] = [-1, 0];
+  let at = 0;
+  let next = 0;
+  let lastStar = -1;
+  let starEnd = 0;
   while (at < text.length) {
     const place = places[next];
     if (place === anything) {

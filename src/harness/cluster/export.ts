@@ -305,7 +305,9 @@ const panels: readonly Panel[] = [
   },
 ];
 
-const [columns, width, height] = [2, 12, 8];
+const columns = 2;
+const width = 12;
+const height = 8;
 /** Chosen at the top of the dashboard. */
 const datasource = { type: 'prometheus', uid: `\${datasource}` };
 

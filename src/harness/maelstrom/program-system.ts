@@ -254,7 +254,8 @@ export class ProgramSystem implements SystemUnderTest {
 
   #deliver(envelope: Envelope): void {
     const { src, dest, body, line } = envelope.message;
-    const [receiver, store] = [this.#processes.get(dest), this.#stores.get(dest)];
+    const receiver = this.#processes.get(dest);
+    const store = this.#stores.get(dest);
     const isLost = receiver === undefined && store === undefined && !isClient(dest);
     this.#options.timeline?.addMessage(this.nowMs(), envelope, isLost);
     if (receiver !== undefined) receiver.send(numbered(envelope.message, this.#delivered++));

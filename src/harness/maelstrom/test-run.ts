@@ -264,7 +264,9 @@ export class TestRun {
   }
 
   async #perform(progress: WaitProgress) {
-    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
+    const plan = this.#plan;
+    const system = this.system;
+    const workload = this.#definition;
     progress.begin('starting the nodes');
     await system.act('start', 'all');
     const all = this.#connect();
@@ -319,7 +321,9 @@ export class TestRun {
 
   /** The workload runs until each node has served its read and has had its faults, as far as required. */
   async #runChecks(clients: readonly ProgramClient[], progress: WaitProgress) {
-    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
+    const plan = this.#plan;
+    const system = this.system;
+    const workload = this.#definition;
     progress.begin('checking each node');
     const { onFault } = this.#context;
     const leaders = () => [...this.#leaders];
@@ -341,7 +345,9 @@ export class TestRun {
 
   /** The workload runs for its duration. Its steps go on from `firstStep`, so that values stay unique. */
   async #runLoad(all: readonly ProgramClient[], firstStep: number, progress: WaitProgress) {
-    const [plan, system, workload] = [this.#plan, this.system, this.#definition];
+    const plan = this.#plan;
+    const system = this.system;
+    const workload = this.#definition;
     progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
     const clients = all.slice(0, plan.clients);
     const { nemesis } = this.#context;
@@ -391,10 +397,12 @@ export class TestRun {
    * missing when the time is over; null: nothing.
    */
   async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
-    const [system, { settleMs }] = [this.system, this.#plan];
+    const system = this.system;
+    const { settleMs } = this.#plan;
     const endMs = system.nowMs() + settleMs;
     const silent = new Set(clients);
-    let [step, hasSucceeded] = [firstStep, false];
+    let step = firstStep;
+    let hasSucceeded = false;
     const isRecovered = (client: ProgramClient) => hasSucceeded && !silent.has(client);
     const probe = async (client: ProgramClient): Promise<void> => {
       while (!isRecovered(client) && !system.signal.aborted && system.nowMs() < endMs) {
@@ -418,7 +426,8 @@ export class TestRun {
   async #settle(clients: readonly ProgramClient[]): Promise<string | null> {
     const { finish, format } = this.#definition;
     const { operations } = this.#recorder;
-    const [system, before] = [this.system, operations.length];
+    const system = this.system;
+    const before = operations.length;
     const endMs = system.nowMs() + this.#plan.settleMs;
     while (finish !== undefined && !system.signal.aborted) {
       await system.sleep(Math.min(recoveryMs, this.#plan.settleMs));

@@ -76,7 +76,8 @@ export class SocketFinder {
 
   /** Reading it costs more than all the rest, so it is kept while no process starts or ends. */
   #processTable(): ProcessTable {
-    const [pids, atMs] = [readdirSync('/proc').join(), monotonicMs()];
+    const pids = readdirSync('/proc').join();
+    const atMs = monotonicMs();
     if (this.#processes?.pids !== pids || atMs - this.#processes.atMs > processTableMsMax)
       this.#processes = { table: new ProcessTable(), pids, atMs };
     return this.#processes.table;

@@ -82,7 +82,8 @@ function explainValue(
   began: number | null,
   events: readonly TimelineEvent[],
 ): Pick<Explanation, 'sentences' | 'steps'> {
-  const [value, { node }] = [writtenBy(operation), operation];
+  const value = writtenBy(operation);
+  const { node } = operation;
   if (value === null || node === undefined || began === null) return { sentences: [], steps: [] };
   const nodes = [...clusterStateAt(events, began).nodes.keys()];
   const write = { value: JSON.stringify(value), node, t: began };

@@ -106,7 +106,8 @@ export class FullReads {
     const endMs = monotonicMs() + (isWhole ? plan.settleMs : 0);
     let reads: readonly FullRead[] = [];
     for (let pauseMs = retryMs; ; pauseMs = Math.min(1.5 * pauseMs, roundPauseMsMax)) {
-      const [previous, beganMs] = [reads, monotonicMs()];
+      const previous = reads;
+      const beganMs = monotonicMs();
       reads = await Promise.all(nodes.map((node) => this.#readAgain(node)));
       this.#forget(previous.filter((read, at) => isSuperseded(read, reads[at])));
       const silent = this.#findSilent(reads);
@@ -216,7 +217,8 @@ export class FullReads {
   #agree(reads: readonly FullRead[]): boolean {
     const { workload, recorder } = this.#work;
     const finals = reads.flatMap(({ operations, error }) => (error === null ? operations : []));
-    const [all, some] = [recorder.operations.map(asOperation), finals.map(asOperation)];
+    const all = recorder.operations.map(asOperation);
+    const some = finals.map(asOperation);
     return checkFinalReads(workload.model, all, some).length === 0;
   }
 

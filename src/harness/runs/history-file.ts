@@ -64,10 +64,8 @@ async function newestHistory(clusterName: string | undefined): Promise<FoundHist
   if (test !== null && !(await hasCluster())) return historyOf(test);
   const cluster = await openCluster(clusterName);
   const own = findRun(cluster, null);
-  const [ownMs, recordedMs] = [
-    own === null ? 0 : changedMs(own.directory),
-    lastRecordedMs(cluster),
-  ];
+  const ownMs = own === null ? 0 : changedMs(own.directory);
+  const recordedMs = lastRecordedMs(cluster);
   const clusterMs = Math.max(ownMs, recordedMs ?? 0, changedMs(cluster.paths.events));
   if (test !== null && changedMs(test.directory) > clusterMs) return historyOf(test);
   if (recordedMs !== null && recordedMs >= ownMs) return openRecording(cluster);

@@ -258,10 +258,8 @@ function assertNoTypos(root: YamlValue, servers: ServerFacts): void {
   check(root.at('setup'), servers.setup.flat(), shared);
   check(root.at('url'), [servers.url], shared);
   for (const service of servers.services) {
-    const [found, known] = [
-      root.at('services').at(service.name),
-      placeholderNames(servers, service),
-    ];
+    const found = root.at('services').at(service.name);
+    const known = placeholderNames(servers, service);
     check(found.at('init'), service.init.flat(), known);
     check(found.at('command'), service.command, known);
     check(found.at('ready'), service.readyCommand ?? [], known);

@@ -85,7 +85,8 @@ function publicEntries({ directory, ports }: Site): Entries {
 }
 
 function ownEntries(service: Service, node: string, siteOf: (node: string) => Site): Entries {
-  const [site, nodes] = [siteOf(node), nodesOfService(service)];
+  const site = siteOf(node);
+  const nodes = nodesOfService(service);
   const members = (scheme: string) =>
     nodes.map((each) => `${each}=${scheme}${addressOf(siteOf(each).peer.proxied)}`).join(',');
   const ofPeers: Entries = [

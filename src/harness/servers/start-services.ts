@@ -61,7 +61,8 @@ async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: Wai
   const service = serviceOf(cluster, adapted[0] ?? '');
   const candidates = adapted.filter((node) => serviceOf(cluster, node) === service);
   const endsAt = monotonicMs() + limit.timeoutMs;
-  let [node, refusals] = ['', 0];
+  let node = '';
+  let refusals = 0;
   let failure = null as DsysError | null;
   const ask = async (): Promise<true | null> => {
     const [leader] = refusals === 0 ? [] : ((await askRoles(cluster))?.leaders ?? []);

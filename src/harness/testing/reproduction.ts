@@ -53,7 +53,8 @@ async function findSeed(
   bug: string | null,
   timeMs: number,
 ): Promise<{ readonly seed: number | null; readonly tried: number }> {
-  const [simulate, scenario] = [simulatorWith(bug), await parseScenario(yaml, 'the recorded run')];
+  const simulate = simulatorWith(bug);
+  const scenario = await parseScenario(yaml, 'the recorded run');
   const failsTheCheck = async (seed: string): Promise<boolean> => {
     let passed = 0;
     const { failure } = await simulate(scenario, seed, ({ kind }) => {

@@ -19,7 +19,8 @@ export interface RecordedTest {
 type YamlStep = Readonly<Record<string, unknown>>;
 
 const callsMax = 200;
-const [waitMsMin, waitMsMax] = [20, 5000];
+const waitMsMin = 20;
+const waitMsMax = 5000;
 const actions = ['kill', 'stop', 'start', 'restart', 'pause', 'resume'];
 const check = { check: 'linearizable', expect: ['ok', 'unknown'] };
 const anyOutcome = ['ok', 'unknown', 'unavailable', 'failed'];

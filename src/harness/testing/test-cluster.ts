@@ -186,7 +186,8 @@ export class LiveTestCluster implements TestCluster {
     checks.splitOptions(options, 'options', 'split');
     if (groups.length === 0) checks.group(undefined, 'each group', 'split');
     for (const group of groups) checks.group(group, 'each group', 'split');
-    const [cluster, words] = [this.#cluster, groups.map(String)];
+    const cluster = this.#cluster;
+    const words = groups.map(String);
     const how = { oneWay: options.oneWay ?? false, breaks: options.reset ?? false };
     const shape = shapeNamed(words);
     if (shape !== undefined) return this.#inject([shapedSplit(shape, cluster, how)]);
@@ -261,7 +262,8 @@ export class LiveTestCluster implements TestCluster {
     checks.target(target, 'target', 'clients');
     checks.clientOptions(options, 'options', 'clients');
     const times = options.times ?? options.first ?? undefined;
-    const [nodes, wanted] = [await this.#serversOf([target]), { ...options, how, times }];
+    const nodes = await this.#serversOf([target]);
+    const wanted = { ...options, how, times };
     if (how === 'lose' && times !== undefined)
       await this.#lose(lossRule(this.#cluster, nodes, wanted));
     else await this.#inject(clientFaults(nodes, wanted));

@@ -175,7 +175,8 @@ export class Stream implements Collection {
   }
 
   #newGroup(name: string): Writable<ConsumerGroup> {
-    const [consumers, pending] = [new Dictionary(numbers), new Dictionary(deliveries)];
+    const consumers = new Dictionary(numbers);
+    const pending = new Dictionary(deliveries);
     consumers.onChange = (effect, undo) => this.onChange?.(['c', name, ...effect], undo);
     pending.onChange = (effect, undo) => this.onChange?.(['p', name, ...effect], undo);
     return { name, lastId: 0n, read: 0, consumers, pending };

@@ -22,7 +22,8 @@ import type { Contents, Type } from '../values.ts';
 export function scanOptionsOf(cursor: string, words: Words, hasTypes = false) {
   if (!/^[+-]?\d{0,20}$/.test(cursor)) throw new RedisError('ERR invalid cursor');
   const options = new Options(words);
-  let [count, pattern] = [10, '*'];
+  let count = 10;
+  let pattern = '*';
   let type: string | null = null;
   while (options.left > 0) {
     if (options.take('COUNT')) count = integerOf(options.word());
@@ -58,7 +59,8 @@ export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
     if (content.size <= onePageMax && [...content.keys()].every(hasCompactRow))
       return ['0', rowsOf(namesOf(content))];
     // A forgotten scan begins again: as in Redis, members may come twice, but none is missing.
-    const [after, { sortedNames }] = [cursors.keyOf(cursor), content];
+    const after = cursors.keyOf(cursor);
+    const { sortedNames } = content;
     const start = after === undefined ? 0 : sortedNames.bisectRight(after);
     const names = sortedNames.slice(start, start + count);
     const isLast = start + count >= sortedNames.length;
@@ -93,7 +95,8 @@ export function randomPairs(
 ): Command {
   return reads(-2, (space, [key, word, ...words]) => {
     if (word === undefined) return pairsAt(space, key, -1)[0]?.[0] ?? null;
-    const [count, options] = [signedCountOf(word), new Options(words)];
+    const count = signedCountOf(word);
+    const options = new Options(words);
     const wantsBoth = options.take(option);
     options.end();
     if (wantsBoth && Math.abs(count) > longMax / 2n)

@@ -100,7 +100,8 @@ const listClients = keyless(-2, (_, [, name, ...values], { shared }) => {
 });
 
 function killClients(space: Keyspace, options: Options, caller: Client): number {
-  let [clients, skipsCaller] = [[...caller.shared.clients], true];
+  let clients = [...caller.shared.clients];
+  let skipsCaller = true;
   while (options.left > 0) {
     if (options.take('SKIPME')) skipsCaller = oneOf(options.word(), 'YES', 'NO') === 'YES';
     else clients = clients.filter(filterOf(options.word(), options.word()));
@@ -166,7 +167,8 @@ function parametersNamed(names: Words, shared: SharedState): Map<string, string>
   const all = new Map([...visible, ...Object.entries(hiddenParameters)]);
   const found = new Map<string, string>();
   for (const name of names) {
-    const [value, { matches }] = [all.get(name.toLowerCase()), patternOf(name.toLowerCase())];
+    const value = all.get(name.toLowerCase());
+    const { matches } = patternOf(name.toLowerCase());
     if (value !== undefined) found.set(name, value);
     else for (const pair of visible) if (matches(pair[0])) found.set(...pair);
   }

@@ -226,7 +226,8 @@ const letterOf = (side: string): string => side.charAt(0).toLowerCase();
 function move(sidesOf: (args: Words) => Words): Rule {
   return ({ args }) =>
     (reply) => {
-      const [[source = '', target = ''], [from = '', to = '']] = [args, sidesOf(args)];
+      const [source = '', target = ''] = args;
+      const [from = '', to = ''] = sidesOf(args);
       if (reply === null) return [];
       return [
         event('l', `${letterOf(to)}push`, target),

@@ -30,7 +30,8 @@ export const hashCommands: Commands = {
     return fields.filter((field) => hash.delete(field)).length;
   }),
   hincrby: writes(4, (space, [key, field, word]) => {
-    const [delta, hash] = [longOf(word), space.edit(key, 'hash')];
+    const delta = longOf(word);
+    const hash = space.edit(key, 'hash');
     const sum = sumOf(longOf(hash.get(field) ?? '0', 'hash value is not an integer'), delta);
     hash.set(field, String(sum));
     return sum;

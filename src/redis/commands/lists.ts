@@ -47,7 +47,8 @@ function popper(name: string, end: End): Command {
 
 /** LMOVE, or BLMOVE if there is a timeout. */
 function move(space: Keyspace, [source = '', target = '', from = '', to = '', timeout]: Words) {
-  const [sourceEnd, targetEnd] = [oneOf(from, ...ends), oneOf(to, ...ends)];
+  const sourceEnd = oneOf(from, ...ends);
+  const targetEnd = oneOf(to, ...ends);
   const pop = (present: Keyspace) => {
     const list = present.edit(target, 'list');
     const elements = take(present, source, sourceEnd, 1);
@@ -65,7 +66,8 @@ function rotate(space: Keyspace, args: Words) {
 /** Up to `count` of them, among the first `lengthMax` elements; from the right if `count` is negative. */
 function positionsOf(list: List, element: string, count: number, lengthMax = Infinity): number[] {
   const positions: number[] = [];
-  const [steps, wanted] = [Math.min(list.length, lengthMax), Math.abs(count)];
+  const steps = Math.min(list.length, lengthMax);
+  const wanted = Math.abs(count);
   for (let step = 0; step < steps && positions.length < wanted; step++) {
     const at = count < 0 ? list.length - 1 - step : step;
     if (list.at(at) === element) positions.push(at);
@@ -82,7 +84,8 @@ function removeAt(list: List, positions: readonly number[]): void {
     for (const at of descending) list.remove(at, 1);
     return;
   }
-  const [first = 0, removed] = [descending.at(-1), new Set(positions)];
+  const first = descending.at(-1) ?? 0;
+  const removed = new Set(positions);
   const kept = list.remove(first, list.length).filter((_, at) => !removed.has(first + at));
   push(list, 'RIGHT', kept);
 }
@@ -96,7 +99,8 @@ function rankOf(word: string): number {
 }
 
 const lpos = reads(-3, (space, [key, element, ...words]) => {
-  let [rank, lengthMax] = [1, 0];
+  let rank = 1;
+  let lengthMax = 0;
   let count: number | null = null;
   for (const options = new Options(words); options.left > 0; ) {
     if (options.take('RANK')) rank = rankOf(options.word());
@@ -105,14 +109,17 @@ const lpos = reads(-3, (space, [key, element, ...words]) => {
       lengthMax = atLeast(0, options.word(), "MAXLEN can't be negative");
     else throw syntaxError();
   }
-  const [list, skipped] = [space.read(key, 'list'), Math.abs(rank) - 1];
+  const list = space.read(key, 'list');
+  const skipped = Math.abs(rank) - 1;
   const wanted = Math.sign(rank) * (skipped + (count === null ? 1 : count || Infinity));
   const positions = positionsOf(list, element, wanted, lengthMax || Infinity).slice(skipped);
   return count === null ? (positions[0] ?? null) : positions;
 });
 
 function range(space: Keyspace, key: string, from: string, to: string): string[] {
-  const [first, last, list] = [integerOf(from), integerOf(to), space.read(key, 'list')];
+  const first = integerOf(from);
+  const last = integerOf(to);
+  const list = space.read(key, 'list');
   return list.slice(...sliceOf(first, last, list.length));
 }
 
@@ -138,7 +145,9 @@ export const listCommands: Commands = {
   lrange: reads(4, (space, [key, from, to]) => range(space, key, from, to)),
   lpos,
   ltrim: writes(4, (space, [key, from, to]) => {
-    const [first, last, list] = [integerOf(from), integerOf(to), space.edit(key, 'list')];
+    const first = integerOf(from);
+    const last = integerOf(to);
+    const list = space.edit(key, 'list');
     const [start, end] = sliceOf(first, last, list.length);
     list.remove(Math.min(end, list.length), list.length);
     list.remove(0, start);
@@ -146,7 +155,8 @@ export const listCommands: Commands = {
   }),
   lset: writes(4, (space, [key, word, element]) => {
     if (!space.has(key)) throw noSuchKey();
-    const [list, index] = [space.edit(key, 'list'), integerOf(word)];
+    const list = space.edit(key, 'list');
+    const index = integerOf(word);
     if (list.at(index) === undefined) throw new RedisError('ERR index out of range');
     list.replace(index < 0 ? index + list.length : index, element);
     return ok;
@@ -160,7 +170,8 @@ export const listCommands: Commands = {
     return list.length;
   }),
   lrem: writes(4, (space, [key, word, element]) => {
-    const [count, list] = [integerOf(word), space.edit(key, 'list')];
+    const count = integerOf(word);
+    const list = space.edit(key, 'list');
     const positions = positionsOf(list, element, count || Infinity);
     removeAt(list, positions);
     return positions.length;

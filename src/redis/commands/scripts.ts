@@ -85,7 +85,8 @@ function flusher(name: string, flush: (scripts: Scripts) => void): Command {
 const kill = keyless(2, () => ({ error: 'NOTBUSY No scripts in execution right now.' }));
 
 const listLibraries = keyless(-2, (_, [, ...words], { shared }) => {
-  let [hasCode, pattern] = [false, patternOf('*')];
+  let hasCode = false;
+  let pattern = patternOf('*');
   for (const options = new Options(words); options.left > 0; ) {
     if (options.take('WITHCODE')) hasCode = true;
     else if (options.take('LIBRARYNAME')) pattern = patternOf(options.word());

@@ -83,7 +83,8 @@ export const setCommands: Commands = {
     4,
     (space, [source, target, member]) => {
       if (!space.has(source)) return 0;
-      const [from, to] = [space.edit(source, 'set'), space.edit(target, 'set')];
+      const from = space.edit(source, 'set');
+      const to = space.edit(target, 'set');
       if (!from.has(member)) return 0;
       if (from !== to) from.delete(member);
       to.add(member);
@@ -93,7 +94,8 @@ export const setCommands: Commands = {
   ),
   spop: writes(-2, (space, [key, word, extra]) => {
     if (extra !== undefined) throw syntaxError();
-    const [count, set] = [countOf(word ?? '1'), space.edit(key, 'set')];
+    const count = countOf(word ?? '1');
+    const set = space.edit(key, 'set');
     const members = randomMembers(space, set, count);
     for (const member of members) set.delete(member);
     return word === undefined ? (members[0] ?? null) : { set: members };

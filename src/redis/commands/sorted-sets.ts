@@ -105,7 +105,8 @@ interface Bound {
 }
 
 function boundOf(word: string, by: Measure): Bound {
-  const [isOpen, rest] = [word.startsWith('('), word.slice(1)];
+  const isOpen = word.startsWith('(');
+  const rest = word.slice(1);
   if (by === 'BYSCORE') {
     const bound = parseDouble((isOpen ? rest : word).trimStart() || '0');
     if (Number.isNaN(bound)) throw new RedisError('ERR min or max is not a float');
@@ -128,13 +129,15 @@ function rangeOf(
   isReversed = false,
 ): (set: SortedSet) => Ranks {
   if (by === 'BYRANK') {
-    const [first, last] = [integerOf(from), integerOf(to)];
+    const first = integerOf(from);
+    const last = integerOf(to);
     return ({ size }) => {
       const [start = 0, end = 0] = sliceOf(first, last, size).map((rank) => Math.min(rank, size));
       return isReversed ? [size - end, size - start] : [start, end];
     };
   }
-  const [min, max] = [boundOf(isReversed ? to : from, by), boundOf(isReversed ? from : to, by)];
+  const min = boundOf(isReversed ? to : from, by);
+  const max = boundOf(isReversed ? from : to, by);
   return ({ ranked }) => {
     const start = firstWhere(ranked, (each) => min.sideOf(each) >= (min.isOpen ? 1 : 0));
     const end = firstWhere(ranked, (each) => max.sideOf(each) >= (max.isOpen ? 0 : 1));
@@ -167,7 +170,9 @@ function select(
   form: RangeForm,
 ): Selection {
   let { by, isReversed } = form;
-  let [hasScores, offset, count] = [false, 0, -1];
+  let hasScores = false;
+  let offset = 0;
+  let count = -1;
   for (const options = new Options(words); options.left > 0; ) {
     if (!form.isStored && options.take('WITHSCORES')) hasScores = true;
     else if (options.take('LIMIT', 2))
@@ -183,7 +188,8 @@ function select(
     );
   if (hasScores && by === 'BYLEX')
     throw new RedisError('ERR syntax error, WITHSCORES not supported in combination with BYLEX');
-  const [range, set] = [rangeOf(by, from, to, isReversed), space.read(key, 'zset')];
+  const range = rangeOf(by, from, to, isReversed);
+  const set = space.read(key, 'zset');
   const page =
     by === 'BYRANK' ? {} : { offset, count: offset < 0 ? 0 : count < 0 ? Infinity : count };
   return {
@@ -205,7 +211,8 @@ function counter(by: Measure): Command {
 
 function remover(by: Measure): Command {
   return writes(4, (space, [key, from, to]) => {
-    const [range, set] = [rangeOf(by, from, to), space.edit(key, 'zset')];
+    const range = rangeOf(by, from, to);
+    const set = space.edit(key, 'zset');
     return membersIn(set, range(set)).filter(([member]) => set.delete(member)).length;
   });
 }
@@ -267,7 +274,8 @@ function zeroForNaN(score: number): number {
 function combine(space: Keyspace, args: Words, how: Combination, isStored: boolean): Selection {
   const { sets, options } = operandsOf(space, args, `z${how}${isStored ? 'store' : ''}`);
   const operands = sets.map((set) => ({ set, weight: 1 }));
-  let [aggregate, hasScores] = [aggregates.SUM, false];
+  let aggregate = aggregates.SUM;
+  let hasScores = false;
   while (options.left > 0) {
     if (!isStored && options.take('WITHSCORES')) hasScores = true;
     else if (how === 'diff') throw syntaxError();
@@ -278,12 +286,14 @@ function combine(space: Keyspace, args: Words, how: Combination, isStored: boole
         operand.weight = doubleOf(options.word(), 'weight value is not a float');
     else throw syntaxError();
   }
-  const [members, result] = [new Set(combinations[how](sets)), new SortedSet()];
+  const members = new Set(combinations[how](sets));
+  const result = new SortedSet();
   // Redis begins with the smallest set, and the order decides how sums are rounded.
   for (const { set, weight } of operands.sort((a, b) => a.set.size - b.set.size))
     for (const [member, score] of set) {
       if (!members.has(member)) continue;
-      const [before, weighted] = [result.get(member), zeroForNaN(score * weight)];
+      const before = result.get(member);
+      const weighted = zeroForNaN(score * weight);
       result.set(member, before === undefined ? weighted : aggregate(before, weighted));
     }
   return { members: result.ranked.slice(), hasScores };

@@ -124,7 +124,8 @@ export function readingOf(args: Words, isInGroup: boolean): Reading {
     else throw syntaxError();
     if ((reading.timeoutMs ?? 0) < 0) throw new RedisError('ERR timeout is negative');
   }
-  const [words, half] = [options.rest(), options.left / 2];
+  const words = options.rest();
+  const half = options.left / 2;
   if (!Number.isInteger(half))
     throw new RedisError(
       "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
@@ -172,7 +173,8 @@ function groupReader(
       throw new RedisError(
         'NOGROUP the consumer group this client was blocked on no longer exists',
       );
-    const [place, { now }] = [placeOf(present, key, reading.group), present];
+    const place = placeOf(present, key, reading.group);
+    const { now } = present;
     const entries =
       after === null ? deliver(place, reading, now) : deliverAgain(place, reading, after, now);
     if (entries !== null) place.group.consumers.set(reading.consumer, now);
@@ -253,8 +255,11 @@ const xpending = reads(-3, (space, [key, name, ...words]) => {
   if (words.length < 3 || words.length > 6) throw syntaxError();
   const options = new Options(words);
   const idleMsMin = options.take('IDLE') ? integerOf(options.word()) : 0;
-  const [from, to, limit] = [options.word(), options.word(), integerOf(options.word())];
-  const [first, last] = [boundOf(from, 'start'), boundOf(to, 'end')];
+  const from = options.word();
+  const to = options.word();
+  const limit = integerOf(options.word());
+  const first = boundOf(from, 'start');
+  const last = boundOf(to, 'end');
   const [owner] = options.rest();
   const matches = ({ consumer, at }: Delivery) =>
     (owner ?? consumer) === consumer && idleMs(space, at) >= idleMsMin;
@@ -284,7 +289,8 @@ function claim(
   id: EntryId,
   wanted: Claim,
 ): Reply[] | null {
-  const [[entry], before] = [entriesIn(stream, id, id), group.pending.get(pendingKey(id))];
+  const [entry] = entriesIn(stream, id, id);
+  const before = group.pending.get(pendingKey(id));
   if (entry === undefined) {
     group.pending.delete(pendingKey(id));
     return null;
@@ -335,7 +341,8 @@ const xautoclaim = writes(-6, (space, [key, name, consumer, idle, from, ...words
     if (count > 2 ** 59) throw new RedisError('ERR COUNT must be > 0');
   }
   const place = placeOf(space, key, name);
-  const [claimed, deleted]: [Reply[], Reply[]] = [[], []];
+  const claimed: Reply[] = [];
+  const deleted: Reply[] = [];
   const deliveries = pendingOf(place.group, { first, count: count * looksPerClaim + 1 });
   for (const [looks, { id }] of deliveries.entries()) {
     if (claimed.length + deleted.length === count || looks === count * looksPerClaim)
@@ -354,7 +361,8 @@ function unknownOption(command: string, subcommand: string): RedisError {
 }
 
 function groupOptionsOf(subcommand: string, words: Words) {
-  let [mayCreate, read] = [false, unknown];
+  let mayCreate = false;
+  let read = unknown;
   for (const options = new Options(words); options.left > 0; ) {
     if (subcommand.toLowerCase() === 'create' && options.take('MKSTREAM')) mayCreate = true;
     else if (options.take('ENTRIESREAD', 1)) read = integerOf(options.word());
@@ -402,7 +410,8 @@ function groupFacts(stream: Stream, name: string, group: ConsumerGroup): Reply {
 
 function streamFacts({ entries, counters, groups }: Stream): Reply {
   const { lastId, deletedIdMax, added } = counters;
-  const [first, last] = [entries.at(0), entries.at(-1)];
+  const first = entries.at(0);
+  const last = entries.at(-1);
   const blocks = Math.ceil(entries.length / blockEntries);
   return mapOf({
     length: entries.length,

@@ -210,7 +210,9 @@ function rangeOf(first: number, last: number, length: number): [number, number] 
 }
 
 const getrange = reads(4, (space, [key, from, to]) => {
-  const [first, last, text] = [integerOf(from), integerOf(to), space.read(key, 'string')];
+  const first = integerOf(from);
+  const last = integerOf(to);
+  const text = space.read(key, 'string');
   return text.slice(...rangeOf(first, last, text.length));
 });
 
@@ -238,7 +240,8 @@ const setbit = writes(4, (space, [key, word, bit]) => {
   const offset = bitOffsetOf(word);
   if (bit !== '0' && bit !== '1') throw new RedisError('ERR bit is not an integer or out of range');
   const text = space.read(key, 'string');
-  const [byte, mask] = [text.charCodeAt(offset >>> 3), 128 >> (offset & 7)];
+  const byte = text.charCodeAt(offset >>> 3);
+  const mask = 128 >> (offset & 7);
   overwrite(
     space,
     key,
@@ -253,7 +256,8 @@ const bitcount = reads(-2, (space, [key, ...words]) => {
   if (text === null) return 0;
   if (words.length === 1 || words.length > 3) throw syntaxError();
   const [from = '0', to = '-1', unit = 'BYTE'] = words;
-  const [first, last] = [integerOf(from), integerOf(to)];
+  const first = integerOf(from);
+  const last = integerOf(to);
   const bits = oneOf(unit, 'BIT', 'BYTE') === 'BIT' ? 1 : 8;
   const [start, end] = rangeOf(first, last, (text.length * 8) / bits);
   let count = 0;

@@ -44,7 +44,8 @@ function stringAt(space: Keyspace, key: string): string {
 export const lcs = reads(
   -3,
   (space, [first, second, ...words]) => {
-    const [a, b] = [stringAt(space, first), stringAt(space, second)];
+    const a = stringAt(space, first);
+    const b = stringAt(space, second);
     const wanted = new Set<string>();
     let lengthMin = 0;
     for (const options = new Options(words); options.left > 0; ) {

@@ -116,7 +116,8 @@ function* fieldsOf(args: Arguments): Generator<Field> {
 }
 
 function pack(args: Arguments): string {
-  let [packed, at] = ['', 0];
+  let packed = '';
+  let at = 0;
   for (const { kind, size, turn } of fieldsOf(args)) {
     if (kind === 'x') packed += '\0';
     else if (kind === 's') packed += `${args.text(++at)}\0`;
@@ -128,7 +129,8 @@ function pack(args: Arguments): string {
 }
 
 function unpack(args: Arguments): LuaValue[] {
-  const [data, values]: [string, LuaValue[]] = [args.text(1), []];
+  const data = args.text(1);
+  const values: LuaValue[] = [];
   let at = args.long(2, 1) - 1;
   if (at === -1) args.refuse(2, 'offset must be 1 or greater');
   for (const { kind, size, turn } of fieldsOf(args)) {

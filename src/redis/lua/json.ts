@@ -127,7 +127,8 @@ class Decoder {
   }
 
   #value(depth: number): LuaValue {
-    const [{ value }, at] = [this.#token, this.#end];
+    const { value } = this.#token;
+    const at = this.#end;
     if (value !== undefined) {
       this.#advance();
       return value;
@@ -136,7 +137,8 @@ class Decoder {
     if (!isObject && !this.#take('[')) this.#expected('value');
     if (depth > this.#depthMax)
       throw new LuaError(`Found too many nested data structures (${depth}) at character ${at}`);
-    const [table, end]: [LuaTable, string] = [new Map(), isObject ? '}' : ']'];
+    const table: LuaTable = new Map();
+    const end = isObject ? '}' : ']';
     if (this.#take(end)) return table;
     do table.set(isObject ? this.#name() : table.size + 1, this.#value(depth + 1));
     while (this.#take(','));

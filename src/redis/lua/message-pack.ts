@@ -38,7 +38,9 @@ const shortForms: readonly (readonly [zero: number, Kind, min: number, max: numb
   [0x100, 'signed', -32, -1],
 ];
 
-const [nil, no, yes] = ['\xc0', '\xc2', '\xc3'];
+const nil = '\xc0';
+const no = '\xc2';
+const yes = '\xc3';
 /** Deeper tables become nil. */
 const depthMax = 16;
 
@@ -129,7 +131,8 @@ function decode(args: Arguments, limit: number, offset: number): LuaValue[] {
     throw new LuaError(
       `Start offset ${castToInt(offset)} greater than input length ${data.length}.`,
     );
-  const [decoder, values]: [Decoder, LuaValue[]] = [new Decoder(data, offset), []];
+  const decoder = new Decoder(data, offset);
+  const values: LuaValue[] = [];
   while (decoder.at < data.length && values.length < limit) values.push(decoder.value());
   return [decoder.at < data.length ? decoder.at : -1, ...values];
 }

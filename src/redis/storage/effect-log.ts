@@ -113,7 +113,8 @@ export async function chainOf(
   find: (name: string) => Segment | undefined | Promise<Segment | undefined>,
 ): Promise<{ readonly segments: Segment[]; readonly start: number } | null> {
   const segments: Segment[] = [];
-  let [name, start] = [head.segment, head.sealedBytes];
+  let name = head.segment;
+  let start = head.sealedBytes;
   while (start > from) {
     const segment = await find(name);
     if (segment === undefined || segment.bytes === '') return null;

@@ -139,7 +139,8 @@ export class LogCache {
   ): void {
     // If an effect is damaged, what was replayed before it must not stay.
     this.#logs.delete(head.log);
-    let [skipped, rest] = [cached.bytes - start, ''];
+    let skipped = cached.bytes - start;
+    let rest = '';
     for (const piece of [...segments.map(({ bytes }) => bytes), head.tail]) {
       const complete = unpackComplete(rest + (skipped > 0 ? copyFrom(piece, skipped) : piece));
       for (const effect of complete.items) cached.value.content.replay(unpack(effect));

@@ -96,7 +96,8 @@ export class Logs {
   }
 
   async #putAll(entries: readonly (readonly [string, Buffer])[], timeoutMs: number): Promise<void> {
-    let [puts, bytes]: [Promise<unknown>[], number] = [[], 0];
+    let puts: Promise<unknown>[] = [];
+    let bytes = 0;
     for (const [at, [key, value]] of entries.entries()) {
       puts.push(this.#db.put(key, value, { timeoutMs }));
       bytes += value.length;

@@ -26,7 +26,8 @@ export function unpackComplete(packed: string): { items: string[]; rest: string 
   const items: string[] = [];
   let start = 0;
   while (start < packed.length) {
-    let [at, length] = [start, 0];
+    let at = start;
+    let length = 0;
     for (let weight = 1, byte = 128; byte >= 128; weight *= 128) {
       if (at === packed.length) return { items, rest: packed.slice(start) };
       byte = packed.charCodeAt(at++);

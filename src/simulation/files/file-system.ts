@@ -103,7 +103,8 @@ export class FileSystem {
 
   rename(from: Location, to: Location, request: Request): void {
     if (isDots(from.name) || isDots(to.name)) throw new Errno('EBUSY');
-    const [moved, replaced] = [existing(from), to.inode];
+    const moved = existing(from);
+    const replaced = to.inode;
     if (moved.kind !== 'directory' && to.endsInSlash) throw new Errno('ENOTDIR');
     if (to.ancestors.some((each) => each === moved)) throw new Errno('EINVAL');
     if (from.ancestors.some((each) => each === replaced)) throw new Errno('ENOTEMPTY');

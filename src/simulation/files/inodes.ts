@@ -64,7 +64,9 @@ const typeBits = {
 };
 const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
 /** The limits of Linux. */
-const [symlinksMax, nameBytesMax, pathBytesMax] = [40, 255, 4095];
+const symlinksMax = 40;
+const nameBytesMax = 255;
+const pathBytesMax = 4095;
 
 export class Inodes {
   readonly root: Directory;

@@ -26,7 +26,8 @@ export interface Change {
 /** The defaults of Linux: data expires after 30 seconds, and is looked at every five. */
 const ageMsMax = 35_000;
 /** These bound the memory that undoing takes. */
-const [changesMax, writtenBytesMax] = [4096, 32 * 2 ** 20];
+const changesMax = 4096;
+const writtenBytesMax = 32 * 2 ** 20;
 
 export class Journal {
   /** The oldest first. */

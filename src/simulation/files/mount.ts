@@ -10,7 +10,8 @@ import type { SystemCalls } from './system-calls.ts';
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** Other events happen while a program waits for its disk, and concurrent calls end in any order. */
-const [callMsMax, fsyncMsMax] = [1, 5];
+const callMsMax = 1;
+const fsyncMsMax = 5;
 
 const request = { type: 'FSReqCallback' };
 

@@ -82,7 +82,8 @@ export function formatFileOperation(operation: FileOperation, directory: string)
 export function formatLoss(loss: Loss, directory: string): string {
   if (loss.kind === 'operation')
     return `\`${formatFileOperation(loss.operation, directory)}\` is lost`;
-  const [path, bytes] = [shortPath(loss.path, directory), formatBytes(loss.bytes)];
+  const path = shortPath(loss.path, directory);
+  const bytes = formatBytes(loss.bytes);
   if (loss.kind === 'zeroed') return `${path} has zeros in place of ${bytes}`;
   return `${path} loses ${bytes}${loss.kind === 'torn' ? ' in a torn write' : ''}`;
 }

@@ -42,7 +42,8 @@ export function drop(contents: Contents, writes: readonly Write[]): DataLoss {
 /** The first write has reached the disk up to the boundary of a sector. */
 function tear(contents: Contents, writes: readonly Write[], random: Random): DataLoss {
   const [write, ...later] = writes as [Write, ...Write[]];
-  const [first, last] = [sectorOf(write.from) + 1, sectorOf(write.to - 1)];
+  const first = sectorOf(write.from) + 1;
+  const last = sectorOf(write.to - 1);
   if (first > last) return zero(contents, writes);
   const boundary = random.between(first, last) * sectorBytes;
   const bytes = drop(contents, later).bytes + undoRange(contents, write, boundary, write.to);

@@ -182,7 +182,8 @@ export class Connection {
   }
 
   #noteInFlight(direction: Direction, messages: readonly Message[], bytes: number): void {
-    const [startByte, sentMs] = [this.#sentBytes[direction], this.#options.scheduler.nowMs];
+    const startByte = this.#sentBytes[direction];
+    const sentMs = this.#options.scheduler.nowMs;
     let offset = 0;
     for (const message of messages) {
       offset = message.bytes === undefined ? bytes : offset + message.bytes;

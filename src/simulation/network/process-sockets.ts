@@ -56,7 +56,8 @@ export class ProcessSockets {
     onResult: (result: ConnectionEnd | SystemErrorCode) => void,
     pathError?: SystemErrorCode,
   ): void {
-    const [host, observer] = [this.host, this.#observer];
+    const host = this.host;
+    const observer = this.#observer;
     const callee = this.network.hostAt(to, host);
     const peer = to.ip === null ? String(to.port) : `${callee?.name ?? to.ip}:${to.port}`;
     const finish = (result: ConnectionEnd | SystemErrorCode, isInjected = false): void => {

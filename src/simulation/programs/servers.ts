@@ -62,7 +62,8 @@ export class Servers {
       [...this.#servers.values()]
         .filter(({ host, opened }) => opened.size > 0 && host.isListening === isListening)
         .map(({ host }) => host.name);
-    const [temporaryServers, permanentServers] = [names(false), names(true)];
+    const temporaryServers = names(false);
+    const permanentServers = names(true);
     this.#roles = {
       ...(temporaryServers.length > 0 && { temporaryServers }),
       ...(permanentServers.length > 0 && { permanentServers }),
@@ -208,7 +209,8 @@ function portsOf(addresses: Iterable<Address>): ReadonlySet<Port> {
 
 /** The needed ports that are closed, unless as many others are open. */
 function lacking(needed: readonly Address[], open: readonly Address[]): readonly Port[] {
-  const [neededPorts, openPorts] = [portsOf(needed), portsOf(open)];
+  const neededPorts = portsOf(needed);
+  const openPorts = portsOf(open);
   if (openPorts.size >= neededPorts.size) return [];
   return [...neededPorts].filter((port) => !openPorts.has(port));
 }

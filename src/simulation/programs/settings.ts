@@ -67,7 +67,11 @@ export function settingsOf(
   if (!Array.isArray(faults)) throw wrongArgument('faults', 'a list', faults);
   for (const fault of faults) expectAmong('fault', fault, faultNames);
   return {
-    ...{ setup, faults, strict, test, redis },
+    setup,
+    faults,
+    strict,
+    test,
+    redis,
     programs: Object.fromEntries(
       Object.entries(programs).map(([name, program]) => [name, programOf(name, program, shared)]),
     ),

@@ -323,7 +323,8 @@ export class SimulatedProgram {
   }
 
   #worldOf(process: Process): World {
-    const [context, { guest }] = [this.#context, process];
+    const context = this.#context;
+    const { guest } = process;
     // The program goes on in an event of its own, so not while it is paused or after it has crashed.
     const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
     const world: World = {

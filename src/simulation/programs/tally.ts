@@ -42,7 +42,8 @@ export class Tally {
       Array<string>(count).fill(faultName(kind)),
     );
     const faults = { requested, effective: countsOf([...this.#faults, ...more]) };
-    const [operations, answered] = [this.#operations, this.#answered];
+    const operations = this.#operations;
+    const answered = this.#answered;
     return withContext({ ...noEvidence, operations, answered, checked: operations }, { faults });
   }
 }

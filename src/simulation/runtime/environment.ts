@@ -16,7 +16,8 @@ export function createEnvironment(
   }
   const set = (_: object, name: string | symbol, value: unknown): true => {
     // A template rejects a symbol with the same TypeError as Node.js.
-    const [key, text] = [`${name as string}`, `${value}`];
+    const key = `${name as string}`;
+    const text = `${value}`;
     if (key !== '') variables[key] = text;
     if (key === 'TZ') onTimeZone(text);
     return true;

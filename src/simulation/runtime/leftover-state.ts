@@ -45,7 +45,8 @@ export class UseLog {
 
   #firstDifference(other: UseLog): readonly Use[] {
     for (let at = 0; at < usesMax; at++) {
-      const [one, another] = [this.#uses[at], other.#uses[at]];
+      const one = this.#uses[at];
+      const another = other.#uses[at];
       if (one?.kind !== another?.kind || one?.atMs !== another?.atMs)
         return [one ?? [], another ?? []].flat().sort((a, b) => a.atMs - b.atMs);
     }

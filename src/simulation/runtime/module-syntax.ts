@@ -231,7 +231,8 @@ class Edits {
   }
 
   apply(): string {
-    let [result, done] = ['', 0];
+    let result = '';
+    let done = 0;
     for (const edit of this.#edits.sort((a, b) => a.start - b.start || a.end - b.end)) {
       result += this.#text.slice(done, edit.start) + edit.text;
       done = edit.end;

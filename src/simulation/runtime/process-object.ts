@@ -42,7 +42,12 @@ export function createProcess(parts: ProcessParts): NodeJS.Process {
     if (!notInherited.test(name) && !(name in EventEmitter.prototype))
       Reflect.set(process, name, Reflect.get(realProcess, name));
   Object.assign(process, waysToEnd(process, parts), captureFunctions(process), {
-    ...{ env, pid, stdin, stdout, stderr, getBuiltinModule },
+    env,
+    pid,
+    stdin,
+    stdout,
+    stderr,
+    getBuiltinModule,
     [Symbol.toStringTag]: 'process',
     argv: [realProcess.execPath, ...argv],
     execArgv: [],

@@ -100,7 +100,8 @@ export class Scheduler {
 
   #pop(): ScheduledEvent {
     const heap = this.#heap;
-    const [first, last] = [heap[0], heap.pop()];
+    const first = heap[0];
+    const last = heap.pop();
     if (first === undefined || last === undefined)
       throw new RangeError('nothing is left to happen');
     for (let at = 0; at < heap.length; ) {

@@ -71,7 +71,8 @@ export class ScriptProcess {
       globals: this.#globals,
       onIdle: () => this.#onIdle(),
     });
-    const [stdout, stderr] = [this.#output(1, options.onStdout), this.#output(2, options.onStderr)];
+    const stdout = this.#output(1, options.onStdout);
+    const stderr = this.#output(2, options.onStderr);
     const process = this.#createProcess(stdout, stderr);
     this.#process = process;
     const console = Object.assign(
@@ -117,7 +118,9 @@ export class ScriptProcess {
   #createProcess(stdout: Writable, stderr: Writable): NodeJS.Process {
     const { argv, env, random } = this.#options;
     return createProcess({
-      ...{ argv, stdout, stderr },
+      argv,
+      stdout,
+      stderr,
       env: createEnvironment(env, (zone) => this.#setTimeZone(zone)),
       pid: random.between(1000, 4_000_000),
       stdin: Object.assign(this.#stdin, { fd: 0 }),

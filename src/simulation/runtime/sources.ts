@@ -86,7 +86,8 @@ export function warningOf(name: string, parent: string) {
 
 /** Node.js would warn the test runner, and only if the result is not in its cache. */
 function resolveWithWarnings(name: string, parent: string): string {
-  const [{ emitWarning }, { _pathCache }] = [realProcess, nodeModule];
+  const { emitWarning } = realProcess;
+  const { _pathCache } = nodeModule;
   realProcess.emitWarning = (...given: unknown[]) =>
     void warnings.set(`${name}\0${parent}`, given as never);
   nodeModule._pathCache = Object.create(null);

@@ -72,7 +72,8 @@ function construct({ guest, real }: Call, given: unknown, ...rest: unknown[]): D
 /** Even a reader creates files next to a database that has a write-ahead log. */
 function isPlainRealFile(guest: Guest, path: string): boolean {
   if (path.startsWith('file:') || mountOf(guest)?.calls.hasWritten(path)) return false;
-  const [absolute, version] = [resolve(path), Buffer.alloc(1)];
+  const absolute = resolve(path);
+  const version = Buffer.alloc(1);
   return outside(() => {
     if (!fs.existsSync(absolute)) return true;
     const fd = fs.openSync(absolute, 'r');

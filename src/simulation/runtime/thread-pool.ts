@@ -66,7 +66,8 @@ function init({ self, real }: Call, ...given: unknown[]): unknown {
 
 function write({ guest, self }: Call, ...given: unknown[]): void {
   const handle = self as CompressionHandle;
-  const [callback, { onerror }] = [afterWrite.get(handle), handle];
+  const callback = afterWrite.get(handle);
+  const { onerror } = handle;
   if (callback === undefined)
     throw guest.refuse('a zlib stream from outside the simulation', 'create it in the program');
   let next = (): unknown => callback.call(handle);

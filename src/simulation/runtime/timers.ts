@@ -46,7 +46,8 @@ export const delayMsMax = 2 ** 31 - 1;
 /** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
 const numbered = new WeakMap<Guest, Timeout[]>();
 
-const [timeoutResource, immediateResource] = [{ type: 'Timeout' }, { type: 'Immediate' }];
+const timeoutResource = { type: 'Timeout' };
+const immediateResource = { type: 'Immediate' };
 let firing: Timeout | null = null;
 
 /** Node.js counts a timer as active during its callback too. */

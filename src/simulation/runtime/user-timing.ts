@@ -43,7 +43,8 @@ function measure(
 ): Entry {
   const options: MeasureOptions = typeof from === 'object' ? from : { start: from };
   const { duration, detail = null } = options;
-  const [start, end] = [timeOf(guest, options.start), timeOf(guest, to ?? options.end)];
+  const start = timeOf(guest, options.start);
+  const end = timeOf(guest, to ?? options.end);
   const endTime = end ?? (duration === undefined ? guest.uptimeMs() : (start ?? 0) + duration);
   const startTime = start ?? endTime - (duration ?? endTime);
   return add(guest, {

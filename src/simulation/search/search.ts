@@ -92,7 +92,9 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   const baseline = await attempt(target, target.generate(baselineSeed, null), true);
   const latest = { valid: baseline, invalid: baseline, unknown: baseline };
   const hash = createHash('sha256');
-  let [completed, undecided, evidence] = [0, 0, noEvidence];
+  let completed = 0;
+  let undecided = 0;
+  let evidence = noEvidence;
   let unresponsive: Attempt<Plan, Run> | undefined;
   const start = (seed: string, at: number) =>
     attempt(
@@ -176,9 +178,11 @@ function notDeterministic(
   other: RunResult,
   suspects: readonly string[],
 ): DsysError {
-  const [a, b] = [one.trace.split('\n'), other.trace.split('\n')];
+  const a = one.trace.split('\n');
+  const b = other.trace.split('\n');
   const step = firstDifference(a, b);
-  const [first = 'nothing more', second = 'nothing more'] = [a[step], b[step]];
+  const first = a[step] ?? 'nothing more';
+  const second = b[step] ?? 'nothing more';
   const from = Math.max(0, firstDifference(first, second) - shownLengthMax + 30);
   const shown = (line: string) =>
     `${from > 0 ? '…' : ''}${line.slice(from, from + shownLengthMax)}`;

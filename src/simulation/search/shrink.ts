@@ -32,7 +32,8 @@ export async function shrink<Plan>(
   reducers: readonly Reducer<Plan>[],
   { fails, runsMax, onSmaller }: ShrinkOptions<Plan>,
 ): Promise<Shrunk<Plan>> {
-  let [runs, isMinimal] = [0, true];
+  let runs = 0;
+  let isMinimal = true;
   const shrinker = {
     plan,
     async try(candidate: Plan): Promise<boolean> {

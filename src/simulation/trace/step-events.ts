@@ -22,7 +22,9 @@ export function eventsOfSteps(
   const sources = new Sources();
   return steps.flatMap((step, at) => {
     const { event } = step;
-    const [t, role, isRelevant] = [step.t, roleOf(event), relevant.has(step)];
+    const t = step.t;
+    const role = roleOf(event);
+    const isRelevant = relevant.has(step);
     const isLocated = isRelevant || role === 'fault' || at >= steps.length - locatedMax;
     const place = isLocated ? placeOf(step) : null;
     const stack = place === null ? [] : [place];

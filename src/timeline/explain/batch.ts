@@ -135,7 +135,8 @@ function voteSentences(
   const steps = stepsOfBatch(events, entry);
   const voters = (vote: DiagramStep['did']): readonly string[] =>
     steps.flatMap(({ from, did }) => (did === vote ? [from] : [])).sort();
-  const [prepared, committed] = [voters('prepare'), voters('commit')];
+  const prepared = voters('prepare');
+  const committed = voters('commit');
   const quorum = `${quorumOf('pbft', nodes.size)} of ${nodes.size} nodes are enough`;
   return [
     ...(primary === undefined ? [] : [`${primary}, the primary, gave it this place in the order.`]),

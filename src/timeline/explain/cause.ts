@@ -76,7 +76,8 @@ function causeInSteps(all: readonly Row[]): Cause {
 function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
   const past = run.rows.filter((row) => row.t <= t);
   const { nodes, opening, isForeign } = run.stateAt(t);
-  const [last, write] = [lastOf(witness), missedWriteOf(witness)];
+  const last = lastOf(witness);
+  const write = missedWriteOf(witness);
   const first = write ?? witness.find((each) => each !== last) ?? last;
   const group = groupOf(last, run);
   const told = [...new Set([first, last])].flatMap((each) =>

@@ -199,7 +199,8 @@ function writeSentence(entry: EntryEvent, operation: OperationEvent | undefined)
 function ackSentences(steps: readonly DiagramStep[], { replicas }: KeyFacts): readonly string[] {
   const having = (what: DiagramStep['did']): readonly string[] =>
     replicas.filter((node) => steps.some(({ from, did }) => from === node && did === what));
-  const [stored, applied] = [having('stored'), having('applied')];
+  const stored = having('stored');
+  const applied = having('applied');
   return [
     ...(stored.length === 0 ? [] : [`${listOf(stored)} confirmed it to the leader.`]),
     ...(applied.length === 0 ? [] : [`${listOf(applied)} applied it.`]),

@@ -58,7 +58,8 @@ function addVerdict(rounds: Round[], t: number, voter: string, verdict: Verdict)
 function addReceivedResponse(rounds: readonly Round[], message: MessageEvent): void {
   const { t, node, from, what, term } = message;
   if (!/^(pre)?vote-/.test(what)) return;
-  const [pre, isGranted] = [what.startsWith('pre'), what.endsWith('granted')];
+  const pre = what.startsWith('pre');
+  const isGranted = what.endsWith('granted');
   const round = rounds.findLast((each) => each.candidate === node && each.pre === pre);
   if (round === undefined || round.answers.has(from)) return;
   if (!isGranted || term === round.term) round.answers.set(from, { t, isGranted, verdict: null });

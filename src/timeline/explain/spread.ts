@@ -57,7 +57,8 @@ export function explainSpread(
 function spreadOf(write: Write, rows: readonly Row[]): Spread {
   const since = new Map([[write.node, write.t]]);
   const deliveries = new Map<string, Row>();
-  const [losses, uncertain]: [Row[], Row[]] = [[], []];
+  const losses: Row[] = [];
+  const uncertain: Row[] = [];
   for (const row of rows) {
     const { event, to } = row;
     if (row.kind !== 'message' || event.kind !== 'message' || to === null || since.has(to))

@@ -124,7 +124,8 @@ function stateText({ name, condition, replicas }: ObservedNode, own: readonly Re
   const role = replicas.get(0)?.role ?? 'none';
   const verb = condition === 'crashed' ? 'has' : 'is';
   const state = `In the end, ${name} ${verb} ${condition}${role === 'none' ? '' : ` (${role})`}.`;
-  const [last, success] = [own.at(-1), own.findLast(hasSucceeded)];
+  const last = own.at(-1);
+  const success = own.findLast(hasSucceeded);
   if (last === undefined) return state;
   if (last === success) return `${state} Its last request succeeded.`;
   const when = success && `It last served a request at ${(success.t / 1000).toFixed(3)} s.`;

@@ -28,7 +28,8 @@ export function groupOf(operation: WitnessOperation | undefined, run: RunDiagram
 /** Its request and its response, or else one row for the whole operation. */
 export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
   const { client, t, outcome, written, returned } = operation;
-  const [name, start] = [client.replace('client ', 'c'), Math.floor(startOf(operation))];
+  const name = client.replace('client ', 'c');
+  const start = Math.floor(startOf(operation));
   const near = rows.filter((row) => row.kind === 'client' && row.t >= start && row.t <= t + 1);
   const exchanges = near
     .filter(({ event }) => event.kind === 'message' && event.from === name)

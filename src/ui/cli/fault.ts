@@ -102,7 +102,8 @@ export async function runFault({
   const { faultReport } = await import('../../harness/cluster/faults/faults.ts');
   const { endedFaultLine, faultLine } = await import('../terminal/status-view.ts');
   const { faultWarnings } = await import('../../harness/cluster/faults/fault-warnings.ts');
-  const [started, replaced] = [result.started.map(faultReport), result.replaced.map(faultReport)];
+  const started = result.started.map(faultReport);
+  const replaced = result.replaced.map(faultReport);
   const noted = (await notes?.(wanted, cluster)) ?? [];
   return {
     json: {

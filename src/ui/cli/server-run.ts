@@ -30,10 +30,8 @@ import { checkRun, workloadLines } from './workload.ts';
 
 export async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {
   const { name } = cluster.paths;
-  const [nodes, url] = [
-    cluster.nodes.map((node) => endpointOf(cluster, node)),
-    clusterUrl(cluster),
-  ];
+  const nodes = cluster.nodes.map((node) => endpointOf(cluster, node));
+  const url = clusterUrl(cluster);
   const here = (await selectedCluster()) === name ? [] : ['--name', name];
   const { leaders } = (await askRoles(cluster)) ?? {};
   const fault = suggestedFault(nodes, leaders !== undefined);

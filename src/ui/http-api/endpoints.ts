@@ -87,7 +87,8 @@ export function commandLineOf({ verb, fields }: Endpoint, given: unknown = {}): 
     ({ name, required }) => required && [found.get(name) ?? []].flat().length === 0,
   );
   if (missing !== undefined) throw usage(`the field ${missing.name} is missing`, listed);
-  const [flags, args]: [string[], string[]] = [[], []];
+  const flags: string[] = [];
+  const args: string[] = [];
   let input = '';
   for (const field of fields) {
     const texts = textsOf(field, found.get(field.name) ?? []);

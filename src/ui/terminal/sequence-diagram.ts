@@ -85,7 +85,8 @@ function drawn({ from, to, isLost }: DiagramStep, lanes: readonly string[], widt
     return line.join('');
   }
   const end = positionOf(to);
-  const [left, right] = [Math.min(start, end), Math.max(start, end)];
+  const left = Math.min(start, end);
+  const right = Math.max(start, end);
   for (let at = left + 1; at < right; at++) line[at] = line[at] === '│' ? '┼' : '─';
   line[start] = start < end ? '├' : '┤';
   line[start < end ? end - 1 : end + 1] = isLost ? '✕' : start < end ? '►' : '◄';

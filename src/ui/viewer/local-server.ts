@@ -45,7 +45,8 @@ export async function listenLocally(
  * may differ, because it can be forwarded.
  */
 export function isLocal({ headers }: IncomingMessage): boolean {
-  const [host, origin] = [headers.host?.toLowerCase() ?? '', headers.origin?.toLowerCase()];
+  const host = headers.host?.toLowerCase() ?? '';
+  const origin = headers.origin?.toLowerCase();
   if (!/^(127\.0\.0\.1|\[::1\]|localhost)(:\d+)?$/.test(host)) return false;
   return origin === undefined || origin === `http://${host}`;
 }
@@ -55,7 +56,8 @@ export function newToken(): string {
 }
 
 export function isToken(token: string, given: string | null): boolean {
-  const [expected, found] = [Buffer.from(token), Buffer.from(given ?? '')];
+  const expected = Buffer.from(token);
+  const found = Buffer.from(given ?? '');
   return expected.length === found.length && timingSafeEqual(expected, found);
 }
 

@@ -111,7 +111,8 @@ async function answer(
     response.setHeader('content-security-policy', "frame-ancestors 'none'");
     response.setHeader('referrer-policy', 'no-referrer');
     response.setHeader('content-type', 'text/html; charset=utf-8');
-    const [canRun, canReply] = [source.run !== null, source.reply !== undefined];
+    const canRun = source.run !== null;
+    const canReply = source.reply !== undefined;
     response.end(pageWith({ title: 'dsys', canRun, canReply, packed: null }));
     return;
   }

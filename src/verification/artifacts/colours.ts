@@ -35,7 +35,8 @@ export function replaceSpans(
     }
     return at + skipped;
   };
-  let [result, copied] = ['', 0];
+  let result = '';
+  let copied = 0;
   for (const { at, value } of find(text.replace(colourCode, ''))) {
     const start = placeInText(at);
     const end = placeInText(at + value.length - 1) + 1;

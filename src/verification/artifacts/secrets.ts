@@ -136,7 +136,8 @@ export class Secrets {
   *#findVariables(text: string): Iterable<Span> {
     let end = 0;
     for (const { 0: label, 1: name = '', index } of text.matchAll(variableLabel)) {
-      const [at, value = ''] = [index + label.length, this.#environment.get(name)];
+      const at = index + label.length;
+      const value = this.#environment.get(name) ?? '';
       const length = at < end ? 0 : lengthAt(text, at, value);
       if (length === 0) continue;
       yield { at, value: value.slice(0, length) };
@@ -146,7 +147,8 @@ export class Secrets {
 
   #without(secret: string, text: string): string {
     const start = secret.slice(0, lengthMin);
-    let [result, copied] = ['', 0];
+    let result = '';
+    let copied = 0;
     for (let at = text.indexOf(start); at !== -1; at = text.indexOf(start, at)) {
       const length = lengthAt(text, at, secret);
       if (length === 0) at += 1;
@@ -171,7 +173,8 @@ function lengthAt(text: string, at: number, secret: string): number {
 function* findSecretFields(text: string): Iterable<Span> {
   let end = 0;
   for (const { 0: label, 1: field, 2: flag, index } of text.matchAll(anyLabel)) {
-    const [name, at] = [field ?? flag ?? '', index + label.length];
+    const name = field ?? flag ?? '';
+    const at = index + label.length;
     if (index < end || !isSecretName(name)) continue;
     const found = findValue(text, at, label.endsWith(': '));
     if (found === null) {

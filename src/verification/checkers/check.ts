@@ -223,7 +223,8 @@ function checkNodes(whole: CheckCase): CheckerResult {
   const { operations } = whole.history;
   if (!readsEveryNode(operations)) return checkKeys(whole);
   if (workload === 'set') return checkReplicatedSet(operations);
-  const [result, finals] = [checkKeys(whole), checkFinalReads(workload, operations)];
+  const result = checkKeys(whole);
+  const finals = checkFinalReads(workload, operations);
   if (result.verdict !== 'invalid') return finals.length > 0 ? resultOf(result, finals) : result;
   const hasConverged = finals.length === 0 && operations.some(({ isFinal }) => isFinal);
   if (workload === 'counter' && hasConverged && isOnlyStale(operations))

@@ -19,7 +19,8 @@ export function coverageOf(
   const { operations } = history;
   const omits = omitsOf(history, workload);
   const reasons: Record<string, number> = {};
-  let [answered, checked] = [0, 0];
+  let answered = 0;
+  let checked = 0;
   for (const operation of operations) {
     const reason = omits(operation) ?? unchecked?.get(operation) ?? null;
     if (reason === null) checked += 1;

@@ -154,11 +154,9 @@ class MessageLog {
   finish(): readonly Anomaly[] {
     for (const poll of this.#polls) {
       const offsets = this.#pairsOf(poll).map(([offset]) => offset);
-      const [from, to, found] = [
-        this.#offsetIn(poll.input),
-        offsets.at(-1) ?? -1n,
-        new Set(offsets),
-      ];
+      const from = this.#offsetIn(poll.input);
+      const to = offsets.at(-1) ?? -1n;
+      const found = new Set(offsets);
       for (const { offset, msg, by } of this.#byOffset.values()) {
         if (offset < from || found.has(offset)) continue;
         const what = `message ${msg} at offset ${offset}`;
@@ -172,10 +170,8 @@ class MessageLog {
 
   #see(sighting: Sighting): void {
     const { offset, msg, by } = sighting;
-    const [there, same] = [
-      this.#byOffset.get(offset) ?? sighting,
-      this.#byMessage.get(msg) ?? sighting,
-    ];
+    const there = this.#byOffset.get(offset) ?? sighting;
+    const same = this.#byMessage.get(msg) ?? sighting;
     this.#byOffset.set(offset, there);
     this.#byMessage.set(msg, same);
     if (there.msg !== msg)

@@ -70,7 +70,8 @@ export function summarizeRead(
   );
   if (output.length <= elementsShownMax && times.every((count) => count === 1)) return null;
   const facts = added.map(({ input }, at) => {
-    const [count = 0, element] = [times[at], show(input)];
+    const count = times[at] ?? 0;
+    const element = show(input);
     return count < 2
       ? `${count === 0 ? 'without' : 'with'} ${element}`
       : `with ${element} ${count === 2 ? 'twice' : `${count} times`}`;

@@ -28,7 +28,8 @@ export function isOnlyStale(operations: readonly Operation[]): boolean {
 }
 
 function boundsOf(read: Operation, adds: readonly Operation[]) {
-  let [least, most] = [0, 0];
+  let least = 0;
+  let most = 0;
   for (const add of adds) {
     if (read.return !== null && add.call > read.return) continue;
     const amount = Number(add.input);
@@ -159,7 +160,8 @@ function checkBalances(read: Operation, expectation: Expected): readonly Anomaly
   const withoutNumber = accounts.find((account) => typeof balances[account] !== 'number');
   if (withoutNumber !== undefined)
     return violation('no-balance', `returned no number for account ${withoutNumber}`, [read]);
-  const [before, after] = [totalOf(expectation.expected), totalOf(balances)];
+  const before = totalOf(expectation.expected);
+  const after = totalOf(balances);
   if (before !== after)
     return violation('wrong-total', `adds up to ${after} instead of ${before}`, [
       expectation.first,
@@ -217,7 +219,8 @@ function findKeyOnlyIn(one: KnownRead, other: KnownRead): string | undefined {
 }
 
 function findFork(one: KnownRead, other: KnownRead): readonly Anomaly[] {
-  const [first, second] = [findKeyOnlyIn(one, other), findKeyOnlyIn(other, one)];
+  const first = findKeyOnlyIn(one, other);
+  const second = findKeyOnlyIn(other, one);
   if (first === undefined || second === undefined) return [];
   const saw = `found key ${first} written but not key ${second}`;
   const opposite = `the read on line ${other.read.line} found the opposite`;
@@ -256,7 +259,8 @@ function findMissing(read: Operation, writes: readonly Operation[]): readonly An
     (each) => !isSeen(each) && each.outcome === 'ok' && (each.return ?? Infinity) < newest.call,
   );
   if (gap === undefined) return [];
-  const [late, early] = [canonical(newest.input), canonical(gap.input)];
+  const late = canonical(newest.input);
+  const early = canonical(gap.input);
   const saw = `returned ${late} but not ${early}`;
   const why = `the read on line ${read.line} ${saw}, which was acknowledged before ${late} was called`;
   return [{ name: 'missing-comment', why, story: [], witness: [gap, newest, read] }];

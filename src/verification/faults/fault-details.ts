@@ -88,7 +88,8 @@ export function generateFault(random: Random, place: FaultSite): BasicFault {
       return { kind, node, ...lasts(20, 300) };
     case 'bit-flip': {
       const where = random.chance(0.6) ? 'log' : 'state';
-      const [block, bit] = [random.below(1000), random.below(100_000)];
+      const block = random.below(1000);
+      const bit = random.below(100_000);
       return { kind, node, ...lasts(2, 100), where, block, bit };
     }
     case 'foreign-frame':

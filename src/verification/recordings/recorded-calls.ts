@@ -51,9 +51,11 @@ export function operationsOf(
   { startMicros, ...clocks }: ClockFacts & { readonly startMicros: number },
 ): RecordedOperations {
   const exclusions = exclusionsOf(calls);
-  const [valueAt, windowOf] = [valuesByVersion(calls), expiryWindows(calls, clocks)];
+  const valueAt = valuesByVersion(calls);
+  const windowOf = expiryWindows(calls, clocks);
   const clients = new Map<string, number>();
-  const [operations, omitted]: [WrittenOperation[], Omission[]] = [[], []];
+  const operations: WrittenOperation[] = [];
+  const omitted: Omission[] = [];
   let answered = 0;
   for (const call of calls.filter(({ f }) => f !== 'advance')) {
     const accesses = call.accesses

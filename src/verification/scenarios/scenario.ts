@@ -251,7 +251,8 @@ export class StepReader {
   }
 
   #name(verb: Verb, subject: string, step: YamlValue): void {
-    const [name, transaction] = [step.maybe('as')?.text(), step.maybe('in')?.text()];
+    const name = step.maybe('as')?.text();
+    const transaction = step.maybe('in')?.text();
     if (name !== undefined)
       this.#named[verb === 'term' || verb === 'lock' ? verb : 'node'].push(name);
     if (transaction !== undefined) this.#named.transaction.push(transaction);

@@ -243,7 +243,8 @@ function bank(prefix: string): ReadableWorkload {
     async step(client) {
       const { operations, random } = client;
       if (random.chance(0.3)) return read(client);
-      const [from = '', to = ''] = [accounts[random.below(20)], accounts[random.below(20)]];
+      const from = accounts[random.below(20)] ?? '';
+      const to = accounts[random.below(20)] ?? '';
       const value = { from, to, amount: random.between(1, 5) };
       const transfer = () => giving(value, operations.bank.transfer(prefix, value));
       return client.execute({ f: 'transfer', input: value }, transfer);

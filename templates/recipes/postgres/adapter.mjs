@@ -94,10 +94,8 @@ export default ({ settings, require }) => {
         // It reads and then writes, as applications do. At read committed, updates are lost.
         transfer: (client, key, { from, to, amount }) =>
           transaction(client, async () => {
-            const [source, target] = [
-              await first(client, balance, key, from),
-              await first(client, balance, key, to),
-            ];
+            const source = await first(client, balance, key, from);
+            const target = await first(client, balance, key, to);
             if (source < amount || from === to) return;
             await rows(client, setBalance, key, from, source - amount);
             await rows(client, setBalance, key, to, target + amount);

@@ -35,7 +35,8 @@ async function handle(request) {
     const query = 'SELECT item FROM orders WHERE customer = $1';
     return (await pool.query(query, [searchParams.get('customer')])).rows.map(({ item }) => item);
   }
-  const [order, key] = [await json(request), IDEMPOTENCY_KEY === 'on' ? randomUUID() : null];
+  const order = await json(request);
+  const key = IDEMPOTENCY_KEY === 'on' ? randomUUID() : null;
   await insert(order, key).catch(() => insert(order, key));
   return 'ordered';
 }

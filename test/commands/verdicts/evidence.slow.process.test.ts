@@ -88,7 +88,9 @@ test('a scenario that only injects faults is played, but has no verdict', async 
   const path = join(lab.home, 'faults.yaml');
   writeFileSync(path, 'name: faults\nsteps: [{ pause: node1 }, { resume: node1 }]\n');
   expect(await dsys('play --fresh', path)).toMatchObject({
-    ...{ code: 0, passed: true, verdict: 'unknown' },
+    code: 0,
+    passed: true,
+    verdict: 'unknown',
     evidence: { checked: 0, faults: { effective: { pause: 1 } } },
   });
 });
@@ -115,7 +117,8 @@ describe('cluster.check()', () => {
 
   test('knows the writes of commands, of Redis clients, and of a process that was killed', async () => {
     await using cluster = await startCluster({ nodes: 1, redis: true, timeoutMs: 200_000 });
-    const [db, redis] = [await cluster.connect(), new Redis(cluster.redisUrl ?? '')];
+    const db = await cluster.connect();
+    const redis = new Redis(cluster.redisUrl ?? '');
     await lab.jsonIn(cluster.home, ['put', 'a', 'from a command', '--timeout', '60s']);
     await redis.multi().incr('b').rpush('c', 'x').set('d', '1', 'EX', 3600).exec();
     redis.disconnect();
@@ -148,7 +151,8 @@ describe('cluster.check()', () => {
   test('knows what a program has written during a reset', async () => {
     await using cluster = await startCluster({ nodes: 1, timeoutMs: 200_000 });
     const db = await cluster.connect();
-    let [jobs, isReset] = [0, false];
+    let jobs = 0;
+    let isReset = false;
     const writer = (async () => {
       while (!isReset) await db.put(`job${jobs++}`, 'x', patient);
     })();

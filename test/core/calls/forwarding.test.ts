@@ -192,7 +192,8 @@ describe('a forwarded request that arrives twice', () => {
 
 describe('a restarted node', () => {
   it('never reuses the numbers of requests that it forwarded before the restart', () => {
-    const [before, after] = [firstForwardId(1), firstForwardId(2)];
+    const before = firstForwardId(1);
+    const after = firstForwardId(2);
     expect(after).toBeGreaterThan(before);
     expect(firstForwardId(1_000_000)).toBeLessThan(Number.MAX_SAFE_INTEGER);
   });

@@ -7,7 +7,8 @@ import { clientId, groupId, type NodeId, nodeId } from '../../../src/core/model/
 import type { TransactionMessage } from '../../../src/core/transactions/coordinator.ts';
 import { memberOf, World } from '../node/world.ts';
 
-const [anchor, group] = [groupId(1), groupId(2)];
+const anchor = groupId(1);
+const group = groupId(2);
 const issuedAt = { wallMs: 1, logical: 0 };
 const txn = { clientId: clientId('client'), seq: 1, firstUnanswered: 1, issuedAt };
 const part = { reads: [], writes: [{ key: 'k', value: null, ttlMs: null }], fences: [] };

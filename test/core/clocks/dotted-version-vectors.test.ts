@@ -12,7 +12,8 @@ import {
 } from '../../../src/core/clocks/dotted-version-vectors.ts';
 import type { Origin, VersionVector } from '../../../src/core/model/ids.ts';
 
-const [a, b] = ['a' as Origin, 'b' as Origin];
+const a = 'a' as Origin;
+const b = 'b' as Origin;
 const nothing: VersionVector = {};
 type Set = DottedSet<string> | undefined;
 

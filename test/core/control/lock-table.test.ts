@@ -33,7 +33,9 @@ const holder = (name = 'job') => locks.holderOf(name)?.lease ?? null;
 
 describe('a lock', () => {
   it('goes to the first that asks, then to the others in order', () => {
-    const [a, b, c] = [lease(), lease(), lease()];
+    const a = lease();
+    const b = lease();
+    const c = lease();
     for (const id of [a, b, c]) expect(ask(id)).toBe('done');
     expect(holder()).toBe(a);
     const token = locks.holderOf('job')?.token ?? 0;
@@ -55,7 +57,8 @@ describe('a lock', () => {
   });
 
   it('is never given to a lease that has ended, whether it waits or asks late', () => {
-    const [a, b] = [lease(), lease()];
+    const a = lease();
+    const b = lease();
     ask(a);
     ask(b);
     end(b);
@@ -65,7 +68,8 @@ describe('a lock', () => {
   });
 
   it('of an expired holder stays closed until it is opened', () => {
-    const [a, b] = [lease(), lease()];
+    const a = lease();
+    const b = lease();
     ask(a);
     ask(b);
     const token = locks.holderOf('job')?.token ?? logIndex(0);
@@ -93,7 +97,8 @@ describe('a lock', () => {
 });
 
 it('the state survives a snapshot', () => {
-  const [a, b] = [lease(), lease()];
+  const a = lease();
+  const b = lease();
   ask(a);
   ask(b);
   const copy = new LockTable();

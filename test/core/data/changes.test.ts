@@ -51,7 +51,8 @@ describe('the changes of a partition', () => {
 
   it('of all partitions share a limit, and say from where on they are complete', () => {
     const memory = new ChangeMemory({ changeBytesMax: 5000 });
-    const [busy, quiet] = [changesOf(memory), changesOf(memory)];
+    const busy = changesOf(memory);
+    const quiet = changesOf(memory);
     quiet.write('q');
     for (let n = 1; n <= 500; n++) busy.write(`k${n}`);
     const kept = keysAfter(busy, busy.floor).keys;

@@ -203,7 +203,8 @@ describe('a replica', () => {
   });
 
   it('has a different hash if it missed an entry', () => {
-    const [steady, missing] = [new Script(), new Script()];
+    const steady = new Script();
+    const missing = new Script();
     for (let n = 1; n <= 20; n++) {
       const operation = n % 7 === 0 ? del('k') : put('k', `${n}`);
       steady.write(operation, session('c', n));

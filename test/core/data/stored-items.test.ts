@@ -72,7 +72,8 @@ class StoredRows implements StoredItems {
 
 /** Restores the same rows with all items loaded and with all items in storage. */
 function restoredPair(rows: readonly StateRow[]): readonly [whole: Partition, lazy: Partition] {
-  const [whole, lazy] = [newPartition(bounds), newPartition(bounds)];
+  const whole = newPartition(bounds);
+  const lazy = newPartition(bounds);
   whole.restore(rows);
   const others = rows.filter((row) => !isItem(row));
   lazy.restore(others, { changed: false, stored: new StoredRows(rows.filter(isItem)) });

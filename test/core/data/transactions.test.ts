@@ -54,7 +54,8 @@ class Transactions extends Script {
   }
 }
 
-const [t1, t2] = [session('a', 1), session('b', 1)];
+const t1 = session('a', 1);
+const t2 = session('b', 1);
 
 describe('in another partition than the anchor, a transaction', () => {
   it('locks its keys until it is resolved, and is then visible', () => {

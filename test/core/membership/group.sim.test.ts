@@ -297,7 +297,8 @@ describe('the list of members', () => {
 });
 
 test('beliefs do not depend on the order of rumors', () => {
-  const [a, b] = [nodeId('a'), nodeId('b')];
+  const a = nodeId('a');
+  const b = nodeId('b');
   const rumour = fc
     .record({ say: fc.constantFrom(alive, suspect, dead), refutations: fc.nat(3) })
     .map(
@@ -306,10 +307,8 @@ test('beliefs do not depend on the order of rumors', () => {
     );
   fc.assert(
     fc.property(fc.array(rumour, { maxLength: 8 }), fc.nat(), (rumours, turn) => {
-      const [one, two] = [
-        new SingleMember({ others: ['a', 'b'] }),
-        new SingleMember({ others: ['a', 'b'] }),
-      ];
+      const one = new SingleMember({ others: ['a', 'b'] });
+      const two = new SingleMember({ others: ['a', 'b'] });
       const cut = rumours.length === 0 ? 0 : turn % rumours.length;
       for (const each of rumours) one.rumours(b, each);
       for (const each of [...rumours.slice(cut), ...rumours.slice(0, cut)].reverse()) {

@@ -9,8 +9,12 @@ import { limits } from '../../../src/core/model/limits.ts';
 import { dead, incarnationOf, me, SingleMember, suspect } from './single-member.ts';
 
 const { probeTicks, probeTimeoutTicks } = limits;
-const [a, b, c] = [nodeId('a'), nodeId('b'), nodeId('c')];
-const [d, e, f] = [nodeId('d'), nodeId('e'), nodeId('f')];
+const a = nodeId('a');
+const b = nodeId('b');
+const c = nodeId('c');
+const d = nodeId('d');
+const e = nodeId('e');
+const f = nodeId('f');
 const six = { others: [a, b, c, d, e, f] };
 
 describe('local health', () => {

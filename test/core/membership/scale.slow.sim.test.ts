@@ -81,7 +81,8 @@ describe(`a group of ${size} members`, () => {
       const victims = group.names.filter((_, i) => i % 50 === 7);
       for (const [index, node] of victims.entries()) {
         group.kill(node);
-        const [to, by] = [group.names[index * 50] as NodeId, group.names[1] as NodeId];
+        const to = group.names[index * 50] as NodeId;
+        const by = group.names[1] as NodeId;
         const rumours = [dead(node, by)];
         const message = {
           kind: 'ack',

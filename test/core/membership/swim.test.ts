@@ -11,7 +11,11 @@ import { seededRandom } from '../../../src/core/model/random.ts';
 import { alive, dead, incarnationOf, me, SingleMember, suspect } from './single-member.ts';
 
 const { probeTicks, probeTimeoutTicks } = limits;
-const [a, b, c, d, e] = [nodeId('a'), nodeId('b'), nodeId('c'), nodeId('d'), nodeId('e')];
+const a = nodeId('a');
+const b = nodeId('b');
+const c = nodeId('c');
+const d = nodeId('d');
+const e = nodeId('e');
 const five = { others: [a, b, c, d, e] };
 
 describe('the failure detector', () => {

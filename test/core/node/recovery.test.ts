@@ -18,7 +18,8 @@ import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 
 const group = groupId(1);
 const names = ['node1', 'node2', 'node3'].map(nodeId);
-const [leader, self] = [nodeId('node1'), nodeId('node2')];
+const leader = nodeId('node1');
+const self = nodeId('node2');
 
 const entries = (first: number, last: number, inTerm: number): Entry[] =>
   Array.from({ length: last - first + 1 }, (_, i) => ({

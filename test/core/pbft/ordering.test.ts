@@ -7,7 +7,8 @@ import type { Batch } from '../../../src/core/model/statement.ts';
 import type { PbftMessage } from '../../../src/core/pbft/contract.ts';
 import { PbftCluster, request } from './cluster.ts';
 
-const [first, second] = [[request('first')], [request('second')]];
+const first = [request('first')];
+const second = [request('second')];
 
 function prePrepare(cluster: PbftCluster, batch: Batch, told = batch): PbftMessage {
   const signed = cluster.vote('a', 'prepare', { sequence: 1, batch: told });
@@ -111,7 +112,8 @@ test('Votes of different views do not count together', () => {
 
 test('Two nodes never execute different batches, even if the primary proposes two', () => {
   const cluster = new PbftCluster();
-  const [one, other] = [request('one', 1), request('other', 2)];
+  const one = request('one', 1);
+  const other = request('other', 2);
   cluster.change = ({ from, to, message }) => {
     if (from !== 'a' || message.kind !== 'pre-prepare') return message;
     return prePrepare(cluster, to === 'b' ? [one] : [other]);

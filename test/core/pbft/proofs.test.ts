@@ -36,7 +36,8 @@ describe('A proof', () => {
   });
 
   test('has signatures of this statement', () => {
-    const [{ statement }, { signatures }] = [signedBy('abc'), signedBy('abc', { key: 'y' })];
+    const { statement } = signedBy('abc');
+    const { signatures } = signedBy('abc', { key: 'y' });
     expect(proofs.isProof({ statement, signatures })).toBe(false);
   });
 
@@ -62,10 +63,8 @@ test('A view change proves what the node has prepared, in earlier views', () => 
 });
 
 test('Of different batches at a place, the latest one remains, whoever reports it', () => {
-  const [old, latest] = [
-    signedBy('abc', { view: 1, key: 'x' }),
-    signedBy('bcd', { view: 2, key: 'y' }),
-  ];
+  const old = signedBy('abc', { view: 1, key: 'x' });
+  const latest = signedBy('bcd', { view: 2, key: 'y' });
   const { digest } = latest.statement;
   for (const order of [
     [old, latest],

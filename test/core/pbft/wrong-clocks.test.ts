@@ -4,7 +4,8 @@ import { expect, test } from 'vitest';
 import { connectionId, nodeId } from '../../../src/core/model/ids.ts';
 import { newNode, writeIssued } from './nodes.ts';
 
-const [self, peer] = [nodeId('a'), nodeId('b')];
+const self = nodeId('a');
+const peer = nodeId('b');
 
 test.each([
   [1, true],

@@ -44,7 +44,8 @@ function figuresOf(sizes: readonly number[]): Figures[] {
     const next = plan(table, setting);
     const moved = additionsOf(table, next).length;
     expect(moved).toBe(fewestMoves(table, setting));
-    const [load, leads] = [loadsIn(next, setting), leadsIn(next, setting)];
+    const load = loadsIn(next, setting);
+    const leads = leadsIn(next, setting);
     expect(maxOverMean(load)).toBeLessThanOrEqual(1.3);
     expect(maxOverMean(leads)).toBeLessThanOrEqual(1.3);
     table = next;

@@ -80,7 +80,8 @@ describe('PreVote', () => {
   });
 
   test('is not started by a learner, which skips the first election, too', () => {
-    const [voters, learners] = [['a', 'b'].map(nodeId), [nodeId('d')]];
+    const voters = ['a', 'b'].map(nodeId);
+    const learners = [nodeId('d')];
     const cluster = new Cluster({
       names: ['a', 'b', 'd'],
       configuration: { voters, votersOutgoing: [], learners },

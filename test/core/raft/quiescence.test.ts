@@ -184,7 +184,8 @@ describe('a quiescent group', () => {
     cluster.propose('a', 'y');
     cluster.tick(limits.heartbeatTicks);
     cluster.crash('a');
-    const [term, commit] = [cluster.view('b').term, cluster.view('b').lastIndex];
+    const term = cluster.view('b').term;
+    const commit = cluster.view('b').lastIndex;
     for (const other of ['b', 'c']) {
       cluster.on(other, (raft) => raft.onPeerDown(nodeId('a')));
       cluster.inject('a', other, heartbeat(term, { commit, quiesce: true }));

@@ -48,7 +48,8 @@ describe('a control group voter that has been healthy for only a moment', () => 
    */
   function proposedFor(wanted: readonly NodeId[], wellTicks = 10): readonly NodeId[] {
     const proposed: { readonly node: NodeId; readonly to: string }[] = [];
-    const [voters, learners] = [names.slice(0, 4), names.slice(4)];
+    const voters = names.slice(0, 4);
+    const learners = names.slice(4);
     const configuration = { voters, votersOutgoing: [], learners, epoch: 1 };
     const raft = {
       isLeader: true,

@@ -6,7 +6,9 @@ import { logIndex, nodeId, storageId } from '../../../src/core/model/ids.ts';
 import { KnownMembers } from '../../../src/core/replicas/known-members.ts';
 import { memberOf } from '../node/world.ts';
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const first = [memberOf(node1, 'one'), memberOf(node2, 'two')];
 
 function bookOf(members: readonly Member[] = first): KnownMembers {

@@ -8,7 +8,9 @@ import type { NodeStatus, PeerStatus } from '../../../src/core/model/status.ts';
 import { World } from '../node/world.ts';
 import { join, ledWorld } from '../rebalancing/world.ts';
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const { probeTicks } = limits;
 
 function statusOf(world: World, name: NodeId): NodeStatus {

@@ -7,7 +7,9 @@ import { because, type GroupPart, type Part } from '../../../src/core/model/tran
 import { Coordinator, Participant } from '../../../src/core/transactions/coordinator.ts';
 import { bytes, session } from '../data/script.ts';
 
-const [g1, g2, g3] = [groupId(1), groupId(2), groupId(3)];
+const g1 = groupId(1);
+const g2 = groupId(2);
+const g3 = groupId(3);
 const txn = session('a', 1);
 const writing: Part = {
   reads: [],

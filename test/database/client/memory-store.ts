@@ -104,7 +104,8 @@ export class MemoryStore {
 
   async #transaction(callback: (tx: Transaction) => unknown): Promise<unknown> {
     for (;;) {
-      const [reads, writes] = [new Map<string, ReturnType<Db['get']>>(), new Map<string, Change>()];
+      const reads = new Map<string, ReturnType<Db['get']>>();
+      const writes = new Map<string, Change>();
       const get = (key: string) => {
         const read = reads.get(key) ?? this.arrives().then(() => this.#read(key) as never);
         reads.set(key, read);

@@ -234,7 +234,8 @@ it('says that a recording has gaps if a client could not write to it', async () 
 });
 
 it('asks again whether it is on before a recording counts as started', () => {
-  let [isOn, nowMs] = [false, 0];
+  let isOn = false;
+  let nowMs = 0;
   const ask = cachedBriefly(
     () => isOn,
     () => nowMs,

@@ -8,7 +8,11 @@ import { parseEvents } from '../../../src/timeline/event.ts';
 const node = 'node1';
 const applied = (t: number): NodeRecord => ({ t, kind: 'applied', node, group: 1, index: t });
 const link = (t: number): NodeRecord => ({
-  ...{ t, kind: 'link', node, peer: 'node2', isConnected: true },
+  t,
+  kind: 'link',
+  node,
+  peer: 'node2',
+  isConnected: true,
 });
 
 describe('the memory of a node', () => {

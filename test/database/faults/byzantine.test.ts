@@ -59,7 +59,10 @@ class Liar {
       close: async () => undefined,
     };
     this.transport = new FaultyTransport({
-      ...{ self: node1, inner, clusterId: cluster, timer: new ManualTimer() },
+      self: node1,
+      inner,
+      clusterId: cluster,
+      timer: new ManualTimer(),
       members: [node4, node2, node1, node3].map((node) => ({ node })),
       random: seededRandom('liar'),
       ...(forge === undefined ? {} : { forge }),
@@ -67,7 +70,9 @@ class Liar {
     const ignore = () => undefined;
     const events: TransportEvents = {
       onPeerFrame: (frame) => void this.received.push(frame),
-      ...{ onClientFrame: ignore, onPeerConnected: ignore, onPeerDisconnected: ignore },
+      onClientFrame: ignore,
+      onPeerConnected: ignore,
+      onPeerDisconnected: ignore,
       onDrop: ignore,
     };
     this.transport.attach(events);
@@ -105,7 +110,8 @@ function valuesIn(data: unknown): string[] {
 
 const hlc = { wallMs: 1, logical: 0 };
 const version = { index: logIndex(2), term: term(1), vector: {}, hlc };
-const [value, key] = [bytes('100'), 'k'];
+const value = bytes('100');
+const key = 'k';
 const dot = { origin: 'node1#1', counter: 1 };
 const write = { value, dot, hlc };
 
@@ -181,7 +187,8 @@ const merged = { dot, key, value, context: {}, hlc, appliedAt: 0 };
 function append(command: unknown): PeerMessage {
   const payload = { kind: 'command', command: command as Command } as const;
   const entries = [{ index: logIndex(2), term: term(1), payload, size: 100 }];
-  const [prevIndex, commitIndex] = [logIndex(1), logIndex(1)];
+  const prevIndex = logIndex(1);
+  const commitIndex = logIndex(1);
   const message = { kind: 'append', term: term(1), prevIndex, prevTerm: term(1) } as const;
   return { kind: 'group', group: groupId(1), message: { ...message, entries, commitIndex } };
 }

@@ -16,7 +16,9 @@ import type { NetworkEffect } from '../../../src/foundation/faults/fault.ts';
 import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
 import { encodePeerFrame } from '../../../src/foundation/wire/frame.ts';
 
-export const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+export const node1 = nodeId('node1');
+export const node2 = nodeId('node2');
+export const node3 = nodeId('node3');
 export const cluster = clusterId('00000000-0000-4000-8000-000000000001');
 const client = connectionId('c1');
 

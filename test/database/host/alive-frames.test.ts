@@ -20,7 +20,8 @@ const announce: readonly PeerMessage[] = [
 
 describe('alive frames', () => {
   it('are encoded once, and decoded once', () => {
-    const [sender, receiver] = [new AliveFrames(cluster), new AliveFrames(cluster)];
+    const sender = new AliveFrames(cluster);
+    const receiver = new AliveFrames(cluster);
     const frame = sender.encode(header, alive);
     expect(sender.encode(header, alive)).toBe(frame);
     const first = receiver.decode(frame, 'a');

@@ -26,7 +26,9 @@ import {
 } from '../../../src/foundation/wire/frame.ts';
 
 const cluster = clusterId('00000000-0000-4000-8000-000000000001');
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const storage = (number: number): StorageId =>
   storageId(`00000000-0000-4000-8000-00000000010${number}`);
 const member = (node: NodeId, number: number): Member => ({
@@ -36,7 +38,9 @@ const member = (node: NodeId, number: number): Member => ({
   publicKey: `${node}/${number}`,
   zone: '',
 });
-const [first, second, third] = [member(node1, 1), member(node2, 2), member(node3, 3)];
+const first = member(node1, 1);
+const second = member(node2, 2);
+const third = member(node3, 3);
 const second2 = member(node2, 4);
 const nothing: Ready = {
   persist: null,

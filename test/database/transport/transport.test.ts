@@ -8,7 +8,8 @@ import type { Transport, TransportEvents } from '../../../src/foundation/ports.t
 import { transportContract } from '../../foundation/ports/transport.contract.ts';
 import { ClusterFixture } from './fixture.ts';
 
-const [node1, node2] = [nodeId('node1'), nodeId('node2')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
 const until = (condition: () => boolean): Promise<void> =>
   vi.waitUntil(condition, { timeout: 10_000, interval: 2 }).then(() => undefined);
 
@@ -179,7 +180,8 @@ test('many frames do not block timers', async () => {
 
 /** The name and the scheduling policy of a thread, from /proc/PID/stat; see proc_pid_stat(5). */
 function policyOf(stat: string): readonly [name: string, policy: number] {
-  const [start, end] = [stat.indexOf('('), stat.lastIndexOf(')')];
+  const start = stat.indexOf('(');
+  const end = stat.lastIndexOf(')');
   return [stat.slice(start + 1, end), Number(stat.slice(end + 2).split(' ')[38])];
 }
 

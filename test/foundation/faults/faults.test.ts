@@ -17,7 +17,9 @@ import {
   readFault,
 } from '../../../src/foundation/faults/file.ts';
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const place = { members: [node1, node2, node3] };
 const lasts = { at: tick(10), for: 120 };
 const link = { from: node1, to: node2 };

@@ -14,7 +14,8 @@ import { parseScenario } from '../../../src/verification/scenarios/scenario.ts';
 import { inCluster } from '../../database/client/simulated.ts';
 
 /** As numbers, these are equal. */
-const [even, odd] = ['9007199254740992', '9007199254740993'];
+const even = '9007199254740992';
+const odd = '9007199254740993';
 
 describe('JSON', () => {
   it('keeps the digits of every integer of 64 bits', () => {

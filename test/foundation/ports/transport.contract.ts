@@ -28,7 +28,9 @@ export interface TransportHarness {
   close(): Promise<void>;
 }
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const bytes = (value: string): Uint8Array => new TextEncoder().encode(value);
 

@@ -16,7 +16,9 @@ const rowKinds = numbersOf(stateRow);
 
 const storage = '11111111-2222-4333-8444-555555555555';
 const key = 'rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7';
-const [peer, client, bulk] = ['tcp://127.0.0.1:1', 'tcp://127.0.0.1:2', 'tcp://127.0.0.1:3'];
+const peer = 'tcp://127.0.0.1:1';
+const client = 'tcp://127.0.0.1:2';
+const bulk = 'tcp://127.0.0.1:3';
 const hlc = [5, 0];
 
 describe('the first version', () => {

@@ -181,7 +181,8 @@ describe('intact frames with wrong content', () => {
   });
 
   test('are dropped as a whole if one message is malformed', () => {
-    const [alive, nonsense] = [[2], [99]];
+    const alive = [2];
+    const nonsense = [99];
     expect(reasonOf(peerFrameOf([alive, alive]))).toBe('frame');
     expect(reasonOf(peerFrameOf([alive, nonsense, alive]))).toBe('malformed');
   });

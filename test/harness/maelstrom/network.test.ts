@@ -18,7 +18,9 @@ function network(
   distribution: Latency['distribution'] = 'constant',
 ) {
   const timer = new ManualTimer();
-  const [delays, numbers, lost]: [number[], unknown[], Envelope[]] = [[], [], []];
+  const delays: number[] = [];
+  const numbers: unknown[] = [];
+  const lost: Envelope[] = [];
   const deliver = ({ sentAt, message }: Envelope): void => {
     delays.push(timer.monotonicMs() - sentAt);
     numbers.push(message.body.number);

@@ -7,13 +7,28 @@ import { slowedDown, timeScalesOf } from '../../../src/harness/maelstrom/simulat
 import type { TestPlan } from '../../../src/harness/maelstrom/test-run.ts';
 
 const plan: TestPlan = {
-  ...{ workload: 'lin-kv', command: [], nodes: 3, clients: 6, seed: '1', faults: ['partition'] },
-  ...{ timeMs: 10_000, rate: 100, timeoutMs: 1000, startMs: 10_000, settleMs: 10_000 },
-  ...{ topology: 'grid', isolation: '', latency: { meanMs: 0, distribution: 'constant' } },
+  workload: 'lin-kv',
+  command: [],
+  nodes: 3,
+  clients: 6,
+  seed: '1',
+  faults: ['partition'],
+  timeMs: 10_000,
+  rate: 100,
+  timeoutMs: 1000,
+  startMs: 10_000,
+  settleMs: 10_000,
+  topology: 'grid',
+  isolation: '',
+  latency: { meanMs: 0, distribution: 'constant' },
 };
 const open = { timeMs: true, rate: true, timeoutMs: true, settleMs: true };
 const seen = (facts: Partial<Observations>): Observations => ({
-  ...{ types: {}, timersMs: [], firstSuccessMs: 1, idleCost: 0, diskMoments: [] },
+  types: {},
+  timersMs: [],
+  firstSuccessMs: 1,
+  idleCost: 0,
+  diskMoments: [],
   ...facts,
 });
 

@@ -11,7 +11,10 @@ import type { Caller } from '../../../src/harness/proxy/callers.ts';
 import { FaultyProxy } from '../../../src/harness/proxy/proxy.ts';
 import { eventually } from '../../commands/lab.ts';
 
-const [db1, db2, db3, app1] = [nodeId('db1'), nodeId('db2'), nodeId('db3'), nodeId('app1')];
+const db1 = nodeId('db1');
+const db2 = nodeId('db2');
+const db3 = nodeId('db3');
+const app1 = nodeId('app1');
 const isolate = (node: typeof db1): NetworkEffect => ({ kind: 'isolate', node, breaks: true });
 const resetClients: NetworkEffect = {
   kind: 'clients',
@@ -30,7 +33,8 @@ async function portOf(server: Server): Promise<number> {
 async function openProxy() {
   const echo = createServer((socket) => socket.on('error', () => undefined).pipe(socket));
   const placeholder = createServer();
-  const [target, port] = [await portOf(echo), await portOf(placeholder)];
+  const target = await portOf(echo);
+  const port = await portOf(placeholder);
   const lookups: { suspects: unknown; answer: (caller: Caller) => void }[] = [];
   let isDown = false;
   const proxy = new FaultyProxy([{ port, from: 'clients', to: db1, target }], {
@@ -100,7 +104,8 @@ test('a new connection passes nothing on before its lookup', async () => {
   const { proxy, open, nextLookup } = await openProxy();
   proxy.change([isolate(db3)]);
   const outcome = open().ask();
-  const [first, other] = [await nextLookup(), open().ask()];
+  const first = await nextLookup();
+  const other = open().ask();
   (await nextLookup()).answer({ kind: 'client' });
   expect(await other).toBe('ok');
   first.answer({ kind: 'node', node: db3 });

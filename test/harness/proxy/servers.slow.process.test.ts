@@ -106,7 +106,8 @@ describe('a running cluster', () => {
     ['ignore', false],
     ['lose', true],
   ])('clients %s gives them no response; the server gets the request: %s', async (how, arrives) => {
-    const [path, direct] = [`/${how}`, `127.0.0.1:${told[0]?.DSYS_PORT}`];
+    const path = `/${how}`;
+    const direct = `127.0.0.1:${told[0]?.DSYS_PORT}`;
     const hasArrived = async () => Object.values(await ask(direct, '/heard')).includes(path);
     await dsys(`clients ${how} node1`);
     const request = get(`http://${addresses[0]}${path}`, { agent: false });

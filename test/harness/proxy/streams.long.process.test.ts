@@ -134,7 +134,8 @@ test.each([
   ['clients half-open node1', async () => open()],
   ['flaky node1 node2 --half-open', openLink],
 ])('after %s only the server knows that the connection is gone', async (fault, connection) => {
-  const [server, { ask, seen }] = [await directly(), await connection()];
+  const server = await directly();
+  const { ask, seen } = await connection();
   await ask(`name ${fault}`);
   expect(await server.ask('names')).toContain(fault);
   await start(`${fault} --connections open`);
@@ -197,7 +198,8 @@ test('faults of the clients of one node add up, and a new amount replaces the ol
 
 test('clients refuse spares a replica that uses the address for clients, also when it connects again', async () => {
   const address = cluster.addresses[0] ?? '';
-  const [replica, client] = [await openLink(address), open()];
+  const replica = await openLink(address);
+  const client = open();
   await client.ask('echo before');
   await start('clients refuse node1');
   expect(

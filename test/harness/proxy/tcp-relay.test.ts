@@ -42,7 +42,9 @@ async function listen() {
 
 /** `losses`: whether each transmission is lost, in turn. */
 async function open(losses: boolean[] = []) {
-  const [front, back, clock] = [await listen(), await listen(), new ManualClock()];
+  const front = await listen();
+  const back = await listen();
+  const clock = new ManualClock();
   const random = Object.assign(seededRandom('relay'), { chance: () => losses.shift() ?? false });
   const client = connect({ host: loopback, port: front.port, ...socketOptions });
   const inlet = await front.accepted;

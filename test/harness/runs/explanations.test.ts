@@ -54,7 +54,8 @@ const pauses = faultStarts.flatMap((ms, at) => [
 ]);
 
 function operationAt(ms: number, fields: Request & Partial<WrittenOperation>): WrittenOperation {
-  const [call, end] = [1000 * ms, 1000 * (ms + 5)];
+  const call = 1000 * ms;
+  const end = 1000 * (ms + 5);
   const usual = { client: 0, key: null, node: 'n1', outcome: 'ok', output: fields.input } as const;
   return { ...usual, call, return: end, ...fields };
 }

@@ -6,8 +6,13 @@ import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { State } from '../../../src/ui/viewer/page/shown-state.ts';
 
 const elected = (t: number, node: string, term: number): TimelineEvent => ({
-  ...{ t, kind: 'role', node, group: 0 },
-  ...{ role: 'leader', term, leader: node },
+  t,
+  kind: 'role',
+  node,
+  group: 0,
+  role: 'leader',
+  term,
+  leader: node,
 });
 
 it('the past becomes the initial state, and only what follows is listed as events', () => {

@@ -31,7 +31,11 @@ describe('the timeline of a history', () => {
 
   it('ignores what other programs report about their clusters', () => {
     const lines = [null, 'text', { no: 'node' }].map((value) => ({
-      ...{ time: 1, type: 'info', process: 'nemesis', f: 'start', value },
+      time: 1,
+      type: 'info',
+      process: 'nemesis',
+      f: 'start',
+      value,
     }));
     const { events } = timelineOf({ ...write, out: { ok: true } }, ...lines);
     expect(events.map(({ kind }) => kind)).toEqual(['opening', 'operation', 'rate']);

@@ -21,7 +21,8 @@ function verdictOf(...replicas: readonly Pick<EtcdHash, 'hash' | 'compactedTo'>[
 }
 
 test('etcd servers have different states only if they have compacted the same', async () => {
-  const [early, late] = [logIndex(3), logIndex(5)];
+  const early = logIndex(3);
+  const late = logIndex(5);
   const one = { hash: '1', compactedTo: early };
   expect(await verdictOf(one, one)).toMatchObject({ verdict: 'equal' });
   expect(await verdictOf(one, { hash: '2', compactedTo: early })).toMatchObject({

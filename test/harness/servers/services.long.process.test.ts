@@ -62,7 +62,8 @@ setup: [${note('setup')}]
   await using cluster = await startCluster({ config, timeoutMs: 200_000 });
   expect(cluster.nodes).toEqual(['app1', 'db1', 'db2', 'worker1']);
   expect(steps()).toEqual(['db-init', 'db-init', 'app-init', 'setup']);
-  const [app, db2] = [await ask(cluster.addresses[0]), await ask(cluster.addresses[2])];
+  const app = await ask(cluster.addresses[0]);
+  const db2 = await ask(cluster.addresses[2]);
   expect(app.DSYS_DATABASE).toBe(db2.DSYS_ADDRESS_ADMIN);
   expect(readFileSync(join(String(db2.DSYS_DIR), 'copy'), 'utf8')).toBe(
     `port ${db2.DSYS_PORT_ADMIN} \${HOME} {other}`,
@@ -168,7 +169,8 @@ describe('an upstream', () => {
   }
 
   test('gets client faults, but no signal and no byte of dsys', async () => {
-    const [lab, { address, received }] = [await openLab(), await startEcho()];
+    const lab = await openLab();
+    const { address, received } = await startEcho();
     const { running, addresses } = await serve(lab, '--upstream', address);
     expect(await send(addresses[0], 'first')).toBe('first');
     expect((await lab.json(['status'])).json.at('nodes')).toMatchObject([
@@ -190,7 +192,8 @@ describe('an upstream', () => {
   });
 
   test('is reported if it does not listen, at the start and later', async () => {
-    const [lab, { address, echo }] = [await openLab(), await startEcho()];
+    const lab = await openLab();
+    const { address, echo } = await startEcho();
     await using cluster = await startCluster({ upstream: address });
     await once(echo.close(), 'close');
     expect((await cluster.status()).nodes[0]?.state).toBe('unreachable');

@@ -8,7 +8,8 @@ import { exactDuration } from '../../../src/foundation/home/settings.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 
-const [hour, timeoutMs] = [3_600_000, 60_000];
+const hour = 3_600_000;
+const timeoutMs = 60_000;
 const lab = await Lab.open();
 const cluster = await startCluster({ redis: true });
 const db = await cluster.connect();

@@ -54,10 +54,8 @@ test('servers that do not start keep their logs', async () => {
 });
 
 test('simulate keeps a failure that can be replayed, but not a pass', async () => {
-  const [library, samples] = [
-    'dist/lib/simulation/programs/simulate.js',
-    'templates/samples/mistakes.mjs',
-  ];
+  const library = 'dist/lib/simulation/programs/simulate.js';
+  const samples = 'templates/samples/mistakes.mjs';
   const file = join(lab.home, 'payment.mjs');
   const urlOf = (path: string) => new URL(`../../../${path}`, import.meta.url);
   writeFileSync(

@@ -193,7 +193,8 @@ test.each([
 });
 
 test('patterns match the same keys as in Redis', async () => {
-  const [here, there] = [new IoRedis(urlOf(ports.dsys)), new IoRedis(urlOf(ports.redis))];
+  const here = new IoRedis(urlOf(ports.dsys));
+  const there = new IoRedis(urlOf(ports.redis));
   const characters = ['a', 'b', 'c', '-', ']', '[', '^', '\\', '*', '?'];
   const text = fc.array(fc.constantFrom(...characters), { minLength: 1, maxLength: 7 });
   const keys = fc.sample(text, { numRuns: 300, seed: 1 }).map((parts) => parts.join(''));

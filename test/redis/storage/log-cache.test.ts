@@ -20,7 +20,8 @@ async function twoHeads() {
     const head = decodeHead(value) ?? expect.unreachable();
     return { key: 'queue', head, version: version?.index ?? 0 };
   };
-  const [older, newer] = [await headAfter('rpush queue a b c'), await headAfter('rpush queue d')];
+  const older = await headAfter('rpush queue a b c');
+  const newer = await headAfter('rpush queue d');
   return { cache: new LogCache(store), older, newer };
 }
 

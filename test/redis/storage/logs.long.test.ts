@@ -59,7 +59,8 @@ describe.each(Object.entries(grammars).slice(1))('random commands of %s', (name,
 it.each(numbers(20))(
   'lost and late commits neither lose nor double anything, seed %s',
   async (seed) => {
-    const [random, store] = [seededRandom(seed), new MemoryStore()];
+    const random = seededRandom(seed);
+    const store = new MemoryStore();
     const late: (() => unknown)[] = [];
     store.onWrite = async (write) => {
       if (random.chance(0.3)) late.shift()?.();
@@ -229,7 +230,8 @@ describe.each([
     const { send } = open(new MemoryStore(), storageLimits);
     await send([add, 'k', ...numbers(1000).flatMap(wordsOf)]);
     const found: string[] = [];
-    let [cursor, pages] = ['0', 0];
+    let cursor = '0';
+    let pages = 0;
     do {
       const [next, rows] = (await send([scan, 'k', cursor, 'count', '100'])) as [string, string[]];
       found.push(...rows.filter((_, at) => at % width === 0));

@@ -59,7 +59,8 @@ async function costsOf(consensus: ConsensusName): Promise<readonly number[]> {
 }
 
 it('is as documented', async () => {
-  const [raft, pbft] = [await costsOf('raft'), await costsOf('pbft')];
+  const raft = await costsOf('raft');
+  const pbft = await costsOf('pbft');
   const text = readFileSync(join(packageRoot(), 'docs/guide/consensus.md'), 'utf8');
   const rows = ['messages between nodes', 'signatures', 'synced disk writes'];
   for (const [at, row] of rows.entries())

@@ -18,7 +18,8 @@ async function traceOf(seed: string, nodes: number) {
 
 describe('The same plan', () => {
   test.each([3, 5])('gives byte-identical traces (%i nodes)', async (nodes) => {
-    const [one, other] = [await traceOf('twice', nodes), await traceOf('twice', nodes)];
+    const one = await traceOf('twice', nodes);
+    const other = await traceOf('twice', nodes);
     expect(one.lines.length).toBeGreaterThan(3000);
     expect(other.lines).toEqual(one.lines);
     expect(other.outcome).toEqual(one.outcome);
@@ -32,7 +33,8 @@ describe('The same plan', () => {
 
   test('has the same hash with and without a trace', async () => {
     const plan = generatePlan('unread', { nodes: 3, ticks: 300 });
-    const [read, unread] = [await simulate(plan, { trace: () => undefined }), await simulate(plan)];
+    const read = await simulate(plan, { trace: () => undefined });
+    const unread = await simulate(plan);
     expect(unread.traceHash).toBe(read.traceHash);
   });
 
@@ -46,7 +48,8 @@ describe('The same plan', () => {
 
 describe('Another seed', () => {
   test('gives another plan and another trace', async () => {
-    const [one, other] = [await traceOf('a', 3), await traceOf('b', 3)];
+    const one = await traceOf('a', 3);
+    const other = await traceOf('b', 3);
     expect(one.outcome.traceHash).not.toBe(other.outcome.traceHash);
   });
 });
@@ -74,7 +77,8 @@ describe('An additional random number', () => {
   });
 
   test('of another cluster size does not change limits, network and disks', () => {
-    const [three, five] = [generatePlan('size', { nodes: 3 }), generatePlan('size', { nodes: 5 })];
+    const three = generatePlan('size', { nodes: 3 });
+    const five = generatePlan('size', { nodes: 5 });
     expect(five.limits).toEqual(three.limits);
     expect(five.network).toEqual(three.network);
     expect(five.disk).toEqual(three.disk);

@@ -18,10 +18,8 @@ async function play(faults: readonly Fault[], changes: Partial<Plan> = {}, watch
 }
 
 const lasts = { at: tick(200), for: 100 };
-const [during, after] = [
-  [205, 300],
-  [302, 600],
-] as const;
+const during = [205, 300] as const;
+const after = [302, 600] as const;
 const link = { from: node1, to: node2 };
 const oneWay = { from: [node1], to: [node2], oneWay: true };
 
@@ -321,7 +319,8 @@ describe('A process that rarely gets the processor', () => {
   test('does the same work with fewer and larger writes', async () => {
     const persists = ({ inputs }: Diary) =>
       inputs.filter(({ input }) => input.kind === 'persisted').length;
-    const [usual, lazy] = [await play([]), await play([], { pace: { lazy: 0.8 } })];
+    const usual = await play([]);
+    const lazy = await play([], { pace: { lazy: 0.8 } });
     expect(persists(lazy)).toBeGreaterThan(20);
     expect(persists(lazy)).toBeLessThan(persists(usual));
   });

@@ -11,7 +11,8 @@ import { simulate } from '../../../src/simulation/cluster/simulator.ts';
 import { planWith, writes } from './plans.ts';
 import { type Step, stepsOf } from './steps.ts';
 
-const [node3, node4] = [nodeId('node3'), nodeId('node4')];
+const node3 = nodeId('node3');
+const node4 = nodeId('node4');
 const at = tick(100);
 const crashTicks = 90;
 

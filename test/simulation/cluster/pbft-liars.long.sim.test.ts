@@ -41,6 +41,7 @@ test.each(['1', '2', '3'])(
 
 test('Liars do not make a run random', async () => {
   const plan = planOf({ seed: '1', liars: 1, how: 'equivocate' });
-  const [first, second] = [await simulate(plan), await simulate(plan)];
+  const first = await simulate(plan);
+  const second = await simulate(plan);
   expect(second.traceHash).toBe(first.traceHash);
 });

@@ -15,7 +15,9 @@ import type {
   ScheduledFault,
 } from '../../../src/simulation/cluster/plans/plan.ts';
 
-export const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+export const node1 = nodeId('node1');
+export const node2 = nodeId('node2');
+export const node3 = nodeId('node3');
 
 export function planWith(faults: readonly Fault[], changes: Partial<Plan> = {}): Plan {
   return {

@@ -210,10 +210,8 @@ const scenarios: Readonly<Record<string, (directory: string) => unknown>> = {
   'the streams of a handle, which close it': async (d) => {
     const writer = await fs.promises.open(`${d}/new`, 'w');
     const written = await eventsOf(writer.createWriteStream().end('one\ntwo'));
-    const [first, second] = [
-      await fs.promises.open(`${d}/new`),
-      await fs.promises.open(`${d}/new`),
-    ];
+    const first = await fs.promises.open(`${d}/new`);
+    const second = await fs.promises.open(`${d}/new`);
     const lines: string[] = [];
     for await (const line of first.readLines()) lines.push(line);
     const read = await eventsOf(fs.createReadStream('', { fd: second }));
@@ -275,7 +273,8 @@ const scenarios: Readonly<Record<string, (directory: string) => unknown>> = {
     return [/\/tmp-\w{6}$/.test(path), fs.statSync(path), fs.rmdirSync(path)];
   },
   opendir: async (d) => {
-    const [dir, names] = [await fs.promises.opendir(d), [] as string[]];
+    const dir = await fs.promises.opendir(d);
+    const names = [] as string[];
     for await (const { name } of dir) names.push(name);
     const other = fs.opendirSync(`${d}/full`);
     const entries = [other.readSync(), await promisify(other.read).call(other), other.closeSync()];

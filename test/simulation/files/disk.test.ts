@@ -145,7 +145,8 @@ test('names, numbers and the order of concurrent calls follow from the seed', as
         fd: fs.openSync(path, 'r'),
       };
     });
-  const [first, other] = [await run(1), await run(2)];
+  const first = await run(1);
+  const other = await run(2);
   expect(await run(1)).toEqual(first);
   expect(other.path).not.toBe(first.path);
   expect(other.order).not.toBe(first.order);
@@ -170,7 +171,8 @@ test.each([
 
 describe('the observer', () => {
   test('sees the system calls on simulated files, in the context of the caller', async () => {
-    const [context, seen] = [new AsyncLocalStorage<string>(), [] as string[]];
+    const context = new AsyncLocalStorage<string>();
+    const seen = [] as string[];
     const program = async (): Promise<unknown> => {
       createRequire(import.meta.url)('../../../biome.json');
       await fs.promises.readFile('package.json');

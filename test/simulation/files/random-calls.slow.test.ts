@@ -30,7 +30,8 @@ function randomCall(
     ['truncate', path(), position()],
   ];
   if (open.length === 0 || random.chance(0.7)) return pick(random, onPaths);
-  const [fd, at] = [pick(random, open), random.chance(0.5) ? null : position()];
+  const fd = pick(random, open);
+  const at = random.chance(0.5) ? null : position();
   return pick<[string, ...unknown[]]>(random, [
     ['write', fd, data(), at],
     ['read', fd, Buffer.alloc(20), 0, 20, at],
@@ -42,7 +43,8 @@ function randomCall(
 test.each(seeds)('seed %i gives the results of the real file system', (seed) =>
   expectSameAsReal(async (directory) => {
     const random = seededRandom(seed);
-    const [open, outcomes]: [number[], unknown[]] = [[], []];
+    const open: number[] = [];
+    const outcomes: unknown[] = [];
     for (let step = 0; step < 80; step++) {
       const [name, ...given] = randomCall(random, directory, open);
       const outcome = Object(await outcomeOf('sync', name, given));
@@ -57,11 +59,13 @@ test.each(seeds)('seed %i gives the results of the real file system', (seed) =>
 test.each(seeds)(
   'after seed %i, a power cut leaves the names of an earlier moment',
   async (seed) => {
-    const [machine, random] = [new Machine({ seed }), seededRandom(seed)];
+    const machine = new Machine({ seed });
+    const random = seededRandom(seed);
     const namesOf = (tree: unknown) =>
       JSON.stringify(tree, (key, value) => (key === 'text' ? '' : value));
     const trees = await machine.run(async () => {
-      const [open, seen]: [number[], unknown[]] = [[], [treeOf('/data')]];
+      const open: number[] = [];
+      const seen = [treeOf('/data')];
       for (let step = 0; step < 40; step++) {
         const [name, ...given] = randomCall(random, '/data', open);
         const { returned } = Object(await outcomeOf('sync', name, given));

@@ -14,7 +14,8 @@ const get = async (url: string) => (await fetch(url)).text();
 
 test('no dispatcher outlives its run', async () => {
   await get('data:,');
-  const [ofHost, seen] = [dispatcher(), [] as unknown[]];
+  const ofHost = dispatcher();
+  const seen = [] as unknown[];
   await simulate({ seeds: 2, faults: [], out: tmpdir(), programs: { web } }, async () => {
     await get('http://web');
     seen.push(dispatcher());

@@ -212,7 +212,8 @@ const cases: Record<string, Case> = {
     await viaFetch(context, (await context.listen(server)).url);
   },
   async 'fetch: an abort closes the connection'(context) {
-    const [server, controller] = [http.createServer(), new AbortController()];
+    const server = http.createServer();
+    const controller = new AbortController();
     const done = viaFetch(context, (await context.listen(server)).url, {
       signal: controller.signal,
     });

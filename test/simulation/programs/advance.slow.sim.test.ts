@@ -18,7 +18,8 @@ const out = mkdtempSync(join(tmpdir(), 'dsys-sim-'));
 afterAll(() => rmSync(out, { recursive: true }));
 afterEach(() => vi.restoreAllMocks());
 
-const [minute, timeoutMs] = [60_000, 20_000];
+const minute = 60_000;
+const timeoutMs = 20_000;
 const ofCluster: readonly FaultName[] = ['kill', 'split', 'slow'];
 const { heard } = ClusterTime.prototype;
 const { advance: advanceLeases } = Leases.prototype;
@@ -39,7 +40,8 @@ const values: Program = async ({ connect, advance }) => {
 };
 
 const lostLock: Program = async ({ connect, advance }) => {
-  const [db, other] = [await connect(), await connect()];
+  const db = await connect();
+  const other = await connect();
   const held = await db.lock('job', { ttlMs: minute });
   const next = other.lock('job', { waitMs: 2000 }).then(
     () => held.lost.aborted,

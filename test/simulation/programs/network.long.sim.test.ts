@@ -181,7 +181,8 @@ test('a server that listens only on localhost is named as the reason', async () 
 });
 
 test('a real server is out of reach, and so is a real connection to it', async () => {
-  let [connections, bytes] = [0, 0];
+  let connections = 0;
+  let bytes = 0;
   const real = net.createServer((socket) => {
     connections += 1;
     socket.on('data', ({ length }) => (bytes += length)).on('end', () => real.emit('done'));

@@ -59,7 +59,9 @@ test('strings are shared with the cluster and expire, and a crash loses only scr
 
 test('a blocked command and a subscriber are served', async () => {
   await simulate({ redis: true, seeds: 2, faults: [] }, async ({ redisUrl }) => {
-    const [blocked, subscriber, writer] = [open(redisUrl), open(redisUrl), open(redisUrl)];
+    const blocked = open(redisUrl);
+    const subscriber = open(redisUrl);
+    const writer = open(redisUrl);
     const popped = blocked.blpop('q', 0);
     const heard = new Promise((resolve) => subscriber.on('message', (_, text) => resolve(text)));
     await subscriber.subscribe('news');

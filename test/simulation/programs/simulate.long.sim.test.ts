@@ -150,7 +150,8 @@ test('the trace is the same beside other simulations, and with fake timers', asy
   const [options, program] = mistakes.queue(true);
   const trace = async (seed = 1) =>
     (await simulate({ ...options, seed, seeds: 4 }, program)).traceHash;
-  const [alone, other] = [await trace(), await trace(9)];
+  const alone = await trace();
+  const other = await trace(9);
   expect(other).not.toBe(alone);
   expect(await Promise.all([trace(), trace(9)])).toEqual([alone, other]);
   vi.useFakeTimers();

@@ -39,7 +39,8 @@ const change: Program = ({ dir, name }) => {
 };
 
 test('what functions change in the process ends with their run', async () => {
-  const [before, realEnv] = [stateNow(), process.env];
+  const before = stateNow();
+  const realEnv = process.env;
   const seen: unknown[] = [];
   const setup = () => void seen.push([process.env.SHOP_OWNER, process.exitCode]);
   await simulate({ seeds: 2, faults: [], setup, programs: { change } }, async (world) => {

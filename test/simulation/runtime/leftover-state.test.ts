@@ -10,10 +10,17 @@ import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
 import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 
 async function usesOf(program: () => void): Promise<UseLog> {
-  const [scheduler, uses, ignore] = [new Scheduler(), new UseLog(), () => undefined];
+  const scheduler = new Scheduler();
+  const uses = new UseLog();
+  const ignore = () => undefined;
   const guest = new Guest({
-    ...{ scheduler, uses, random: seededRandom(1), wallMs: () => 0 },
-    ...{ log: ignore, onError: ignore, onRefusal: ignore },
+    scheduler,
+    uses,
+    random: seededRandom(1),
+    wallMs: () => 0,
+    log: ignore,
+    onError: ignore,
+    onRefusal: ignore,
   });
   guest.after(0, program);
   await inRuntime(() => scheduler.run(scheduler.sleep(1)));
@@ -27,7 +34,8 @@ test.each([
   ['ids', 'let pool; () => { pool ??= crypto.getRandomValues(new Uint8Array(999)) }', ['ids']],
 ])('the suspects of the package %s', async (name, code, suspects) => {
   const use = runInThisContext(`{ ${code} }`, `/app/node_modules/${name}/index.js`);
-  const [first, second] = [await usesOf(use), await usesOf(use)];
+  const first = await usesOf(use);
+  const second = await usesOf(use);
   expect(first.suspects(second).slice(0, 1)).toEqual(suspects);
 });
 

@@ -69,7 +69,8 @@ test.each(Object.entries(scripts))('as in Node.js: %s', (_, script) =>
 
 test('each script has its own time zone, and the host keeps its own', async () => {
   const main = save({ 'main.js': 'setTimeout(() => console.log(new Date(0).getHours()), 1);' });
-  const [before, scheduler] = [[process.env.TZ, new Date(0).getHours()], new Scheduler()];
+  const before = [process.env.TZ, new Date(0).getHours()];
+  const scheduler = new Scheduler();
   const both = ['Asia/Tokyo', 'Asia/Dubai'].map((TZ) => start(main, scheduler, { env: { TZ } }));
   const ended = await inRuntime(() => scheduler.run(Promise.all(both)));
   expect(ended.map(({ stdout }) => stdout)).toEqual(['9\n', '4\n']);

@@ -140,12 +140,17 @@ test('the globals of a script are hidden from other scripts, plain guests and th
       setTimeout(() => console.log(added, structuredClone), 2);`,
   });
   const globalsNow = () => [process, console, structuredClone, 'added' in globalThis];
-  const [before, scheduler] = [globalsNow(), new Scheduler()];
+  const before = globalsNow();
+  const scheduler = new Scheduler();
   const descriptor = Object.getOwnPropertyDescriptor(globalThis, 'console');
   const ignore = () => undefined;
   const plain = new Guest({
-    ...{ scheduler, random: seededRandom(1), wallMs: () => 0 },
-    ...{ log: ignore, onError: ignore, onRefusal: ignore },
+    scheduler,
+    random: seededRandom(1),
+    wallMs: () => 0,
+    log: ignore,
+    onError: ignore,
+    onRefusal: ignore,
   });
   const seen = new Promise<unknown[]>((resolve) => plain.after(1, () => resolve(globalsNow())));
   const both = ['red', 'blue'].map((COLOR) => start(main, scheduler, { env: { COLOR } }));
@@ -164,7 +169,8 @@ test('the caller learns when the script is loaded, and gets its uncaught error',
     'main.mjs': `await new Promise((resolve) => setTimeout(resolve, 5));
       setTimeout(() => Promise.reject(new RangeError('oops')), 5);`,
   });
-  const [events, scheduler] = [[] as unknown[], new Scheduler()];
+  const events = [] as unknown[];
+  const scheduler = new Scheduler();
   const onLoaded = () => events.push(scheduler.nowMs);
   const onError = (error: unknown) => events.push(error);
   await inRuntime(() => scheduler.run(start(main, scheduler, { onLoaded, onError })));

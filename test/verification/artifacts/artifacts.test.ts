@@ -74,7 +74,10 @@ test('no file has a secret of the environment or the configuration', async () =>
   const text = 'planted1 planted2 x://u:planted3@h';
   writeFileSync(join(root, 'log'), text);
   const { path, warnings } = await writeArtifacts(join(root, 'out'), {
-    ...{ title: text, verdict: 'invalid', lines: [text], trace: text },
+    title: text,
+    verdict: 'invalid',
+    lines: [text],
+    trace: text,
     events: () => withVerdict([{ t: 0, kind: 'log', node: 'n1', text }], { verdict: 'invalid' }),
     history: { text: `${JSON.stringify({ text })}\n{:value "${text}"}`, summary: { doubt: text } },
     logs: { n1: { path: join(root, 'log') } },

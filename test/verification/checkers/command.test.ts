@@ -157,15 +157,13 @@ describe('dsys check', () => {
   it('checks transactions against the given isolation level', async () => {
     const txn = (process: number, type: string, value: unknown): string =>
       JSON.stringify({ type, process, f: 'txn', value });
-    const [left, right] = [
-      [
-        ['append', 'x', 1],
-        ['r', 'y', []],
-      ],
-      [
-        ['append', 'y', 1],
-        ['r', 'x', []],
-      ],
+    const left = [
+      ['append', 'x', 1],
+      ['r', 'y', []],
+    ];
+    const right = [
+      ['append', 'y', 1],
+      ['r', 'x', []],
     ];
     const skew = [
       txn(0, 'invoke', left),

@@ -129,7 +129,8 @@ describe.skipIf(!hasExternalData)('histories in two notations', () => {
         readFileSync(join(externalData, 'elle-cli/histories', `${name}.${ending}`), 'utf8'),
       );
       const options = { budget: { memoryBytesMax: 500e6, isOver: () => false } };
-      const [left, right] = [checkText(edn ?? '', options), checkText(json ?? '', options)];
+      const left = checkText(edn ?? '', options);
+      const right = checkText(json ?? '', options);
       expect('verdict' in left && left.verdict).toBe('verdict' in right && right.verdict);
       expect('why' in left && left.why).toBe('why' in right && right.why);
     }

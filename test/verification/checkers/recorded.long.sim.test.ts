@@ -79,7 +79,8 @@ function verdictOf(calls: readonly RecordedCall[], isComplete = true): HistoryRe
 }
 
 async function randomRun(seed: string, hasOldValues = false): Promise<readonly RecordedCall[]> {
-  const [random, run] = [seededRandom(seed), new Run()];
+  const random = seededRandom(seed);
+  const run = new Run();
   // Each seed uses some of the actions, so that keys without increments or TTLs occur too.
   const names = Object.keys(actions).filter(() => random.chance(0.5));
   const delay = async (): Promise<void> => {
@@ -252,7 +253,12 @@ test.each([
   ['a fractured read', [{}, { x: 'off', y: 'off' }], [{ x: 'off', y: 'on' }, {}], 'G-single'],
 ])('%s is found, although each key alone is linearizable', (_, first, second, name) => {
   const txn = ([reads = {}, writes = {}]: readonly object[], call: number): RecordedCall => ({
-    ...{ client: '1', id: String(call), f: 'txn', outcome: 'ok', call, return: call + 5 },
+    client: '1',
+    id: String(call),
+    f: 'txn',
+    outcome: 'ok',
+    call,
+    return: call + 5,
     accesses: [
       ...Object.entries(reads).map(([key, read]) => ({ key, read })),
       ...Object.entries(writes).map(([key, write]) => ({ key, write })),

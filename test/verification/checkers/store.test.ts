@@ -21,7 +21,9 @@ const txn = (...value: readonly unknown[]) => ({
 });
 const read = (value: string | null) => ({ f: 'read', out: { ok: true, value } });
 const write = (value: string, expires?: readonly number[]) => ({
-  ...{ f: 'write', value, out: { ok: true } },
+  f: 'write',
+  value,
+  out: { ok: true },
   expires: expires && { a: expires },
 });
 

@@ -8,8 +8,16 @@ import {
 import type { Recorded } from '../../../src/verification/workloads/recorder.ts';
 
 const at = (ms: number, f: string, more = {}): Recorded => ({
-  ...{ client: 0, key: null, input: null, output: null, outcome: 'ok', node: 'a', f },
-  ...{ call: 1000 * ms - 1, return: 1000 * ms, ...more },
+  client: 0,
+  key: null,
+  input: null,
+  output: null,
+  outcome: 'ok',
+  node: 'a',
+  f,
+  call: 1000 * ms - 1,
+  return: 1000 * ms,
+  ...more,
 });
 
 test('reads and failed writes do not end an outage, and the end of the run does', () => {

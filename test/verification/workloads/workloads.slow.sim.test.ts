@@ -21,7 +21,12 @@ import {
 const budget = { memoryBytesMax: 1e9, isOver: () => false };
 const size = { nodes: 3, consensus: null };
 const plan: WorkloadPlan = {
-  ...{ rate: 20, clients: 4, timeMs: 10_000, consistency: 'quorum', faults: [], seed: '1' },
+  rate: 20,
+  clients: 4,
+  timeMs: 10_000,
+  consistency: 'quorum',
+  faults: [],
+  seed: '1',
 };
 
 async function verdictOf(

@@ -249,7 +249,8 @@ export class NodeConnection {
     this.#isUp = false;
     this.#owesResponses = false;
     if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;
-    const [unsent, lost] = [this.#outbox.takeAll(), [...this.#inFlight.values()]];
+    const unsent = this.#outbox.takeAll();
+    const lost = [...this.#inFlight.values()];
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
     this.#longRunningInFlight = 0;

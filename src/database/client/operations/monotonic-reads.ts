@@ -146,7 +146,8 @@ class Cursor {
 
 /** By UTF-16 code units, as in the partitions. */
 function compareHeads(a: Cursor, b: Cursor): number {
-  const [left, right] = [a.head?.key ?? '', b.head?.key ?? ''];
+  const left = a.head?.key ?? '';
+  const right = b.head?.key ?? '';
   return left < right ? -1 : left > right ? 1 : 0;
 }
 
@@ -161,7 +162,8 @@ function removeFirst(heap: Cursor[]): void {
 function sink(heap: Cursor[]): void {
   let at = 0;
   while (true) {
-    const [left, right] = [2 * at + 1, 2 * at + 2];
+    const left = 2 * at + 1;
+    const right = 2 * at + 2;
     const smallest = smallerOf(heap, smallerOf(heap, at, left), right);
     if (smallest === at) return;
     swap(heap, at, smallest);
@@ -170,13 +172,15 @@ function sink(heap: Cursor[]): void {
 }
 
 function smallerOf(heap: readonly Cursor[], a: number, b: number): number {
-  const [left, right] = [heap[a], heap[b]];
+  const left = heap[a];
+  const right = heap[b];
   if (left === undefined || right === undefined) return a;
   return compareHeads(right, left) < 0 ? b : a;
 }
 
 function swap(heap: Cursor[], a: number, b: number): void {
-  const [left, right] = [heap[a], heap[b]];
+  const left = heap[a];
+  const right = heap[b];
   if (left === undefined || right === undefined) return;
   heap[a] = right;
   heap[b] = left;

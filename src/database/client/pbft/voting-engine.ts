@@ -182,7 +182,9 @@ export class VotingEngine implements Engine {
   #onRefusal({ call, startedAt, connection }: Attempt, refusal: Refusal): void {
     const from = connection.node;
     const { platform } = this.#options;
-    const [openCalls, now, random] = [this.#polls.size, platform.nowMs(), platform.random];
+    const openCalls = this.#polls.size;
+    const now = platform.nowMs();
+    const random = platform.random;
     const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
     const poll = this.#polls.get(call);
     if (reaction.kind === 'fail') {

@@ -208,7 +208,8 @@ export function effectWithout(effect: LiveEffect, node: string): LiveEffect | nu
     return isOver ? null : { ...effect, groups: groups.filter((group) => group.length > 0) };
   }
   const { from, to } = effect;
-  const [left, right] = [others(from), others(to)];
+  const left = others(from);
+  const right = others(to);
   // An empty `to` means all other nodes.
   const isOver = left.length === 0 || (to.length > 0 && right.length === 0);
   return isOver ? null : { ...effect, from: left, to: right };

@@ -351,7 +351,8 @@ function wrongSize(
   { file, nodes: { length: found } }: Cluster,
   { nodes, isFlag }: { nodes: number; isFlag: boolean },
 ): DsysError {
-  const [{ name }, kind] = [file, kindOf({ file })];
+  const { name } = file;
+  const kind = kindOf({ file });
   const resize = can(kind, 'members')
     ? advice`resize it: ${dsys`join`}, ${dsys`leave NODE`}; `
     : '';

@@ -72,7 +72,8 @@ export async function configureCluster(
         message: 'the settings are applied, but replicas are still moving',
         hint: advice`keep waiting: ${dsys`wait --for converged --timeout 5m`}`,
       });
-    const [previous, current] = [settingsOf(before.row.settings), settingsOf(state.row.settings)];
+    const previous = settingsOf(before.row.settings);
+    const current = settingsOf(state.row.settings);
     return {
       before: previous,
       after: current,

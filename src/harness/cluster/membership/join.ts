@@ -290,8 +290,10 @@ export function joiningMember(paths: ClusterPaths, name: string): Member | null 
   const found = readJsonObjectIfAny(joiningPath(paths, name));
   if (typeof found?.port !== 'number' || typeof found.zone !== 'string') return null;
   const { port, zone } = found;
-  const [identity, keys] = [nodePaths(paths, name).identity, keyPath(paths, name)];
-  const [identityText, keyText] = [readTextIfAny(identity), readTextIfAny(keys)];
+  const identity = nodePaths(paths, name).identity;
+  const keys = keyPath(paths, name);
+  const identityText = readTextIfAny(identity);
+  const keyText = readTextIfAny(keys);
   if (identityText === null || keyText === null) return null;
   const { storageId: storage } = parseIdentityFile(identityText, identity);
   const { publicKey } = parseKeyFile(keyText, keys);

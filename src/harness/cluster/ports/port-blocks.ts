@@ -136,7 +136,8 @@ export async function chooseBlock(
   });
 }
 
-const [lowest, highest] = [20_000, 30_000];
+const lowest = 20_000;
+const highest = 30_000;
 const triesMax = 50;
 
 /**
@@ -187,7 +188,8 @@ function howToStop(occupant: Occupant | null): Advice {
   if (occupant === null) return 'stop it';
   const owner = nodeOfCommand(occupant.command);
   if (owner === null) return `stop it (kill ${occupant.pid})`;
-  const [home, name] = [dirname(owner.clusterRoot), basename(owner.clusterRoot)];
+  const home = dirname(owner.clusterRoot);
+  const name = basename(owner.clusterRoot);
   const place = home === homeDirectory() ? '' : `DSYS_HOME='${home}' `;
   return advice`stop its cluster: ${place}${dsys`down --name ${name}`}`;
 }

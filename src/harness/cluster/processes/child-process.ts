@@ -69,7 +69,8 @@ export function runBriefly(
   const child = detach({ ...launch, command, env }, ['ignore', 'pipe', 'ignore', 'pipe']);
   if (child?.pid === undefined)
     return Promise.resolve({ exitCode: 126, output: 'cannot start it' });
-  let [output, isLate] = ['', false];
+  let output = '';
+  let isLate = false;
   const end = (): void => void child.stdio[3]?.destroy();
   const timer = setTimeout(() => {
     isLate = true;

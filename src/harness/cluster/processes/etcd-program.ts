@@ -27,7 +27,8 @@ export async function assertEtcdInstalled(): Promise<void> {
 /** The data directory comes last, so that the process can be recognized (processes.ts). */
 export function etcdCommand(cluster: Cluster, node: string): readonly string[] {
   const { file, paths, nodes } = cluster;
-  const [own, advertised] = [ownPorts(cluster, node), publicPorts(cluster, node)];
+  const own = ownPorts(cluster, node);
+  const advertised = publicPorts(cluster, node);
   const url = (port: number) => `http://127.0.0.1:${port}`;
   const flags = {
     name: node,

@@ -106,7 +106,8 @@ export function ownPorts(cluster: Cluster, node: string): ServerPorts {
 }
 
 export function namedPorts(cluster: Cluster, node: string): readonly NodePort[] {
-  const [outer, own] = [publicPorts(cluster, node), ownPorts(cluster, node)];
+  const outer = publicPorts(cluster, node);
+  const own = ownPorts(cluster, node);
   const { listening, links } = portCounts(cluster, node);
   const proxiedAt = (at: number) => own.client + listening + links + at - 2;
   return portNamesOf(cluster, node).map((name, at) => {
@@ -122,7 +123,8 @@ export function linkPort(cluster: Cluster, from: string, to: string): number {
 
 export function routesOf(cluster: Cluster): readonly Route[] {
   return cluster.file.members.flatMap(({ node: to }): Route[] => {
-    const [outer, own] = [publicPorts(cluster, to), ownPorts(cluster, to)];
+    const outer = publicPorts(cluster, to);
+    const own = ownPorts(cluster, to);
     const ports = namedPorts(cluster, to);
     if (ports.length === 0) return [];
     const { host, port: target } = upstreamOf(cluster, to) ?? {};
@@ -170,7 +172,8 @@ function countPorts(cluster: Cluster, nodes: readonly string[]): number {
 }
 
 function firstPortOf(cluster: Cluster, node: string): number | null {
-  const [first, { nodes }] = [firstPort(cluster.paths), cluster];
+  const first = firstPort(cluster.paths);
+  const { nodes } = cluster;
   return first === null ? null : first + countPorts(cluster, nodes.slice(0, nodes.indexOf(node)));
 }
 

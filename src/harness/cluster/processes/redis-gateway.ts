@@ -63,7 +63,9 @@ export function gatewayReport(paths: ClusterPaths): GatewayReport | null {
     exit: null,
     beforeBoot: record !== null && isFromBeforeBoot(record),
     // It has no peers that could doubt it.
-    ...{ answered: true, observers: 0, suspectedBy: 0 },
+    answered: true,
+    observers: 0,
+    suspectedBy: 0,
   });
   const isLive = condition !== 'gone' && record !== null;
   return {

@@ -158,7 +158,8 @@ function reportFrom(
   const effects = faults.map(({ effect }) => effect);
   const warnings = faultWarnings(cluster);
   const nodes = cluster.nodes.map((name) => {
-    const [mark, doubt] = [networkMark(effects, name, cluster.nodes), warningMark(warnings, name)];
+    const mark = networkMark(effects, name, cluster.nodes);
+    const doubt = warningMark(warnings, name);
     return {
       ...nodeReport(cluster, name, answers, ready.includes(name)),
       disturbances: mark !== '' && doubt !== '' ? `${mark} (${doubt})` : mark || doubt,

@@ -214,7 +214,8 @@ export function clusterReport(input: ReportInput): ClusterReport {
   const names = nodes.map((node) => node.name);
   const reported = groupViews(answers, cluster.partitions + 1);
   const views = hasQuorum ? reported.map(withNamedLeader) : reported;
-  const [control, partitions] = [views[0], views.slice(1)];
+  const control = views[0];
+  const partitions = views.slice(1);
   assert(control !== undefined, 'every cluster has a control group');
   const live = new Set(answers.map((answer) => answer.node as string));
   /** The replicas that the leader of the group can use. */

@@ -219,7 +219,8 @@ class Follower {
    * give running nodes a second chance.
    */
   async #ask(needsStatus: boolean) {
-    const [db, since] = [this.#db, this.#since];
+    const db = this.#db;
+    const since = this.#since;
     if (db === null) return [[], needsStatus ? [] : null] as const;
     if (!needsStatus) return [await db.records(since), null] as const;
     return Promise.all([
@@ -239,7 +240,8 @@ class Follower {
 
   /** A node that does not respond keeps its last sample. One of an older release never responds. */
   async #sampleReplicas(): Promise<readonly ReplicaEvent[]> {
-    const [db, sampler] = [this.#db, this.#sampler];
+    const db = this.#db;
+    const sampler = this.#sampler;
     if (db === null || sampler === undefined) return [];
     const t = monotonicMs();
     const ended = sampler.chooseKeys(t);

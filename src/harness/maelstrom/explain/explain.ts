@@ -181,10 +181,8 @@ function describeFaults(events: Events, t: number, untilMs = t): readonly string
 
 function describeNodes(events: Events, t: number): readonly string[] {
   const before = events.filter((each) => each.t <= t);
-  const [states, logs] = [
-    before.filter((each) => each.kind === 'state'),
-    before.filter((each) => each.kind === 'log'),
-  ];
+  const states = before.filter((each) => each.kind === 'state');
+  const logs = before.filter((each) => each.kind === 'log');
   const lines = clusterStateAt(events, t).sortedNodes.map(({ name, condition }) => {
     const state = states.findLast(({ node }) => node === name);
     const log = logs.findLast(({ node }) => node === name);

@@ -69,7 +69,8 @@ export class DiskFaults implements DiskInjector {
   }
 
   async #cutPower(effect: DiskEffect): Promise<EndFault> {
-    const [{ system, random, diskOf, onLoss }, { node }] = [this.#options, effect];
+    const { system, random, diskOf, onLoss } = this.#options;
+    const { node } = effect;
     await system.act('kill', node);
     for (const loss of diskOf(node).cutPower(random)) onLoss(node, loss);
     this.#hit.add(effect);
@@ -77,7 +78,8 @@ export class DiskFaults implements DiskInjector {
   }
 
   #fail(effect: DiskEffect): EndFault {
-    const [{ system }, { node, how }] = [this.#options, effect];
+    const { system } = this.#options;
+    const { node, how } = effect;
     const code = how === 'disk-full' ? 'ENOSPC' : 'EIO';
     const failing: FailingDisk = { effect, code, stopped: null };
     this.#failing.set(node, failing);

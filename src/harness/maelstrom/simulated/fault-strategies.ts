@@ -67,8 +67,14 @@ export function generatePlan(
   const kinds = test.faults.filter((kind) => test.nodes > 1 || ofOneNode.includes(kind));
   if (kinds.length === 0) return { seed, test, faults: [] };
   const faults = generateFaults({
-    ...{ random, kinds, scaleMs, members: nodeNames(test), types: seen.types },
-    ...{ timeMs: test.timeMs, tripMs: 2 * test.latency.meanMs, diskMoments: seen.diskMoments },
+    random,
+    kinds,
+    scaleMs,
+    members: nodeNames(test),
+    types: seen.types,
+    timeMs: test.timeMs,
+    tripMs: 2 * test.latency.meanMs,
+    diskMoments: seen.diskMoments,
   });
   const gapsMs = faults.map(({ trigger }) =>
     trigger.kind === 'message' ? (seen.types[trigger.type]?.gapMs ?? 0) : 0,
@@ -185,7 +191,8 @@ function generateWithinElection(
   const { random, kinds, tripMs } = context;
   const restarts = kinds.filter((kind) => crashes.includes(kind));
   if (restarts.length > 0 && lateMs > 0 && random.chance(0.6)) {
-    const [kind, betweenMs] = [pick(random, restarts), startMs + (tripMs + lateMs) / 2];
+    const kind = pick(random, restarts);
+    const betweenMs = startMs + (tripMs + lateMs) / 2;
     return members
       .slice(2)
       .map((node) => timed(betweenMs, generateEffect(context, kind, [node]), 1));
@@ -199,7 +206,8 @@ function generateWithinElection(
 /** During the whole run, single messages arrive after the nodes have given up on them. */
 function generateStragglers(context: Context): readonly PlannedFault[] {
   const { random, members, timeMs } = context;
-  const [share, windowMs] = [pick(random, [0.05, 0.3, 0.6]), generateMs(context, 2, 8)];
+  const share = pick(random, [0.05, 0.3, 0.6]);
+  const windowMs = generateMs(context, 2, 8);
   const effect = { kind: 'reorder', from: members, to: [], oneWay: true, share, windowMs } as const;
   return [timed(0, effect, timeMs)];
 }
@@ -238,7 +246,8 @@ function generateInsideCuts(context: Context): readonly PlannedFault[] {
       (node) => ({ kind: 'disk', how: 'power-cut', node }) as const,
     );
     const last = cuts.length > 1 ? cuts.pop() : undefined;
-    const [offMs, longerMs] = [generateMs(context, 0.25, 1), generateMs(context, 3, 6)];
+    const offMs = generateMs(context, 0.25, 1);
+    const longerMs = generateMs(context, 3, 6);
     planned.push(...cuts.map((cut) => timed(afterMs, { ...cut, inside }, offMs)));
     if (last !== undefined) planned.push(timed(afterMs + offMs, last, longerMs));
     afterMs += offMs + longerMs + generateMs(context, 1, 3);
@@ -259,7 +268,8 @@ function generateInterruptions(context: Context): readonly PlannedFault[] {
   const rarestFirst = Object.entries(context.types).sort(([, a], [, b]) => a.weight - b.weight);
   const [type] = pick(random, rarestFirst.slice(0, random.between(1, rarestFirst.length)));
   const kind = pick(random, interruptionsOf(context.kinds));
-  const [sender, others] = [members.slice(0, 1), members.slice(1)];
+  const sender = members.slice(0, 1);
+  const others = members.slice(1);
   const holdMs = Math.ceil(pick(random, [2 * tripMs, 4 * scaleMs]));
   const heldBack = (): ClusterEffect => ({
     kind: 'slow',

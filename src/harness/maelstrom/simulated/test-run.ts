@@ -139,7 +139,12 @@ export class SimulatedTestRun implements ProgramHost {
     const ofCheck = failedCheck?.kind === 'invariant' ? failedCheck.invariant : failedCheck?.kind;
     const observations = this.#observer.summary(this.monotonicMs(), this.#insideCuts.moments);
     return {
-      ...{ verdict, why, checkedRun, provedMs, evidence, observations },
+      verdict,
+      why,
+      checkedRun,
+      provedMs,
+      evidence,
+      observations,
       isUnresponsive: checkedRun.isUnresponsive,
       symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? ofCheck ?? verdict,
       story: counterexampleOf(steps),

@@ -67,7 +67,8 @@ export async function baselineOf(
   wanted: WantedTest,
   observe: (test: TestPlan) => Promise<Observations>,
 ): Promise<TestPlan> {
-  let [test, seen] = [wanted.test, await observe(wanted.test)];
+  let test = wanted.test;
+  let seen = await observe(wanted.test);
   for (const scaleMs of trialScalesMs) {
     const longer = slowedDown(wanted, seen, scaleMs);
     const isHopeless = seen.timersMs.length === 0 || longer.timeMs === test.timeMs;

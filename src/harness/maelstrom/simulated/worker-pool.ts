@@ -120,16 +120,16 @@ class Thread {
 
   /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
   #watch({ seed, test }: SimulatedTestPlan, stuck: AbortController): NodeJS.Timeout {
-    let [seen, stillMs, runMs] = [0, 0, 0];
+    let seen = 0;
+    let stillMs = 0;
+    let runMs = 0;
     Atomics.store(this.#heartbeat.node, 0, noNode);
     Atomics.store(this.#heartbeat.messages, 0, 0);
     return setInterval(() => {
       runMs += heartbeatMs;
       if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#heartbeat.messages, 0));
-      const [turns, node] = [
-        Atomics.load(this.#heartbeat.turns, 0),
-        Atomics.load(this.#heartbeat.node, 0),
-      ];
+      const turns = Atomics.load(this.#heartbeat.turns, 0);
+      const node = Atomics.load(this.#heartbeat.node, 0);
       [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + heartbeatMs : 0];
       if (stillMs < test.startMs) return;
       const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;

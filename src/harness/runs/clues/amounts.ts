@@ -175,6 +175,8 @@ function amountsIn({ output }: Operation): Amounts {
 
 function changesBy({ input }: Operation): Amounts {
   if (!isMap(input)) return new Map([['', Number(input)]]);
-  const [from, to, amount] = [String(input.from), String(input.to), Number(input.amount)];
+  const from = String(input.from);
+  const to = String(input.to);
+  const amount = Number(input.amount);
   return from === to ? new Map() : new Map<string, number>().set(from, -amount).set(to, amount);
 }

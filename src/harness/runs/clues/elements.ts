@@ -67,7 +67,8 @@ export function lossClues(
       ...lastLossClues(read, history),
       readClue('result', shown, element, absenceRemark(reads, write, read)),
     ];
-  const [name, place] = [show(element.value), placeOf(right.operation)];
+  const name = show(element.value);
+  const place = placeOf(right.operation);
   return [
     writeClue(write, element, ''),
     readClue('right', right, element, `It is the last read${place} that has ${name}.`),

@@ -79,14 +79,17 @@ export class AdapterConnection {
 
   /** Never rejects. */
   async close(isAwaited = true): Promise<void> {
-    const [client, { thread, timeoutMs }] = [this.#client, this.#adapter];
+    const client = this.#client;
+    const { thread, timeoutMs } = this.#adapter;
     this.#client = null;
     if (client !== null) await thread.request({ kind: 'close', client }, timeoutMs, isAwaited);
   }
 
   async #open(timeoutMs: number): Promise<number> {
     const { thread } = this.#adapter;
-    const [client, node, nodes] = [thread.nextId(), this.#endpoint, this.endpoints];
+    const client = thread.nextId();
+    const node = this.#endpoint;
+    const nodes = this.endpoints;
     this.#client = client;
     const destinations = this.#destinations;
     const outcome = await thread.request(

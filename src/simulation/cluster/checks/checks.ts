@@ -151,7 +151,8 @@ function checkTransactions({ transactions }: Pick<ClientRecorder, 'transactions'
   readonly decided: number;
   readonly undecided: number;
 } {
-  let [decided, undecided] = [0, 0];
+  let decided = 0;
+  let undecided = 0;
   for (const [model, unsorted] of transactions) {
     const operations = [...unsorted].sort((a, b) => a.call - b.call);
     const result = checkHistory(
@@ -192,7 +193,8 @@ function checkWatches(
   let changes = 0;
   for (const watch of watches) {
     changes += watch.changes.length;
-    const [from, to] = [positionsIn(watch.from), positionsIn(watch.to)];
+    const from = positionsIn(watch.from);
+    const to = positionsIn(watch.to);
     for (const [at, start] of from.entries())
       checkPartition(watch, references, [groupId(at + 1), start, to[at] ?? start]);
   }
@@ -437,12 +439,14 @@ class States implements Observer {
     for (const { kind } of events) this.#counts.count(`rare ${kind}`);
     const { name, pbft } = machine;
     if (pbft === null) return;
-    const [last, { view, isChanging, executed }] = [this.#last.get(name), pbft.view()];
+    const last = this.#last.get(name);
+    const { view, isChanging, executed } = pbft.view();
     if (last?.executed === executed && last.view === view) return;
     this.#last.set(name, { executed, view });
     if (last !== undefined && last.view !== view) this.#counts.count('rare view change');
     if (isChanging) this.#counts.count('rare node between views');
-    const [hash, { applied }] = [pbft.partition.hash(), pbft];
+    const hash = pbft.partition.hash();
+    const { applied } = pbft;
     this.#compare(name, `${executed} batches`, `${applied} ${hash}`);
     this.#compare(name, `${applied} commands`, hash);
   }

@@ -253,14 +253,16 @@ function whatIsMissing(the: {
   hasMerged: HasMerged;
 }): string | null {
   const { expected, actual, covered, hasMerged } = the;
-  const [was, is] = [expected.hardState, actual.hardState];
+  const was = expected.hardState;
+  const is = actual.hardState;
   if (actual.life < expected.life) return `expected life ${expected.life}, found ${actual.life}`;
   if (is.term < was.term) return `expected term ${was.term}, found ${is.term}`;
   if (is.term === was.term && was.votedFor !== null && is.votedFor !== was.votedFor) {
     return `expected the vote for ${was.votedFor} in term ${was.term}, found ${is.votedFor ?? 'none'}`;
   }
   for (let index = Math.max(covered, expected.start.index) + 1; index <= expected.last; index++) {
-    const [before, now] = [expected.termAt(index), actual.termAt(index)];
+    const before = expected.termAt(index);
+    const now = actual.termAt(index);
     if (before !== now) return `expected index ${index} of term ${before}, found ${now ?? 'none'}`;
   }
   if (Math.max(covered, actual.last) < expected.start.index) {

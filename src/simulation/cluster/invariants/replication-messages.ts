@@ -278,7 +278,8 @@ function falseClaim(
 }
 
 function mismatch(raft: Raft, index: LogIndex, received: Received | null): string | null {
-  const [own, leaders] = [raft.termAt(index), received?.ends.get(index)];
+  const own = raft.termAt(index);
+  const leaders = received?.ends.get(index);
   if (own !== undefined && own === leaders) return null;
   // Everything up to the start of the log is committed, so it is in the log of every later leader.
   if (received !== null && index <= raft.view().start.index) return null;

@@ -253,7 +253,8 @@ export class SimulatedDisk {
   }
 
   #oldestLane(): DiskLane {
-    const [log, state] = [this.#lanes.log[0], this.#lanes.state[0]];
+    const log = this.#lanes.log[0];
+    const state = this.#lanes.state[0];
     if (log === undefined) return 'state';
     return state === undefined || log.number < state.number ? 'log' : 'state';
   }

@@ -25,7 +25,9 @@ import { nodeMajor, warnOnce } from './warnings.ts';
 const { COPYFILE_EXCL, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 
 /** The sizes that Node.js uses. */
-const [defaultReadBytes, chunkBytes, readFileBytesMax] = [16_384, 512 * 1024, 2 ** 31 - 1];
+const defaultReadBytes = 16_384;
+const chunkBytes = 512 * 1024;
+const readFileBytesMax = 2 ** 31 - 1;
 
 interface Range {
   readonly buffer?: unknown;
@@ -127,7 +129,8 @@ export function truncate(calls: SystemCalls, path: unknown, length?: unknown): S
 }
 
 export function* copyFile(calls: SystemCalls, from: unknown, to: unknown, mode?: unknown) {
-  const [path, dest] = [pathOf(from, 'src'), pathOf(to, 'dest')];
+  const path = pathOf(from, 'src');
+  const dest = pathOf(to, 'dest');
   const isExclusive = (integerOf('mode', mode ?? 0, 0, 7) & COPYFILE_EXCL) !== 0;
   try {
     yield* withFile(calls, path, [O_RDONLY], (fd) => copyTo(calls, fd, dest, isExclusive));

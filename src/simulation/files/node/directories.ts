@@ -17,7 +17,8 @@ const kindOf = ({ kind }: Inode): Inode['kind'] => kind;
 
 export function* mkdir(calls: SystemCalls, given: unknown, second?: unknown) {
   const options: Options = typeof second === 'object' ? (second ?? {}) : { mode: second };
-  const [path, mode] = [pathOf(given), modeOf(options.mode, 0o777)];
+  const path = pathOf(given);
+  const mode = modeOf(options.mode, 0o777);
   expectBoolean('options.recursive', options.recursive);
   if (!options.recursive) return yield* calls.mkdir(path, mode);
   try {
@@ -48,7 +49,8 @@ function* mkdirWithParents(
 }
 
 export function* mkdtemp(calls: SystemCalls, given: unknown, second?: unknown) {
-  const [prefix, options] = [pathOf(given, 'prefix'), optionsOf(second)];
+  const prefix = pathOf(given, 'prefix');
+  const options = optionsOf(second);
   if (prefix.endsWith('X')) warnOnce(calls.guest, 'templateWithX');
   for (;;) {
     const suffix = Array.from({ length: 6 }, () => pick(calls.random, nameCharacters)).join('');
@@ -64,7 +66,8 @@ export function* mkdtemp(calls: SystemCalls, given: unknown, second?: unknown) {
 }
 
 export function* readdir(calls: SystemCalls, given: unknown, second?: unknown) {
-  const [path, options] = [pathOf(given), optionsOf(second)];
+  const path = pathOf(given);
+  const options = optionsOf(second);
   const entries = yield* entriesOf(calls, path, options, 'scandir');
   return entries.map(({ name, inode, parent }) =>
     options.withFileTypes
@@ -98,7 +101,8 @@ function* entriesOf(calls: SystemCalls, path: string, options: Options, syscall:
 }
 
 export function* rmdir(calls: SystemCalls, given: unknown, second?: unknown): Steps<void> {
-  const [path, { recursive }] = [pathOf(given), optionsOf(second)];
+  const path = pathOf(given);
+  const { recursive } = optionsOf(second);
   if (recursive) warnOnce(calls.guest, 'recursiveRmdir');
   if (recursive && (yield* calls.stat({ link: path }, 'lstat', kindOf)) === 'directory')
     yield* removeTree(calls, path, 'directory');
@@ -106,7 +110,8 @@ export function* rmdir(calls: SystemCalls, given: unknown, second?: unknown): St
 }
 
 export function* rm(calls: SystemCalls, given: unknown, second?: unknown): Steps<void> {
-  const [path, { recursive, force }] = [pathOf(given), optionsOf(second)];
+  const path = pathOf(given);
+  const { recursive, force } = optionsOf(second);
   const kind = yield* unless(force ? ['ENOENT'] : [], calls.stat({ link: path }, 'lstat', kindOf));
   if (kind === 'directory' && !recursive) {
     const call = { syscall: 'rm', path };

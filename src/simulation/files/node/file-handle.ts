@@ -103,7 +103,9 @@ export class FileHandle extends EventEmitter {
         const [callback, given] = splitCallback(all);
         callBack(callback, Object(this)[method](...given), (both) => Object.values(Object(both)));
       };
-    const [read, write, writev] = [through('read'), through('write'), through('writev')];
+    const read = through('read');
+    const write = through('write');
+    const writev = through('writev');
     const own = { read, write, writev, fsync: through('sync'), close: through('close') };
     const stream = create({ ...options, fd: this.#fd, fs: own });
     this.once('close', () => stream.close());

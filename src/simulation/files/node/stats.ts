@@ -42,7 +42,8 @@ export function emptyStats({ inodes }: FileSystem, options: Options): fs.Stats {
 }
 
 export function fileSystemStatsOf(fileSystem: FileSystem, { bigint }: Options): object {
-  const [all, free] = [fileSystem.capacityPages, fileSystem.countFreePages()];
+  const all = fileSystem.capacityPages;
+  const free = fileSystem.countFreePages();
   const space = { bsize: pageBytes, blocks: all, bfree: free, bavail: free };
   const numbers = { type: 0, ...space, files: all, ffree: free };
   return bigint ? asBigInts(numbers) : numbers;

@@ -59,7 +59,8 @@ class StatWatcher extends EventEmitter {
       this.#cancel = calls.guest.after(intervalMs, poll);
       const inode = calls.peek(path);
       if ((inode?.attributes ?? null) === seen) return;
-      const [current, before] = [inode ? statsOf(inode, { bigint }) : empty, previous];
+      const current = inode ? statsOf(inode, { bigint }) : empty;
+      const before = previous;
       seen = inode?.attributes ?? null;
       if (inode) previous = current;
       this.emit('change', current, before);

@@ -66,7 +66,8 @@ function readReply(text: string, start: number): { end: number; values: readonly
   for (let missing = 1; missing > 0 && at < text.length; missing--) {
     const lineEnd = text.indexOf('\r\n', at);
     if (lineEnd < 0) return { end: text.length, values };
-    const [type, line] = [text.charAt(at), text.slice(at + 1, lineEnd)];
+    const type = text.charAt(at);
+    const line = text.slice(at + 1, lineEnd);
     const size = Number(line) || 0;
     at = lineEnd + 2;
     if (type === '_' || ('$*'.includes(type) && size < 0)) values.push('nil');

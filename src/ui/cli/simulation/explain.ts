@@ -183,6 +183,7 @@ function shrunkWords(from: PlanSize, to: PlanSize, { runs, isMinimal }: Shrunk<P
 }
 
 function sizeWords({ nodes, ticks, faults, operations }: PlanSize): string {
-  const [some, all] = [count(faults, 'fault'), count(operations, 'operation')];
+  const some = count(faults, 'fault');
+  const all = count(operations, 'operation');
   return `${nodes} nodes, ${ticks} ticks, ${some}, ${all}`;
 }

@@ -42,7 +42,11 @@ export async function replay(
     const events = withTestName(run.events, saved.caller);
     if (verdict !== 'valid')
       await output.keep((title) => ({
-        ...{ title, verdict, trace, lines: [why, ...story], events: () => events },
+        title,
+        verdict,
+        trace,
+        lines: [why, ...story],
+        events: () => events,
         replay: { format: 'json', text: readGivenFile(file, 'a replay file') },
       }));
     return withPage(

@@ -20,7 +20,8 @@ export interface SimulatedTimeline {
 }
 
 export async function timelineOfPlan(plan: Plan): Promise<SimulatedTimeline> {
-  const [timeline, eventLog] = [new TimelineObserver(plan), new EventLog(plan)];
+  const timeline = new TimelineObserver(plan);
+  const eventLog = new EventLog(plan);
   const outcome = await runPlan(plan, { observers: [timeline, eventLog.observer] });
   const story = outcome.failure === null ? [] : eventLog.linesFor(outcome.failureScope);
   return checked(timeline.events, outcome, story);

@@ -28,7 +28,8 @@ export class Bands {
   add(event: TimelineEvent): void {
     for (const [key, end] of this.#timed) if (end <= event.t) this.#end(key, end);
     if (event.kind === 'step' && event.ms !== null) {
-      const [key, end] = [`step ${++this.#steps}`, event.t + event.ms];
+      const key = `step ${++this.#steps}`;
+      const end = event.t + event.ms;
       this.#start(key, event.t, event.from === null ? event.text : `${event.from}: ${event.text}`);
       this.#timed.set(key, end);
     }

@@ -139,9 +139,11 @@ function Dots(props: {
   return (
     <g class="dots">
       {props.dots.map(({ from, to, progress }, index) => {
-        const [a, b] = [props.places.get(from), props.places.get(to)];
+        const a = props.places.get(from);
+        const b = props.places.get(to);
         if (a === undefined || b === undefined) return null;
-        const [x, y] = [a.x + (b.x - a.x) * progress, a.y + (b.y - a.y) * progress];
+        const x = a.x + (b.x - a.x) * progress;
+        const y = a.y + (b.y - a.y) * progress;
         return <circle key={`${from} ${to} ${index}`} cx={x} cy={y} r={3} />;
       })}
     </g>
@@ -175,7 +177,9 @@ function Links(props: {
     <g class="links">
       {names.flatMap((from, index) =>
         names.slice(index + 1).map((to) => {
-          const [a, b, key] = [places.get(from), places.get(to), linkKey(from, to)];
+          const a = places.get(from);
+          const b = places.get(to);
+          const key = linkKey(from, to);
           if (a === undefined || b === undefined) return null;
           const messages = traffic.counts.get(key) ?? 0;
           const isGiven = topology?.neighbors[from]?.includes(to) ?? names.length <= crowd;
@@ -191,7 +195,8 @@ function Links(props: {
 function LinkLine({ a, b, state, messages, signAt }: LinkProps) {
   const length = Math.hypot(b.x - a.x, b.y - a.y);
   if (length < 2 * ringRadius) return null;
-  const [x, y] = [(b.x - a.x) / length, (b.y - a.y) / length];
+  const x = (b.x - a.x) / length;
+  const y = (b.y - a.y) / length;
   const start = { x: a.x + x * ringRadius, y: a.y + y * ringRadius };
   const rest = length - 2 * ringRadius;
   const width = state === 'open' ? 1 + Math.min(3, Math.log2(1 + messages) * 0.5) : undefined;

@@ -105,7 +105,8 @@ export class EventStore {
 
   /** The last segment that begins at this time or earlier; -1: none. */
   #find(t: number): number {
-    let [low, high] = [0, this.#segments.length];
+    let low = 0;
+    let high = this.#segments.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if ((this.#segments[middle]?.events[0]?.t ?? 0) <= t) low = middle + 1;
@@ -127,7 +128,8 @@ export class EventStore {
 
   /** What remains is added to the segment before it, as long as that is short. */
   #thin(at: number): void {
-    const [segment, previous] = [this.#segments[at], this.#segments[at - 1]];
+    const segment = this.#segments[at];
+    const previous = this.#segments[at - 1];
     if (segment === undefined) return;
     this.thinUntil = segment.events.at(-1)?.t ?? this.thinUntil;
     const kept = segment.events.filter(({ kind }) => !frequent.has(kind));

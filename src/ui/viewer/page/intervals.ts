@@ -33,10 +33,8 @@ export function placeIntervals<Each extends Interval>(
       );
     const row = rows.some(fits) ? rows.findIndex(fits) : rows.push([]) - 1;
     rows[row]?.push(interval);
-    const [from, to] = [
-      lines.indexOf(`${interval.start} false`),
-      lines.indexOf(`${interval.end} true`),
-    ];
+    const from = lines.indexOf(`${interval.start} false`);
+    const to = lines.indexOf(`${interval.end} true`);
     return { ...interval, row, from, to };
   });
   return { columns: Math.max(1, lines.length - 1), placed };

@@ -98,7 +98,8 @@ function contains(outer: Box, { x, y, width, height }: Box): boolean {
 
 /** Narrows the part of the line that lies within the box, first by x and then by y. */
 function crosses([a, b]: Line, box: Box): boolean {
-  let [from, to] = [0, 1];
+  let from = 0;
+  let to = 1;
   for (const [axis, length] of [
     ['x', box.width],
     ['y', box.height],

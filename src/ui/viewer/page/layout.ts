@@ -178,7 +178,8 @@ export class Motion {
     let isMoving = false;
     for (const [node, goal] of goals) {
       const from = this.#places.get(node) ?? goal;
-      const [dx, dy] = [goal.x - from.x, goal.y - from.y];
+      const dx = goal.x - from.x;
+      const dy = goal.y - from.y;
       const isThere = Math.abs(dx) + Math.abs(dy) < 0.5;
       next.set(node, isThere ? goal : { x: from.x + dx * share, y: from.y + dy * share });
       isMoving ||= !isThere;
@@ -211,7 +212,8 @@ export function linkStates({ faults, nodes }: ClusterState): LinkStates {
   const hasLost = (a: string, b: string): boolean => nodes.get(a)?.lost.has(b) ?? false;
   return (a, b) => {
     if (isDown(a) || isDown(b)) return 'down';
-    const [there, back] = [cuts.has(`${a} ${b}`), cuts.has(`${b} ${a}`)];
+    const there = cuts.has(`${a} ${b}`);
+    const back = cuts.has(`${b} ${a}`);
     if (there && back) return 'cut';
     if (there || back) return 'one-way';
     if (hasLost(a, b) || hasLost(b, a)) return 'lost';

@@ -59,7 +59,8 @@ export class Rates {
   series(): Series {
     const series: Series = { t: [], done: [], failed: [], p50: [], p99: [] };
     const numbers = [...this.#intervals.keys()];
-    const [first, last] = [Math.min(...numbers), Math.max(...numbers)];
+    const first = Math.min(...numbers);
+    const last = Math.max(...numbers);
     for (let number = first; number <= last; number++) {
       const interval = this.#intervals.get(number);
       const perSecond = 1000 / this.#ms;

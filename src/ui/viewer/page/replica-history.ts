@@ -98,7 +98,8 @@ function writesIn(sample: ReplicaEvent | undefined): string {
 
 /** The position of the last event at or before `t`; -1: there is none. */
 function lastUpTo(events: readonly ReplicaEvent[], t: number): number {
-  let [low, high] = [0, events.length];
+  let low = 0;
+  let high = events.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((events[middle]?.t ?? 0) <= t) low = middle + 1;

@@ -37,7 +37,8 @@ export class RowList {
   /** The chosen row if it has this time, otherwise the last one until then; -1: none. */
   indexAt(t: number): number {
     const rows = this.#rows;
-    let [low, high] = [0, rows.length];
+    let low = 0;
+    let high = rows.length;
     while (low < high) {
       const middle = (low + high) >> 1;
       if ((rows[middle]?.t ?? 0) <= t) low = middle + 1;

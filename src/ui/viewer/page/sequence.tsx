@@ -78,7 +78,8 @@ export function Sequence({ state, clusterState }: SequenceProps) {
 function reveal(frame: HTMLElement | null, at: number): void {
   if (frame === null || at === -1) return;
   const header = frame.querySelector('.lanes')?.clientHeight ?? 0;
-  const [y, height] = [at * rowHeight, frame.clientHeight - header];
+  const y = at * rowHeight;
+  const height = frame.clientHeight - header;
   const beyond = y + rowHeight - (frame.scrollTop + height);
   if (y >= frame.scrollTop && beyond <= 0) return;
   if (beyond > 0 && beyond <= rowHeight) frame.scrollTop += beyond;
@@ -177,8 +178,10 @@ function RowMark(props: {
   const { state, row, lanes, at, current } = props;
   const { t, kind, from, to, isLost } = row;
   const centerOf = (lane: string): number => (100 * (lanes.indexOf(lane) + 0.5)) / lanes.length;
-  const [start, end] = [centerOf(from), centerOf(to ?? from)];
-  const [left, right] = [Math.min(start, end), Math.max(start, end)];
+  const start = centerOf(from);
+  const end = centerOf(to ?? from);
+  const left = Math.min(start, end);
+  const right = Math.max(start, end);
   const shape =
     from === allLanes ? 'across' : start === end ? 'note' : end > start ? 'right' : 'left';
   const loss = isLost ? 'lost: ' : '';

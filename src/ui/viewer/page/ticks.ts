@@ -13,7 +13,9 @@ export interface Tick {
 }
 
 const ticksMax = 8;
-const [second, minute, hour] = [1000, 60_000, 3_600_000];
+const second = 1000;
+const minute = 60_000;
+const hour = 3_600_000;
 const steps = [
   ...[1, 2, 5, 10, 20, 50, 100, 200, 500],
   ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count * second, count * minute]),

@@ -117,7 +117,8 @@ function Track(props: {
   readonly unit: string;
 }) {
   const { title, window, times, curves, unit } = props;
-  const [from, to] = [window.start / 1000, window.end / 1000];
+  const from = window.start / 1000;
+  const to = window.end / 1000;
   const max = roundMax(highest(times, curves, { from, to }));
   return (
     <div class="track">

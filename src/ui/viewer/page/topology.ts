@@ -16,7 +16,8 @@ export function placesIn({ shape, neighbors }: Topology): Places {
   const height = Math.ceil(nodes.length / width);
   return new Map(
     nodes.map((node, at) => {
-      const [row, column] = [Math.floor(at / width), at % width];
+      const row = Math.floor(at / width);
+      const column = at % width;
       const x = shape === 'line' && row % 2 === 1 ? width - 1 - column : column;
       return [node, { x: shareOf(x, width), y: shareOf(row, height) }];
     }),
@@ -26,7 +27,8 @@ export function placesIn({ shape, neighbors }: Topology): Places {
 /** The leaves stand evenly from left to right, and every other node above the middle of its children. */
 function inTree(root: string, neighbors: Topology['neighbors']): Places {
   const found = new Map<string, { readonly x: number; readonly depth: number }>();
-  let [leaves, depths] = [0, 0];
+  let leaves = 0;
+  let depths = 0;
   const place = (node: string, parent: string | null, depth: number): number => {
     const children = (neighbors[node] ?? []).filter((each) => each !== parent);
     const xs = children.map((child) => place(child, node, depth + 1));

@@ -58,7 +58,8 @@ export function jsonLineRows(text: string): Rows {
 /** Accepts JSON objects that are printed over several lines, one after another. */
 export function jsonObjectRows(text: string): Rows {
   const rows: Row[] = [];
-  let [lines, from]: [string[], number] = [[], 1];
+  let lines: string[] = [];
+  let from = 1;
   for (const [index, line] of text.split('\n').entries()) {
     if (lines.length === 0) from = index + 1;
     if (lines.length === 0 && line.trim() === '') continue;
@@ -126,7 +127,11 @@ function parsedJson(text: string): Json | undefined {
  */
 function elementLines(text: string): { readonly lines: readonly number[]; readonly last: number } {
   const lines: number[] = [];
-  let [line, last, depth, inText, fresh] = [1, 1, 0, false, true];
+  let line = 1;
+  let last = 1;
+  let depth = 0;
+  let inText = false;
+  let fresh = true;
   for (let at = 0; at < text.length; at++) {
     const letter = text[at] ?? '';
     if (letter === '\n') line++;

@@ -175,7 +175,8 @@ export function ranked<Timed extends Unranked>(timed: Timed[]): readonly Timed[]
   const endOf = ({ times }: Unranked): number => times[1] ?? Number.POSITIVE_INFINITY;
   const byEnd = timed.filter(({ times }) => times[1] !== null).sort((a, b) => endOf(a) - endOf(b));
   timed.sort((a, b) => a.times[0] - b.times[0]);
-  let [calls, returns] = [0, 0];
+  let calls = 0;
+  let returns = 0;
   for (let rank = 0; ; rank++) {
     const called = timed[calls];
     const ended = byEnd[returns];

@@ -100,7 +100,8 @@ const nameOf = (key: string, content: string): string => `${key} ${content}`;
 
 /** The position of the first version that is not older than the revision. */
 function firstFrom(versions: readonly Version[], revision: number): number {
-  let [low, high] = [0, versions.length];
+  let low = 0;
+  let high = versions.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((versions[middle]?.modified ?? 0) < revision) low = middle + 1;
@@ -113,7 +114,8 @@ function addVersions(versions: Map<string, Map<number, Version>>, operation: Ope
   if (operation.outcome !== 'ok') return;
   for (const { asked, found, seenAt } of rangesOf(operation))
     for (const { Key: name, Value: value, ModRevision: modRevision } of listOf(found.KVs)) {
-      const [key, modified] = [textOf(name), numberOf(modRevision)];
+      const key = textOf(name);
+      const modified = numberOf(modRevision);
       const row = versions.get(key) ?? new Map<number, Version>();
       versions.set(key, row);
       const known = row.get(modified);
@@ -229,7 +231,8 @@ export function isRead(request: Json): boolean {
 
 /** The steps that were executed, and their results. */
 function executed({ input, output }: Operation): readonly (readonly [JsonMap, JsonMap])[] {
-  const [txn, answer] = [mapOf(mapOf(input).Txn), mapOf(mapOf(output).Txn)];
+  const txn = mapOf(mapOf(input).Txn);
+  const answer = mapOf(mapOf(output).Txn);
   const steps = answer.Failure === true ? txn.OperationsOnFailure : txn.OperationsOnSuccess;
   const results = listOf(answer.Results);
   return listOf(steps).map((step, at) => [step, results[at] ?? {}]);

@@ -171,7 +171,8 @@ class Execution {
   }
 
   after(): State {
-    const [entries, leases] = [this.#entries, this.#leases];
+    const entries = this.#entries;
+    const leases = this.#leases;
     return { revision: this.revision, entries, leases, before: this.#state };
   }
 
@@ -225,7 +226,8 @@ class Execution {
   }
 
   #put({ Key: name, Value: value, LeaseID: id }: JsonMap): void {
-    const [key, lease] = [textOf(name), leaseOf(id)];
+    const key = textOf(name);
+    const lease = leaseOf(id);
     if (lease !== 0 && !this.#leases.has(lease)) return;
     const version = (this.#entries.get(key)?.version ?? 0) + 1;
     const modified = this.#state.revision + 1;
@@ -251,7 +253,8 @@ class Execution {
 }
 
 function rangeOf(entries: SortedMap<Entry>, range: JsonMap): Range {
-  const [start, end] = [textOf(range.Start), textOf(range.End)];
+  const start = textOf(range.Start);
+  const end = textOf(range.End);
   const isKeysOnly = range.KeysOnly === true;
   const entry = end === '' ? entries.get(start) : undefined;
   const single = entry === undefined ? [] : [[start, entry] as const];
@@ -338,7 +341,8 @@ export class SortedMap<Value> {
 
   /** The last chunk that does not begin after the key, or the first one. */
   #chunkOf(key: string): number {
-    let [low, high] = [0, this.#chunks.length - 1];
+    let low = 0;
+    let high = this.#chunks.length - 1;
     while (low < high) {
       const middle = (low + high + 1) >> 1;
       if ((this.#chunks[middle]?.[0]?.[0] ?? '') <= key) low = middle;
@@ -350,7 +354,8 @@ export class SortedMap<Value> {
 
 /** Where the key is, or where it belongs. */
 function positionOf(chunk: Chunk<unknown>, key: string): number {
-  let [low, high] = [0, chunk.length];
+  let low = 0;
+  let high = chunk.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((chunk[middle]?.[0] ?? '') < key) low = middle + 1;

@@ -228,7 +228,8 @@ function shortestPrefix(
   const returns = entries
     .flatMap(({ operation }) => (operation.return === null ? [] : [operation.return]))
     .sort((a, b) => a - b);
-  let [low, high] = [0, returns.length - 1];
+  let low = 0;
+  let high = returns.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isViolation(prefix(entries, returns[middle] ?? 0, options.kind), options)) high = middle;

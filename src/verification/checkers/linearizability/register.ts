@@ -260,8 +260,10 @@ class MultiRegisterModel implements Model {
 // A lock can be acquired only when it is free and released only when it is held. Refused requests
 // had no effect.
 
-const [free, held] = [0, 1];
-const [acquire, release] = [0, 1];
+const free = 0;
+const held = 1;
+const acquire = 0;
+const release = 1;
 
 const model: Model = {
   initial: free,
@@ -357,7 +359,8 @@ function writesByValue(operations: readonly Operation[]): ReadonlyMap<string, Wr
 
 /** Among the writes called before `time`, returns the one that can take effect last. */
 function lastBefore({ calls, last }: Writes, time: number): KnownValue | undefined {
-  let [low, high] = [0, calls.length];
+  let low = 0;
+  let high = calls.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if ((calls[middle] ?? 0) < time) low = middle + 1;

@@ -336,7 +336,8 @@ function layoutOf(intervals: readonly Interval[]): {
 } {
   const open = intervals.filter((each) => each.return === null).length;
   const openWords = (open + 31) >> 5;
-  let [nextOpen, next] = [0, openWords << 5];
+  let nextOpen = 0;
+  let next = openWords << 5;
   const bitOf = new Int32Array(
     intervals.map((each) => (each.return === null ? nextOpen++ : next++)),
   );

@@ -73,7 +73,8 @@ function accountsAfter(operations: readonly Operation[]): ReadonlyMap<string, Ac
   const transfers = operations.flatMap((operation): Transfer[] => {
     const { f, input, outcome } = operation;
     if (f !== 'transfer' || outcome === 'fail' || !isMap(input)) return [];
-    const [from, to] = [accounts.get(String(input.from)), accounts.get(String(input.to))];
+    const from = accounts.get(String(input.from));
+    const to = accounts.get(String(input.to));
     return from && to && from !== to ? [{ operation, from, to, amount: Number(input.amount) }] : [];
   });
   const events = transfers.flatMap((transfer) => {

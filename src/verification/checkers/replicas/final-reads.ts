@@ -126,7 +126,8 @@ function findDivergence(reads: readonly Operation[], isUnordered: boolean): read
 function differenceOf(one: Json, other: Json): string {
   const partsOf = (value: Json) =>
     new Set(elementsOf(isMap(value) ? Object.entries(value) : value));
-  const [ones, others] = [partsOf(one), partsOf(other)];
+  const ones = partsOf(one);
+  const others = partsOf(other);
   const part = [...ones, ...others].find((each) => ones.has(each) !== others.has(each));
   return part === undefined ? '' : `; only one has ${show(JSON.parse(part))}`;
 }

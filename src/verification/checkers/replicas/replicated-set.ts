@@ -55,7 +55,8 @@ class ReadFindings {
   }
 
   get warnings(): readonly string[] {
-    const [stale, rolledBack] = [this.#staleReads, this.#rolledBack.size];
+    const stale = this.#staleReads;
+    const rolledBack = this.#rolledBack.size;
     return [
       ...(stale > 0
         ? [`stale reads: ${stale} of ${this.#reads} lacked an acknowledged element`]

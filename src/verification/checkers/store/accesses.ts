@@ -34,13 +34,15 @@ function accessesOf(origin: Operation): readonly Access[] {
   };
   if (origin.f !== 'txn') return [access(origin.key ?? '')];
   if (origin.outcome === 'fail') return [];
-  const [reads, writes] = [new Map<string, Json>(), new Map<string, Json>()];
+  const reads = new Map<string, Json>();
+  const writes = new Map<string, Json>();
   for (const [f, key, value = null] of stepsOf(origin)) {
     if (f === 'w') writes.set(String(key), value);
     else if (!writes.has(String(key)) && !reads.has(String(key))) reads.set(String(key), value);
   }
   return [...new Set([...reads.keys(), ...writes.keys()])].map((key) => {
-    const [read, written] = [reads.get(key), writes.get(key)];
+    const read = reads.get(key);
+    const written = writes.get(key);
     if (written === undefined) return access(key, { f: 'read', input: null, output: read ?? null });
     if (read === undefined) return access(key, { f: 'write', input: written, output: null });
     return access(key, { f: 'cas', input: [read, written], output: null });
@@ -93,7 +95,8 @@ export function endOf({ times }: Operation): number {
 
 /** The first position at which `isPast` holds, which it must do for all later items too. */
 export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (isPast(items[middle] as Item)) high = middle;

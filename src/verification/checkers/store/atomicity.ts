@@ -148,7 +148,8 @@ class VisibleWrites {
 
   /** At least two of them, if there are that many. */
   ofValues(values: readonly Json[], access: Access): readonly Access[] {
-    const [call, end] = [access.times[0], endOf(access)];
+    const call = access.times[0];
+    const end = endOf(access);
     const from = firstWhere(this.#goneBy, (time) => time >= call);
     const until = firstWhere(this.#ended, ({ times }) => times[0] > end);
     // The access itself may be one of the first three.
@@ -171,7 +172,10 @@ function countRealtimeEdges(operations: readonly Operation[]): number {
   const returnOf = (each: Operation | undefined): number => each?.return ?? Infinity;
   const byReturn = operations.toSorted((a, b) => returnOf(a) - returnOf(b) || 0);
   // Those from `first` to `next` have returned, and no operation has run entirely after them.
-  let [first, next, latestCall, edges] = [0, 0, -1, 0];
+  let first = 0;
+  let next = 0;
+  let latestCall = -1;
+  let edges = 0;
   for (const { call } of operations) {
     for (; returnOf(byReturn[next]) < call; next++)
       latestCall = Math.max(latestCall, byReturn[next]?.call ?? -1);

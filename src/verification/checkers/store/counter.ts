@@ -158,7 +158,8 @@ class VersionOrderModel implements Model {
 
   step(state: number, at: number): number {
     const [before, done] = this.#states.valueOf(state) as readonly [number, number];
-    const [operation, next] = [this.#operations[at], this.#ordered[done] ?? -1];
+    const operation = this.#operations[at];
+    const next = this.#ordered[done] ?? -1;
     const isOrdered = operation?.version !== undefined;
     if (isOrdered && at !== next) return impossible;
     const after = this.#counter.step(before, this.#counter.kindOf(at));

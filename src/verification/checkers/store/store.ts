@@ -54,7 +54,8 @@ export function checkStore(operations: readonly Operation[], options: StoreOptio
   const [internal] = operations.flatMap(internalAnomalies);
   if (internal !== undefined) return resultOf(about, [internal]);
   const shared = sharedKeys(operations);
-  const [checked, assumed]: [CheckedKey[], KeyAssumptions[]] = [[], []];
+  const checked: CheckedKey[] = [];
+  const assumed: KeyAssumptions[] = [];
   let undecided: CheckerResult | undefined;
   for (const [key, accesses] of accessesByKey(operations)) {
     const assumptions = options.allowUnwritten
@@ -120,7 +121,8 @@ function checkKey(
     results.push(result.verdict === 'valid' || why === undefined ? result : { ...result, why });
     if (result.verdict !== 'invalid') break;
   }
-  const [first, last] = [results[0], results.at(-1)] as [CheckerResult, CheckerResult];
+  const first = results[0] as CheckerResult;
+  const last = results.at(-1) as CheckerResult;
   const invented = allowUnwritten ? [] : unwrittenWeakReads(recorded, initials).map(anomalyOf);
   const result = last.verdict === 'invalid' ? first : last;
   return {

@@ -47,7 +47,11 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
     inherited,
     writes: others.map(({ value, access }) => ({
       ...access,
-      ...{ f: 'write', client: null, input: value, output: null, expiry: undefined },
+      f: 'write',
+      client: null,
+      input: value,
+      output: null,
+      expiry: undefined,
       outcome: 'unknown',
       // Until it is read, only a failed comparison can depend on it.
       times: [Math.min(access.times[0], failedCas?.times[0] ?? Infinity), null],

@@ -178,7 +178,8 @@ function findIncompatibleOrder(
     return new Set(texts).size === texts.length && !isPrefix(texts, order);
   });
   if (other === undefined || longest === undefined) return [];
-  const [one, two] = [show(longest.step.value), show(other.step.value)];
+  const one = show(longest.step.value);
+  const two = show(other.step.value);
   const why = `key ${key} was read as ${one} and as ${two}; neither is a prefix of the other`;
   return [
     {

@@ -32,7 +32,8 @@ export function addOverwrites(
         writes.set(key, step);
         continue;
       }
-      const [writer, own] = [writerOf(step), writes.get(key)];
+      const writer = writerOf(step);
+      const own = writes.get(key);
       if (writer === undefined || writer.node === node) continue;
       reads.set(key, [...(reads.get(key) ?? []), [step, writer]]);
       if (own === undefined) continue;

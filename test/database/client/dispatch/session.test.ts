@@ -16,7 +16,9 @@ function begin(session: Session): SessionRef {
 
 test('firstUnanswered does not pass an open write', () => {
   const session = openSession();
-  const [a, b, c] = [begin(session), begin(session), begin(session)];
+  const a = begin(session);
+  const b = begin(session);
+  const c = begin(session);
   session.end(b);
   session.end(c);
   expect(begin(session).firstUnanswered).toBe(1);

@@ -7,7 +7,8 @@ import { groupOfKey } from '../../../../src/foundation/wire/key-hash.ts';
 import { inCluster } from '../simulated.ts';
 
 /** In different partitions of the two. */
-const [a, b] = ['account:1', 'account:3'];
+const a = 'account:1';
+const b = 'account:3';
 const textOf = async (db: Db, key: string) => (await db.get(key)).text;
 
 it('the keys of these tests are in different partitions', () => {

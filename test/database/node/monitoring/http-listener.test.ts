@@ -69,7 +69,8 @@ describe('the port of a node', () => {
 describe('a node', () => {
   it('answers whether it lives, whether it is ready, and why not', async () => {
     const facts = { groups: { 2: { leader: null } } };
-    const [ready, waiting] = [await start(), await start(0, facts)];
+    const ready = await start();
+    const waiting = await start(0, facts);
     const stopped = await start(0, { phase: 'stopped' });
     expect(await ask(ready, '/livez')).toEqual([200, 'ok\n']);
     expect(await ask(ready, '/readyz')).toEqual([200, 'ok\n']);

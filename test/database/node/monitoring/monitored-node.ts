@@ -18,7 +18,10 @@ export function monitoredNode({ groups = {}, phase = 'running', replica = {} }: 
   const leader = nodeId('node2');
   const all = [0, 1, 2].map((number) => group(number, { leader, ...groups[number] }));
   const activity = new Operations({
-    ...{ node: nodeId('node1'), quota: new Quota(), now: () => 0, emit: () => {} },
+    node: nodeId('node1'),
+    quota: new Quota(),
+    now: () => 0,
+    emit: () => {},
   });
   const node: MonitoredNode = {
     machine: {

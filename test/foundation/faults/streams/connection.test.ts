@@ -97,7 +97,8 @@ test('a limit that discards stalls the stream, and resets it when the fault ends
 });
 
 test('the remaining side of a half-open connection is reset only if it has sent and the fault has ended', () => {
-  const [idle, busy] = [openConnection(), openConnection()];
+  const idle = openConnection();
+  const busy = openConnection();
   for (const { apply } of [idle, busy]) apply({ requests: [{ isHalfOpen: true }] });
   busy.ask('anyone?');
   for (const { client, server } of [idle, busy])
@@ -205,10 +206,8 @@ function forAllRuns(
   );
   const property = fc.property(fc.array(step, { size: 'medium' }), fc.string(), (steps, seed) => {
     const run = openConnection({}, seed);
-    const [sent, receivers] = [
-      { requests: '', responses: '' },
-      { requests: run.server, responses: run.client },
-    ];
+    const sent = { requests: '', responses: '' };
+    const receivers = { requests: run.server, responses: run.client };
     let words = 0;
     const drains = (['requests', 'responses'] as const).map((fill) => ({ fill, isFull: false }));
     for (const each of [...steps, { rules: {} }, ...drains]) {

@@ -23,7 +23,9 @@ import {
   slowLinks,
 } from '../../../../src/foundation/faults/streams/settings.ts';
 
-const [db1, db2, app1] = [nodeId('db1'), nodeId('db2'), nodeId('app1')];
+const db1 = nodeId('db1');
+const db2 = nodeId('db2');
+const app1 = nodeId('app1');
 const links = { from: [db1], to: [], oneWay: false };
 const client: Parties = { callee: db1, callers: [], isClient: true };
 const replica: Parties = { callee: db1, callers: [db2], isClient: false };

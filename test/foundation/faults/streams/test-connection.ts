@@ -73,7 +73,8 @@ class Side {
 
 export function openConnection(rules: Partial<ConnectionRules> = {}, seed = 'streams') {
   const clock = new ManualClock();
-  const [client, server] = [new Side(clock), new Side(clock)];
+  const client = new Side(clock);
+  const server = new Side(clock);
   const connection = new FaultyConnection(client, server, { clock, random: seededRandom(seed) });
   const apply = (next: Partial<ConnectionRules> = {}) => connection.apply({ ...noRules, ...next });
   const sender = (direction: Direction) => (text: string) =>

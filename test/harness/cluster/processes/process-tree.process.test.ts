@@ -50,7 +50,8 @@ test.each([
   ['a daemon that has lost its environment', orphan(`setsid env -i ${worker}`)],
 ])('%s is paused, resumed and killed with its node', async (_, script) => {
   const { cluster, start } = open();
-  const [own, other] = [await start('node1', script), await start('node2', script)];
+  const own = await start('node1', script);
+  const other = await start('node2', script);
   await pauseNode(cluster, 'node1');
   expect([own.conditions(), other.conditions()]).toEqual([['paused'], ['running']]);
   await resumeNode(cluster, 'node1');

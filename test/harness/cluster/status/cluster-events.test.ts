@@ -58,7 +58,9 @@ describe('events of a cluster in its timeline', () => {
     const detail = { id: 'f1', expires: null, ...partition };
     const [start] = events.translate({ at: at(1), kind: 'fault', node: null, detail });
     expect(start).toMatchObject({
-      ...{ kind: 'fault', phase: 'start', id: 'f1' },
+      kind: 'fault',
+      phase: 'start',
+      id: 'f1',
       cuts: [
         ['node1', 'node2'],
         ['node2', 'node1'],
@@ -66,7 +68,10 @@ describe('events of a cluster in its timeline', () => {
     });
     expect(events.expire(1e9)).toEqual([]);
     const [end] = events.translate({
-      ...{ at: at(2), kind: 'heal', node: null, detail: { faults: ['f1'] } },
+      at: at(2),
+      kind: 'heal',
+      node: null,
+      detail: { faults: ['f1'] },
     });
     expect(end).toMatchObject({ kind: 'fault', phase: 'end', id: 'f1', t: 2 });
   });

@@ -48,7 +48,8 @@ describe('dsys run --workload', () => {
 
   test('has the log lines of the servers in its timeline, and needs a server with a port', async () => {
     const lab = await openLab();
-    const [file, adapter] = [join(lab.home, 'dsys.yaml'), join(lab.home, 'adapter.mjs')];
+    const file = join(lab.home, 'dsys.yaml');
+    const adapter = join(lab.home, 'adapter.mjs');
     const workloads =
       'workloads: { register: { read: async () => null, write: async () => null } }';
     writeFileSync(

@@ -72,7 +72,8 @@ function excludes(acquire) {
 }
 
 async function broadcasts(adapter) {
-  const [{ Server }, { io }] = [await import('socket.io'), await import('socket.io-client')];
+  const { Server } = await import('socket.io');
+  const { io } = await import('socket.io-client');
   const http = createServer();
   new Server(http, { adapter: await adapter() });
   const other = new Server({ adapter: await adapter() });
@@ -106,7 +107,8 @@ const examples = {
   },
   keyv: async () => caches(new (await load('keyv'))(await keyvStore())),
   async 'cache-manager'() {
-    const [{ createCache }, { createKeyv }] = [await import(name), await import('@keyv/redis')];
+    const { createCache } = await import(name);
+    const { createKeyv } = await import('@keyv/redis');
     await caches(createCache({ stores: [createKeyv(url)], ttl: hourMs }));
   },
   cacheable: async () => caches(new (await import(name)).Cacheable({ primary: await keyvStore() })),
@@ -184,7 +186,8 @@ const examples = {
     await excludes(() => redlock.acquire(['account'], hourMs).then((lock) => () => lock.release()));
   },
   async 'redis-semaphore'() {
-    const [{ Mutex, Semaphore }, redis] = [await import(name), await ioredis()];
+    const { Mutex, Semaphore } = await import(name);
+    const redis = await ioredis();
     const options = { acquireAttemptsLimit: 1, lockTimeout: hourMs };
     const seat = () => new Semaphore(redis, 'seats', 2, options).tryAcquire();
     deepEqual([await seat(), await seat(), await seat()], [true, true, false]);

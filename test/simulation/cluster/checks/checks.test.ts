@@ -226,7 +226,8 @@ describe('the end of a run', () => {
   });
 
   test('does not wait for a removed node whose name has had another disk since', () => {
-    const [old, later] = [memberOf(node2), memberOf(node2, { generation: 2 })];
+    const old = memberOf(node2);
+    const later = memberOf(node2, { generation: 2 });
     const reachableAfter = (removed: readonly unknown[]) => {
       const row = { members: [memberOf(node1)], removed } as never;
       const control = { ...replica([]), machine: { kind: 'control', control: { row } } } as const;

@@ -64,7 +64,8 @@ function writes(
   log: readonly Entry[],
   options: { commit: number; held?: number; term?: number },
 ): void {
-  const [commits, disks] = [new Commits(), new Disks()];
+  const commits = new Commits();
+  const disks = new Disks();
   const configurations = new ConfigurationRules(commits);
   const invariant = new ConfigurationChanges(commits, configurations, disks);
   const { commit, term = 1 } = options;
@@ -95,7 +96,8 @@ describe('configurations change one at a time (thesis, chapter 4)', () => {
   });
 
   test('a change before the leader has committed in its own term is a violation', () => {
-    const [old, own] = [entry({ index: 1 }), entry({ index: 2, term: 2 })];
+    const old = entry({ index: 1 });
+    const own = entry({ index: 2, term: 2 });
     const early = { ...change(2, { learners: [node4] }), term: own.term };
     expect(() => writes([old, early], { commit: 1, term: 2 })).toThrow(
       'before it had committed anything in term 2',
@@ -320,7 +322,8 @@ describe('a dropped replica', () => {
   });
 
   test('does not count for commits', () => {
-    const [disks, commits] = [new Disks(), new Commits()];
+    const disks = new Disks();
+    const commits = new Commits();
     const configurations = new ConfigurationRules(commits);
     configurations.onView(machine(node1), replica([]), { before: null, now: view({}) });
     const voterDisks = new VoterDisks(configurations, disks);

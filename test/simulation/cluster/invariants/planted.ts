@@ -38,7 +38,9 @@ import { storageOf } from '../../../../src/simulation/cluster/machines/initial-c
 import type { MachineView } from '../../../../src/simulation/cluster/observers/observers.ts';
 
 export const group = groupId(1);
-export const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')] as const;
+export const node1 = nodeId('node1');
+export const node2 = nodeId('node2');
+export const node3 = nodeId('node3');
 
 export function machine(name: NodeId, options: Partial<MachineView> = {}): MachineView {
   return {

@@ -53,7 +53,8 @@ function executed(
   log: readonly Entry[],
   items: readonly ItemRow[],
 ): void {
-  const [commits, references] = [new Commits(), reference()];
+  const commits = new Commits();
+  const references = reference();
   make(commits, references);
   const now = view({ commit: log.length });
   commits.onView(machine(node1), replica(log, { view: now }), { before: null, now });
@@ -249,7 +250,7 @@ describe('a read at `one` includes the writes of the same node (Bayou)', () => {
 
   test('a response without a write in the journal is a violation', () => {
     const invariant = new ReadYourWrites(journal(), () => false);
-    const [{ origin }] = [tentative(2).dot];
+    const { origin } = tentative(2).dot;
     const answer = (counter: number) => () =>
       invariant.onResponse(machine(node1), question, read({ [origin]: counter }));
     expect(answer(1)).toThrow('without the write node1#1:2');

@@ -268,7 +268,8 @@ describe('no write at `one` is lost silently', () => {
   });
 
   test('the new value, a newer one, and one that has seen the write are allowed', () => {
-    const [older, newer] = [item('k', 1), item('k', 1)];
+    const older = item('k', 1);
+    const newer = item('k', 1);
     merged(item('k', 2));
     merged({ ...newer, version: { ...newer.version, hlc: { wallMs: 8, logical: 0 } } });
     merged({

@@ -5,7 +5,9 @@ import { nodeId } from '../../../../src/core/model/ids.ts';
 import { seededRandom } from '../../../../src/core/model/random.ts';
 import { LinkConditions } from '../../../../src/simulation/cluster/machines/network.ts';
 
-const [node1, node2, node3] = [nodeId('node1'), nodeId('node2'), nodeId('node3')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
+const node3 = nodeId('node3');
 const usual = { delayMin: 1, delayMax: 3, loss: 0.1, dup: 0.2, reorder: 0.3 };
 
 function conditionsWith(changes: Partial<typeof usual> = {}): LinkConditions {
@@ -46,7 +48,8 @@ test('frames are lost, duplicated, reordered and delayed as planned', () => {
 });
 
 test('traffic on one link does not affect another', () => {
-  const [quiet, busy] = [conditionsWith(), conditionsWith()];
+  const quiet = conditionsWith();
+  const busy = conditionsWith();
   fates(busy, [node3, node1], 500);
   expect(fates(busy)).toEqual(fates(quiet));
 });

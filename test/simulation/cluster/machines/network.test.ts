@@ -21,7 +21,8 @@ const memberOf = (node: NodeId, generation = 1): Member => ({
 });
 const names = ['node1', 'node2', 'node3'].map(nodeId);
 const members = names.map((name) => memberOf(name));
-const [node1, node2] = [nodeId('node1'), nodeId('node2')];
+const node1 = nodeId('node1');
+const node2 = nodeId('node2');
 
 const quiet = { onUp: () => undefined, onDown: () => undefined, onFrame: () => undefined };
 let sockets = 0;

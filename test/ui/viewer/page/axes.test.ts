@@ -7,7 +7,12 @@ import { roundMax, timeTicks } from '../../../../src/ui/viewer/page/ticks.ts';
 
 const epochMs = new Date(2030, 0, 1, 12, 0, 0, 300).getTime();
 const opening = (t: number): TimelineHeader => ({
-  ...{ t, kind: 'opening', source: 'recorded', cluster: 'lab', epochMs, partitions: 0 },
+  t,
+  kind: 'opening',
+  source: 'recorded',
+  cluster: 'lab',
+  epochMs,
+  partitions: 0,
 });
 const textsOf = (start: number, end: number) =>
   timeTicks({ start, end }, opening(start)).map(({ text }) => text);

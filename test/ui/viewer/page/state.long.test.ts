@@ -180,7 +180,8 @@ function nearestToLink(places: ReadonlyMap<string, Point>): number {
       all
         .filter((node) => a !== b && node !== a && node !== b)
         .map((node) => {
-          const [dx, dy] = [b.x - a.x, b.y - a.y];
+          const dx = b.x - a.x;
+          const dy = b.y - a.y;
           const along = ((node.x - a.x) * dx + (node.y - a.y) * dy) / (dx * dx + dy * dy);
           const share = Math.max(0, Math.min(1, along));
           return Math.hypot(a.x + share * dx - node.x, a.y + share * dy - node.y);

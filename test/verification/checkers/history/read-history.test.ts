@@ -271,7 +271,8 @@ describe('the same history', () => {
   });
 
   it('keeps integers apart that are too large for numbers', () => {
-    const [one, two] = ['90071992547409931', '90071992547409932'];
+    const one = '90071992547409931';
+    const two = '90071992547409932';
     const json = `{"type":"invoke","f":"cas","value":[${one},${two}]}`;
     const edn = `{:type :invoke, :f :cas, :value [${one} ${two}]}`;
     for (const text of [json, edn, `0\t:invoke\t:cas\t[${one} ${two}]`])

@@ -11,7 +11,12 @@ import type { Recorded } from '../../../../src/verification/workloads/recorder.t
 /** One operation after the other. */
 function check(operations: readonly Partial<Recorded>[], options = {}) {
   const timed = operations.map((each, at) => ({
-    ...{ client: at, key: null, input: null, outcome: 'ok', call: 2 * at, return: 2 * at + 1 },
+    client: at,
+    key: null,
+    input: null,
+    outcome: 'ok',
+    call: 2 * at,
+    return: 2 * at + 1,
     output: each.input ?? null,
     ...each,
   })) as Recorded[];
