@@ -3,10 +3,11 @@
 import { exitCodes } from '../../src/foundation/errors.ts';
 import { type Config, settings } from '../../src/ui/cli/command.ts';
 import {
+  allCommandsHelp,
   commandHelp,
   commandHelpJson,
   firstScreen,
-  rootHelp,
+  mainCommandsHelp,
   rootHelpJson,
 } from '../../src/ui/cli/help.ts';
 import { interrupt } from '../../src/ui/cli/interrupt.ts';
@@ -68,7 +69,7 @@ async function dispatch(argv: readonly string[]): Promise<void> {
   const json = wantsJson(argv);
   const load = loaderOf(command);
   if (command === undefined && !json) return print(firstScreen);
-  if (command === undefined || helpFlags.includes(command)) return showRootHelp(json);
+  if (command === undefined || helpFlags.includes(command)) return showRootHelp(argv);
   if (command === '--version') return showVersion(json);
   if (load === undefined) throw unknownCommand(command, Object.keys(commands));
   if (asksForHelp(rest)) return showHelp(command, json);
@@ -81,9 +82,10 @@ function loaderOf(command = ''): CommandLoader | undefined {
   return Object.hasOwn(commands, command) ? commands[command] : undefined;
 }
 
-function showRootHelp(json: boolean): void {
+function showRootHelp(argv: readonly string[]): void {
   const manifest = readManifest();
-  print(json ? jsonLine(rootHelpJson(manifest)) : rootHelp(manifest));
+  if (wantsJson(argv)) print(jsonLine(rootHelpJson(manifest)));
+  else print(argv.includes('--all') ? allCommandsHelp(manifest) : mainCommandsHelp(manifest));
 }
 
 function showVersion(json: boolean): void {

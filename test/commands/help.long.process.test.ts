@@ -29,6 +29,17 @@ describe('help', () => {
     }
   });
 
+  it('lists all commands with --all or --json, and otherwise the main ones', async () => {
+    const short = await asked('--help');
+    expect(short.stdout).toMatch(/^ {2}up /m);
+    expect(short.stdout).not.toMatch(/^ {2}attach /m);
+    for (const help of ['--help', '-h', 'help'])
+      expect((await asked(help, '--all')).stdout).toMatch(/^ {2}attach /m);
+    const json = await asked('--help', '--json');
+    expect(json.stdout).toContain('"attach"');
+    expect((await asked('--help', '--all', '--json')).stdout).toBe(json.stdout);
+  });
+
   it('for one command is one JSON value with --json', async () => {
     for (const args of [
       ['put', '--help', '--json'],

@@ -1,7 +1,12 @@
 // Tests that the help fits a terminal, and says what each command takes. Requires a build.
 
 import { describe, expect, it } from 'vitest';
-import { commandHelp, firstScreen, rootHelp } from '../../src/ui/cli/help.ts';
+import {
+  allCommandsHelp,
+  commandHelp,
+  firstScreen,
+  mainCommandsHelp,
+} from '../../src/ui/cli/help.ts';
 import { readManifest, visibleFlags } from '../../src/ui/terminal/manifest.ts';
 
 const manifest = readManifest();
@@ -15,8 +20,37 @@ it('the first screen fits 24 lines of 80 columns, with a prompt before and after
   expect(tooWide(firstScreen)).toEqual([]);
 });
 
-describe('the list of commands', () => {
-  const text = rootHelp(manifest);
+describe('the list of the main commands', () => {
+  const text = mainCommandsHelp(manifest);
+
+  it('fits 45 lines of 80 columns', () => {
+    expect(text.trimEnd().split('\n').length).toBeLessThanOrEqual(45);
+    expect(tooWide(text)).toEqual([]);
+  });
+
+  it('has a section for each use, and says how to list the other commands', () => {
+    const [, ...sections] = text.split('\n\n').map((section) => section.split('\n')[0]);
+    expect(sections).toEqual([
+      'Run and learn',
+      'Test real processes',
+      'Simulate your code',
+      expect.stringContaining('dsys --help --all'),
+    ]);
+  });
+
+  it('names only flags that exist', () => {
+    const modes = [...text.matchAll(/^ {2}(\w+) --(\S+)/gm)];
+    expect(modes).not.toEqual([]);
+    for (const [, name = '', flag] of modes) expect(helpOf(name)).toContain(`  --${flag} `);
+  });
+
+  it('leaves out sim, which tests dsys itself and is easily mistaken for dsys/sim', () => {
+    expect(text).not.toMatch(/^ {2}sim /m);
+  });
+});
+
+describe('the list of all commands', () => {
+  const text = allCommandsHelp(manifest);
   const namesUnder = (heading: string) =>
     text
       .split('\n\n')

@@ -41,9 +41,9 @@ interface Group {
   readonly commands: readonly ManifestCommand[];
 }
 
-/** The groups of `dsys --help`, in its order: a heading, then one indented line for each command. */
+/** The groups of `dsys --help --all`, in its order: a heading, then one indented line for each command. */
 function groupsOf(commands: readonly ManifestCommand[]): Group[] {
-  const help = execFileSync(process.execPath, [join(root, 'bin/dsys.js'), '--help'], {
+  const help = execFileSync(process.execPath, [join(root, 'bin/dsys.js'), '--help', '--all'], {
     encoding: 'utf8',
     env: { NO_COLOR: '1' },
   });
@@ -53,7 +53,7 @@ function groupsOf(commands: readonly ManifestCommand[]): Group[] {
     return { heading, commands: ids.flatMap((id) => commands.filter((each) => each.id === id)) };
   });
   const unlisted = commands.find((each) => !groups.some((group) => group.commands.includes(each)));
-  if (unlisted !== undefined) throw new Error(`dsys --help does not list ${unlisted.id}`);
+  if (unlisted !== undefined) throw new Error(`dsys --help --all does not list ${unlisted.id}`);
   return groups.filter((group) => group.commands.length > 0);
 }
 

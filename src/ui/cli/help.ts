@@ -1,6 +1,7 @@
-// Output of `dsys`, `dsys --help` and `dsys COMMAND --help`. Lines end between words, and have at most 80
-// columns.
+// Output of `dsys`, `dsys --help`, `dsys --help --all` and `dsys COMMAND --help`. Lines end between words,
+// and have at most 80 columns.
 
+import { assert } from '../../core/model/assert.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import {
   type CommandDescription,
@@ -30,10 +31,87 @@ Test your code
   Node.js tests can import dsys/testing (real nodes) or dsys/sim (simulated).
 
 Help
-  dsys --help                             all commands
+  dsys --help                             the main commands; --all lists all
   dsys COMMAND --help                     flags and examples of one command
   dsys completion --help                  set up Tab completion
 `;
+
+interface Use {
+  readonly heading: string;
+  /** The name of a command, which is shown with its summary, or a row for one of its modes. */
+  readonly commands: readonly (string | Row)[];
+  /** Names the library for this use, which a list of commands would hide. */
+  readonly note?: string;
+}
+
+/** The three uses of dsys. Their commands are in the order in which a new user needs them. */
+const uses: readonly Use[] = [
+  {
+    heading: 'Run and learn',
+    commands: [
+      'demo',
+      'learn',
+      'up',
+      'status',
+      'put',
+      'get',
+      'scan',
+      'kill',
+      'start',
+      'pause',
+      'resume',
+      'split',
+      'slow',
+      'faults',
+      'heal',
+      'explain',
+      'logs',
+      'ui',
+      'down',
+      'ls',
+      'rm',
+    ],
+  },
+  {
+    heading: 'Test real processes',
+    commands: [
+      'test',
+      'run',
+      ['run --recipe', 'test PostgreSQL, Redis, MongoDB or etcd under faults'],
+      'init',
+      'workload',
+      'check',
+    ],
+    note: 'In a Node.js test, import dsys/testing to start a cluster and inject faults.',
+  },
+  {
+    heading: 'Simulate your code',
+    commands: [
+      ['test --simulate', 'test your JavaScript nodes in deterministic simulation'],
+      'replay',
+    ],
+    note: 'In a Node.js test, import dsys/sim to simulate sockets, files and Redis.',
+  },
+];
+
+const helpOfOneCommand =
+  'dsys COMMAND --help shows its flags. Every command accepts --json and -q.';
+
+/** Output of `dsys --help`. It leaves out the commands that a new user does not need yet. */
+export function mainCommandsHelp({ commands }: Manifest): string {
+  const summaryRow = (name: string): Row => {
+    const command = commands.find(({ id }) => id === name);
+    assert(command !== undefined, `the manifest does not describe ${name}`);
+    return [name, command.summary];
+  };
+  const sections = uses.map(({ heading, commands: listed, note }) => {
+    const rows = listed.map((each) => (typeof each === 'string' ? summaryRow(each) : each));
+    return section(heading, [...table(rows), ...(note === undefined ? [] : [wrapped(note, '  ')])]);
+  });
+  const count = commands.filter(({ hidden }) => !hidden).length;
+  const ending = [`dsys --help --all lists all ${count} commands.`, helpOfOneCommand];
+  return page([wrapped(title), ...sections, ending.map((line) => wrapped(line)).join('\n')]);
+}
 
 const headings: Readonly<Record<string, string>> = {
   cluster: 'Run a cluster',
@@ -47,7 +125,8 @@ const headings: Readonly<Record<string, string>> = {
   more: 'More',
 };
 
-export function rootHelp({ commands }: Manifest): string {
+/** Output of `dsys --help --all`. */
+export function allCommandsHelp({ commands }: Manifest): string {
   const visible = commands.filter(({ hidden }) => !hidden);
   const nameWidth = Math.max(...visible.map(({ id }) => id.length));
   const sections = Object.entries(headings).map(([group, heading]) => {
@@ -56,8 +135,7 @@ export function rootHelp({ commands }: Manifest): string {
       .map(({ id, summary }): Row => [id.padEnd(nameWidth), summary]);
     return section(heading, table(rows));
   });
-  const ending = 'dsys COMMAND --help shows its flags. Every command accepts --json and -q.';
-  return page([wrapped(title), ...sections, wrapped(ending)]);
+  return page([wrapped(title), ...sections, wrapped(helpOfOneCommand)]);
 }
 
 export function commandHelp(command: CommandDescription): string {
@@ -153,7 +231,7 @@ function page(sections: readonly string[]): string {
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Output of `--help --json`. */
+/** Output of `--help --json`. It has all commands, also without `--all`, because scripts read it. */
 export function rootHelpJson({ version, commands }: Manifest): Json {
   const verbs = commands
     .filter(({ hidden }) => !hidden)
