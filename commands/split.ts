@@ -1,6 +1,6 @@
 // `dsys split GROUP…`: separates groups of nodes. A new split replaces the old one.
 
-import type { LiveEffect } from '../src/foundation/faults/fault.ts';
+import type { LiveEffect } from '../src/foundation/faults/kinds.ts';
 import type { Cluster } from '../src/harness/cluster/cluster.ts';
 import { partitionOf, shapedSplit, shapeNamed } from '../src/harness/cluster/faults/target.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';

@@ -3,6 +3,7 @@
 
 import { didYouMean } from '../src/foundation/did-you-mean.ts';
 import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { faultName, kindsIn } from '../src/foundation/faults/kinds.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { freshSeed } from '../src/harness/cluster/faults/target.ts';
@@ -34,7 +35,6 @@ import {
 } from '../src/ui/cli/maelstrom.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
-import { faultName } from '../src/verification/checkers/evidence.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
 import { diskFaultKinds } from '../src/verification/faults/planned-fault.ts';
 import {
@@ -44,9 +44,7 @@ import {
 } from '../src/verification/faults/random-faults.ts';
 
 const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
-/** A program reads its clock and writes its files without asking dsys. */
-const inside: readonly RandomFaultKind[] = ['skew', 'power-cut', 'disk-slow', 'disk-full'];
-const possible = randomFaultKinds.filter((kind) => !inside.includes(kind));
+const possible = randomFaultKinds.filter((kind) => kindsIn('test').some((each) => each === kind));
 /** A program can survive these without a disk, and without looking for duplicates. */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
@@ -360,7 +358,7 @@ function possibleIn(word: string): readonly RandomFaultKind[] {
   if (didYouMean(word, [...randomFaultKinds, 'disk-error']) === 'disk-error')
     throw usage(`unknown fault ${JSON.stringify(word)}`, 'did you mean disk-error?');
   const faults = parseFaultKinds(word);
-  if (!faults.some((kind) => inside.includes(kind))) return faults;
+  if (faults.every((kind) => possible.includes(kind))) return faults;
   throw new DsysError({
     code: 'unsupported',
     message: `the fault ${faults} needs the clock or the files of a node, which a program uses directly`,

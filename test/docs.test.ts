@@ -8,7 +8,14 @@ import { limits } from '../src/core/model/limits.ts';
 import { apiReference } from './docs/api.ts';
 import { anchorsOf, linksOf } from './docs/links.ts';
 import { readCommands } from './docs/manifest.ts';
-import { blockOf, commandReference, errorTable, exitTable, withBlock } from './docs/reference.ts';
+import {
+  blockOf,
+  commandReference,
+  errorTable,
+  exitTable,
+  faultPlaceTable,
+  withBlock,
+} from './docs/reference.ts';
 import { root } from './tidy/tree.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -31,6 +38,7 @@ const generated = [
     name: 'commands',
     render: () => commandReference(readCommands()),
   },
+  { page: 'docs/reference/fault-kinds.md', name: 'faults', render: faultPlaceTable },
   { page: 'docs/reference/api.md', name: 'api', render: apiReference },
 ];
 

@@ -1,7 +1,7 @@
 // What the faults of `dsys clients` do to each command of a Redis client. Clients match answers to
 // requests by their order, so a connection that has lost one of them can never answer again.
 
-import type { NetworkEffect } from '../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../foundation/faults/kinds.ts';
 import type { Access, Losses } from '../foundation/faults/losses.ts';
 import { type Call, isWrite, keysOf } from './command.ts';
 import { nullArray, type Reply } from './resp.ts';

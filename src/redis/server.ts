@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
-import type { NetworkEffect } from '../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../foundation/faults/kinds.ts';
 import type { CommandFaults, GatewayFaults, Loss } from './faults.ts';
 import {
   encode,

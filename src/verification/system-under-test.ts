@@ -6,14 +6,14 @@ import type { ConsensusName } from '../core/model/configuration.ts';
 import type { GroupStatus } from '../core/model/status.ts';
 import type { Db } from '../database/client/api.ts';
 import { disagreement } from '../database/client/pbft/reply-quorum.ts';
-import type { LiveEffect } from '../foundation/faults/fault.ts';
+import type { LiveEffect } from '../foundation/faults/kinds.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
 import type { Register } from './workloads/operations.ts';
 
-/** `cut-power`: everything that is not synced is lost. */
+/** `power-cut`: everything that is not synced is lost. */
 export type ProcessAction =
   | 'kill'
-  | 'cut-power'
+  | 'power-cut'
   | 'stop'
   | 'start'
   | 'restart'

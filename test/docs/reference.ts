@@ -4,6 +4,12 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { errorCodes, exitCodes } from '../../src/foundation/errors.ts';
+import {
+  type FaultPlace,
+  type FaultRow,
+  faultName,
+  faultTable,
+} from '../../src/foundation/faults/kinds.ts';
 import { root } from '../tidy/tree.ts';
 import { argumentText, flagText, type ManifestCommand, visibleFlags } from './manifest.ts';
 
@@ -15,6 +21,30 @@ export function errorTable(): string {
       `| \`${code}\` | ${exit} | ${retryable ? 'yes' : 'no'} | ${meaning} |`,
   );
   return ['| code | exit | retryable | meaning |', '| --- | --- | --- | --- |', ...rows].join('\n');
+}
+
+const placeTitles = {
+  command: 'commands',
+  workload: '`workload`',
+  proxy: '`run`, etcd',
+  test: '`test`',
+  sim: '`sim`',
+  simulate: '`dsys/sim`',
+} as const satisfies Record<Exclude<FaultPlace, 'simulated-test'>, string>;
+
+export function faultPlaceTable(): string {
+  const columns = Object.keys(placeTitles) as readonly FaultPlace[];
+  const rows = Object.entries<FaultRow>(faultTable).map(([kind, { description, places }]) => {
+    const marks = columns.map((place) => {
+      if (place === 'test' && places.includes('simulated-test')) return 'simulated';
+      return places.includes(place) ? 'yes' : '';
+    });
+    return [`\`${faultName(kind)}\``, description, ...marks];
+  });
+  const titles = ['fault', 'what happens', ...Object.values(placeTitles)];
+  return [titles, titles.map(() => '---'), ...rows]
+    .map((cells) => `| ${cells.join(' | ')} |`)
+    .join('\n');
 }
 
 const meanings: Readonly<Record<keyof typeof exitCodes, string>> = {

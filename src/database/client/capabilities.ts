@@ -4,6 +4,7 @@
 
 import type { Consistency, Operation } from '../../core/model/operation.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { faultTable, findKind, kindsIn } from '../../foundation/faults/kinds.ts';
 import { type CallRequest, isWrite } from './dispatch/call.ts';
 
 /**
@@ -147,22 +148,11 @@ export function unsupported(kind: ClusterKind, what: string, instead: Advice): D
   });
 }
 
-const faultCapabilities: Readonly<Record<string, Capability>> = {
-  kill: 'processes',
-  pause: 'processes',
-  restart: 'processes',
-  split: 'network faults',
-  partition: 'network faults',
-  isolate: 'network faults',
-  slow: 'network faults',
-  flaky: 'network faults',
-  clients: 'network faults',
-  'lose-answers': 'network faults',
-};
-
 /** `fault`: as commands, workloads or scenarios call it. */
 export function capabilityFor(fault: string): Capability {
-  return faultCapabilities[fault] ?? 'inner faults';
+  const kind = kindsIn('proxy').find((each) => each === findKind(fault));
+  if (kind === undefined) return 'inner faults';
+  return faultTable[kind].target === 'process' ? 'processes' : 'network faults';
 }
 
 const capabilities: Readonly<Partial<Record<Operation['kind'], Capability>>> = {

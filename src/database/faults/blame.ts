@@ -4,14 +4,10 @@
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { DsysError } from '../../foundation/errors.ts';
-import {
-  isNetworkEffect,
-  isStreamEffect,
-  type LiveEffect,
-  type LossRule,
-} from '../../foundation/faults/fault.ts';
+import { isStreamEffect, type LossRule } from '../../foundation/faults/fault.ts';
 import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { delayOf, harmfulDelayMs } from '../../foundation/faults/impact.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { healthyLink, linkState } from '../../foundation/faults/links.ts';
 import { bytesOf, patternOf } from '../../foundation/wire/key-pattern.ts';
 

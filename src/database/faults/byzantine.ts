@@ -23,7 +23,8 @@ import type {
   ViewChange,
 } from '../../core/model/statement.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
-import type { Corruption, NetworkEffect } from '../../foundation/faults/fault.ts';
+import type { Corruption } from '../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import type { Transport } from '../../foundation/ports.ts';
 import {
   decodePeerFrame,

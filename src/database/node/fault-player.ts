@@ -4,7 +4,6 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../core/model/ids.ts';
-import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,
@@ -12,6 +11,7 @@ import {
   parseFaultFile,
   type SeenFaults,
 } from '../../foundation/faults/file.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { Clock } from '../../foundation/ports.ts';
 import type { DiskEffect, FaultyStorage } from '../faults/faulty-storage.ts';
 import type { FaultyTransport } from '../faults/faulty-transport.ts';

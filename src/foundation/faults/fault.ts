@@ -1,6 +1,5 @@
-// Faults as plain data, which can be stored in a file. The simulator injects all of them. Some of them
-// can also be injected into a running cluster (`LiveEffect`). What plays them is in
-// faulty-transport.ts, faulty-storage.ts and src/simulation/nemesis.
+// The types of faults. Faults are plain data, so they can be stored in files. kinds.ts has the table that says
+// where each kind can be injected.
 
 import type { MembershipMessage } from '../../core/membership/contract.ts';
 import type { PeerMessage } from '../../core/messages.ts';
@@ -341,52 +340,6 @@ export type MembershipFault = Join | Leave | Replace | Configure | Revive;
 
 export type FaultKind = Fault['kind'];
 
-export const faultKinds = [
-  'kill',
-  'power-cut',
-  'restart',
-  'pause',
-  'partition',
-  'isolate',
-  'slow',
-  'flaky',
-  'dup',
-  'reorder',
-  'drop',
-  'clients',
-  'corrupt',
-  'skew',
-  'clock-jump',
-  'disk-slow',
-  'disk-full',
-  'disk-failing',
-  'bit-flip',
-  'wipe',
-  'restore',
-  'foreign-frame',
-  'garbage-frame',
-  'join',
-  'leave',
-  'replace',
-  'configure',
-  'revive',
-] as const satisfies readonly FaultKind[];
-
-/** What the simulator generates. */
-export const generatedFaultKinds = faultKinds.filter((kind) => kind !== 'corrupt');
-
-export const membershipFaultKinds = [
-  'join',
-  'leave',
-  'replace',
-  'configure',
-  'revive',
-] as const satisfies readonly MembershipFault['kind'][];
-
-export function isMembershipFault(fault: Fault): fault is MembershipFault {
-  return (membershipFaultKinds as readonly FaultKind[]).includes(fault.kind);
-}
-
 /** A fault without its times. */
 type EffectOf<Some extends Fault> = Some extends Fault ? Omit<Some, 'at' | 'for'> : never;
 export type Effect = EffectOf<Fault> | LossRule;
@@ -394,33 +347,6 @@ export type Effect = EffectOf<Fault> | LossRule;
 export function effectOf(fault: Fault): Effect {
   const { at, for: duration, ...effect } = { for: 0, ...fault };
   return effect as Effect;
-}
-
-export const liveKinds = [
-  'partition',
-  'isolate',
-  'slow',
-  'flaky',
-  'dup',
-  'reorder',
-  'drop',
-  'clients',
-  'corrupt',
-  'skew',
-  'disk-slow',
-  'disk-full',
-  'lose',
-] as const satisfies readonly Effect['kind'][];
-
-/** The effects that a running cluster can play. */
-export type LiveEffect = Extract<Effect, { kind: (typeof liveKinds)[number] }>;
-
-/** The effects on the frames of a node. */
-export type NetworkEffect = Exclude<LiveEffect, { kind: 'skew' | 'disk-slow' | 'disk-full' }>;
-
-export function isNetworkEffect<Some extends Effect>(effect: Some): effect is Some & NetworkEffect {
-  const others: readonly string[] = ['skew', 'disk-slow', 'disk-full'];
-  return (liveKinds as readonly string[]).includes(effect.kind) && !others.includes(effect.kind);
 }
 
 /** Only a proxy can play these. */

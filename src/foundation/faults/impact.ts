@@ -2,7 +2,8 @@
 // be ready while it lasts, and whether it can be the cause of an error.
 
 import { offsetOf, timeOf } from './description.ts';
-import { type Corruption, isStreamEffect, type LiveEffect, type OnLinks } from './fault.ts';
+import { type Corruption, isStreamEffect, type OnLinks } from './fault.ts';
+import { type LiveEffect } from './kinds.ts';
 
 const forever = Number.POSITIVE_INFINITY;
 /** From this delay on, a round trip takes most of the shortest election timeout. */

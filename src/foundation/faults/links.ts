@@ -1,7 +1,8 @@
 // What the active faults do to the frames that one node sends to another.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import type { MessageKind, NetworkEffect, OnLinks } from './fault.ts';
+import type { MessageKind, OnLinks } from './fault.ts';
+import type { NetworkEffect } from './kinds.ts';
 
 export interface LinkState {
   /** All frames get lost. */

@@ -6,7 +6,8 @@ import type { Operation, Reply, Request } from '../../core/model/operation.ts';
 import type { ClientFrame } from '../ports.ts';
 import { decodeReplies, decodeRequests, encodeReplies, encodeRequests } from '../wire/frame.ts';
 import { bytesOf, type Pattern, patternOf } from '../wire/key-pattern.ts';
-import type { LossRule, NetworkEffect } from './fault.ts';
+import type { LossRule } from './fault.ts';
+import type { NetworkEffect } from './kinds.ts';
 
 /** As the client library calls them. */
 export const lossOperations = ['put', 'get', 'del', 'incr', 'transaction'];

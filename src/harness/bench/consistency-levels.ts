@@ -5,7 +5,7 @@ import { nodeId } from '../../core/model/ids.ts';
 import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { type Cluster, kindOf } from '../cluster/cluster.ts';
 import { connectTo, withConnection } from '../cluster/connection.ts';

@@ -5,7 +5,7 @@
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import type { Random } from '../../core/model/random.ts';
 import type { Timer } from '../../database/faults/faulty-transport.ts';
-import type { NetworkEffect } from '../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import { healthyLink, type LinkState, linkState } from '../../foundation/faults/links.ts';
 import { isClient, type Message } from './protocol.ts';
 

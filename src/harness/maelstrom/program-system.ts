@@ -9,7 +9,7 @@ import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import type { Random } from '../../core/model/random.ts';
 import { type OperationEvent, rounded } from '../../database/events/node-events.ts';
 import type { Timer } from '../../database/faults/faulty-transport.ts';
-import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { faultEvent, type NodeCondition } from '../../timeline/event.ts';
 import { type JsonMap, show } from '../../verification/checkers/history/json.ts';
 import type { ProcessAction, SystemUnderTest } from '../../verification/system-under-test.ts';

@@ -7,7 +7,8 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
-import type { LossRule, NetworkEffect } from '../../foundation/faults/fault.ts';
+import type { LossRule } from '../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import { linkState } from '../../foundation/faults/links.ts';
 import { isKeyRule, type LossCounter, Losses } from '../../foundation/faults/losses.ts';
 import { noRules } from '../../foundation/faults/streams/connection.ts';

@@ -4,7 +4,7 @@
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import {
   needsLink,
@@ -21,7 +21,7 @@ import { pause } from '../cluster/wait-until.ts';
 /** What ends an action on a node. */
 const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
   kill: 'start',
-  'cut-power': 'start',
+  'power-cut': 'start',
   stop: 'start',
   pause: 'resume',
 };
@@ -65,7 +65,7 @@ export class ProcessSystem implements SystemUnderTest {
   }
 
   async act(action: ProcessAction, node: string): Promise<void> {
-    const losesUnsynced = action === 'cut-power';
+    const losesUnsynced = action === 'power-cut';
     await actOnNodes(this.cluster, {
       action: losesUnsynced ? 'kill' : action,
       words: [node],

@@ -21,7 +21,7 @@ import {
 } from '../../database/client/recording-client.ts';
 import { readJsonObjectIfAny, writeFileWhole } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import {
   countsOf,

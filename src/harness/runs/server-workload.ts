@@ -6,8 +6,9 @@
 // After that, and outside the history, it looks for traffic that has bypassed the faults.
 
 import { DsysError } from '../../foundation/errors.ts';
+import { faultName } from '../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import { faultName, missedAllFaults } from '../../verification/checkers/evidence.ts';
+import { missedAllFaults } from '../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import {
   findAnsweredWhileDown,

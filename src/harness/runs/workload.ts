@@ -12,12 +12,12 @@ import {
 } from '../../database/client/capabilities.ts';
 import type { EtcdHash } from '../../database/etcd/statuses.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { faultName } from '../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import {
   type Evidence,
-  faultName,
   type RunContext,
   secondsText,
   uncheckedEvidence,

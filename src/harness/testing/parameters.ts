@@ -1,7 +1,7 @@
 // The checks of the arguments of the methods of a test cluster.
 
 import { corruptions, messageKinds } from '../../foundation/faults/fault.ts';
-import { delayMsMax } from '../../foundation/faults/file.ts';
+import { delayMsMax } from '../../foundation/faults/field-checks.ts';
 import { millisecondsIn } from '../../foundation/home/settings.ts';
 import {
   aBoolean,

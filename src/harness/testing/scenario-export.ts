@@ -4,7 +4,8 @@
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
-import { isStreamEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
+import { isStreamEffect } from '../../foundation/faults/fault.ts';
+import { type LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 
@@ -100,7 +101,7 @@ function stepOfEvent(
   if (kind === 'heal') return { heal: 'all' };
   if (kind === 'fault') return stepOfFault(detail as LiveEffect, nodes);
   if (node === null || !nodes.includes(node) || !actions.includes(kind)) return null;
-  return { [detail.losesUnsynced ? 'cut-power' : kind]: nameOf(node) };
+  return { [detail.losesUnsynced ? 'power-cut' : kind]: nameOf(node) };
 }
 
 function stepOfFault(effect: LiveEffect, nodes: readonly string[]): YamlStep {

@@ -7,12 +7,8 @@ import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { connect } from '../../database/client/connect.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { adviceText, DsysError } from '../../foundation/errors.ts';
-import type {
-  Corruption,
-  LiveEffect,
-  LossRule,
-  MessageKind,
-} from '../../foundation/faults/fault.ts';
+import type { Corruption, LossRule, MessageKind } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/streams/settings.ts';
 import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';

@@ -1,7 +1,7 @@
 // Injects the faults of a plan: each starts at its tick and turn, and ends when its time is over. A
 // fault that is impossible, like killing a process that does not run, is skipped and not reported.
 
-import { assert } from '../../core/model/assert.ts';
+import { assert, assertNever } from '../../core/model/assert.ts';
 import {
   controlGroup,
   incarnation,
@@ -18,12 +18,14 @@ import {
   type Fault,
   type ForeignFrame,
   type GarbageFrame,
+  type MembershipFault,
+} from '../../foundation/faults/fault.ts';
+import {
   isMembershipFault,
   isNetworkEffect,
   type LiveEffect,
-  type MembershipFault,
   type NetworkEffect,
-} from '../../foundation/faults/fault.ts';
+} from '../../foundation/faults/kinds.ts';
 import { encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
 import type { Operator } from './clients/operator.ts';
 import type { CrashOptions } from './machines/disk.ts';
@@ -153,27 +155,10 @@ export class TickNemesis {
 
   #startInEnvironment(fault: Exclude<Fault, MembershipFault>, id: number): void {
     const random = this.#options.random.stream(`fault/${id}`);
-    switch (fault.kind) {
-      case 'partition':
-      case 'isolate':
-      case 'slow':
-      case 'flaky':
-      case 'dup':
-      case 'reorder':
-      case 'drop':
-      case 'clients':
-      case 'corrupt':
-        this.#changeNetwork();
-        return;
-      case 'foreign-frame':
-        this.#inject(fault, foreignFrame(fault));
-        return;
-      case 'garbage-frame':
-        this.#inject(fault, garbageFrame(fault, random));
-        return;
-      default:
-        this.#nodeFaults.start(fault, { machine: this.#machine(fault.node), random });
-    }
+    if (isNetworkEffect(fault)) this.#changeNetwork();
+    else if (fault.kind === 'foreign-frame') this.#inject(fault, foreignFrame(fault));
+    else if (fault.kind === 'garbage-frame') this.#inject(fault, garbageFrame(fault, random));
+    else this.#nodeFaults.start(fault, { machine: this.#machine(fault.node), random });
   }
 
   #end(active: Active): void {
@@ -210,7 +195,7 @@ export class TickNemesis {
 
 type NodeFault = Exclude<
   Extract<Fault, { node: unknown }>,
-  MembershipFault | { kind: 'isolate' | 'clients' | 'corrupt' }
+  MembershipFault | { kind: NetworkEffect['kind'] }
 >;
 
 interface Target {
@@ -319,6 +304,9 @@ class NodeFaults {
       case 'restore':
         machine.kill(keptByKill(machine, random));
         machine.restore();
+        return;
+      default:
+        assertNever(fault);
     }
   }
 

@@ -9,12 +9,8 @@ import { pbftBounds } from '../../core/pbft/contract.ts';
 import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import {
-  type Effect,
-  type Fault,
-  isStreamEffect,
-  type LiveEffect,
-} from '../../foundation/faults/fault.ts';
+import { type Effect, type Fault, isStreamEffect } from '../../foundation/faults/fault.ts';
+import { type LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { capabilitiesFor, playScenario } from '../../verification/scenarios/player.ts';
 import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';
@@ -171,7 +167,7 @@ export class SimulatedSystem implements StoreUnderTest {
       case 'kill':
         machine.kill({ stateBatches: machine.disk.unsynced });
         return;
-      case 'cut-power':
+      case 'power-cut':
         machine.cutPower({ logBytes: 0, stateBatches: 0 });
         return;
       case 'stop':

@@ -3,12 +3,28 @@
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
 import { locationIn, stackHere } from '../runtime/source-locations.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
 import { redisHost } from './redis-gateway.ts';
-import { faultNames, type Program, type ProgramFile, type SimulateOptions } from './types.ts';
+import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
+
+const faultNames: readonly FaultName[] = namesIn('simulate', [
+  'lose',
+  'delay',
+  'pause',
+  'crash',
+  'skew',
+  'kill',
+  'partition',
+  'slow',
+  'reset',
+  'refuse',
+  'half-open',
+  'slice',
+]);
 
 export interface Settings
   extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs'>> {

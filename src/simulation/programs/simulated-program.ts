@@ -408,7 +408,7 @@ export class SimulatedProgram {
     if (kind === 'power-cut') sockets.cutPower(durationMs);
     if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, kind, event, location);
     else this.#record(event, location);
-    if (effect.kind === 'crash-host') this.#loseUnsyncedData(effect.seed);
+    if (effect.kind === 'power-cut') this.#loseUnsyncedData(effect.seed);
     if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
     if (kind === 'pause') {
       guest.pause();
@@ -429,7 +429,7 @@ export class SimulatedProgram {
 
 const processFaultNames: Partial<Record<CallFault['effect']['kind'], FaultName>> = {
   crash: 'crash',
-  'crash-host': 'power-cut',
+  'power-cut': 'power-cut',
   'pause-program': 'pause',
   'skew-program': 'skew',
 };

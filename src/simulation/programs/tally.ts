@@ -1,10 +1,10 @@
 // Counts what one run of `simulate` has tested.
 
 import { DsysError } from '../../foundation/errors.ts';
+import { faultName } from '../../foundation/faults/kinds.ts';
 import {
   countsOf,
   type Evidence,
-  faultName,
   noEvidence,
   withContext,
 } from '../../verification/checkers/evidence.ts';

@@ -3,30 +3,27 @@
 import type { Db } from '../../database/client/api.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
-export const faultNames = [
-  'lose',
-  'delay',
-  'pause',
-  'crash',
-  'skew',
-  'kill',
-  'split',
-  'slow',
-  'reset',
-  'refuse',
-  'half-open',
-  'slice',
-  'power-cut',
-  'disk-full',
-  'disk-error',
-] as const;
-
 /**
  * Of a program: `pause`, `crash`, `skew` its clock. Of a message: `lose`, `delay`, `slice` it into pieces.
  * Of a connection: `reset`, `half-open`, `refuse`. Between programs or nodes: `split`, `slow`.
  * Of a node: `kill`. Of a disk: `power-cut`, `disk-full`, `disk-error`.
  */
-export type FaultName = (typeof faultNames)[number];
+export type FaultName =
+  | 'lose'
+  | 'delay'
+  | 'pause'
+  | 'crash'
+  | 'skew'
+  | 'kill'
+  | 'split'
+  | 'slow'
+  | 'reset'
+  | 'refuse'
+  | 'half-open'
+  | 'slice'
+  | 'power-cut'
+  | 'disk-full'
+  | 'disk-error';
 
 /** What a simulated program can do besides ordinary JavaScript. */
 export interface World {

@@ -42,8 +42,14 @@ interface StoredCallFault {
   /** The duration; for `skew`, the offset. */
   readonly ms: number;
   readonly outlastsLock?: boolean;
-  readonly effect?: PlannedFault['effect'];
+  readonly effect?: StoredEffect;
 }
+
+/** Files have older names for a power cut and for the errors of a disk. */
+type StoredEffect =
+  | Exclude<PlannedFault['effect'], { kind: 'power-cut' | 'file' }>
+  | { readonly kind: 'crash-host'; readonly seed: number }
+  | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' };
 
 interface StoredClusterFault {
   /** The type of message; null for a time trigger. */
@@ -93,15 +99,28 @@ function encodeCallFault({ trigger, effect, durationMs: ms }: CallFault): Stored
   if (effect.kind === 'skew-program') return { ...at, kind: 'skew', when, ms: effect.offsetMs };
   if (effect.kind === 'pause-program')
     return { ...at, kind: 'pause', when, ms, ...(effect.outlastsLock && { outlastsLock: true }) };
-  const kind = effect.kind === 'partition' ? 'split' : effect.kind;
+  const stored = encodeEffect(effect);
+  const kind = stored.kind === 'partition' ? 'split' : stored.kind;
   const isOnlyKind = kind === 'lose' || kind === 'delay' || kind === 'crash';
-  return { ...at, kind, when, ms, ...(!isOnlyKind && { effect }) };
+  return { ...at, kind, when, ms, ...(!isOnlyKind && { effect: stored }) };
+}
+
+function encodeEffect(effect: PlannedFault['effect']): StoredEffect {
+  if (effect.kind === 'power-cut') return { kind: 'crash-host', seed: effect.seed };
+  if (effect.kind !== 'file') return effect;
+  return { kind: 'file-error', code: effect.how === 'disk-full' ? 'ENOSPC' : 'EIO' };
+}
+
+function decodeEffect(stored: StoredEffect): PlannedFault['effect'] {
+  if (stored.kind === 'crash-host') return { kind: 'power-cut', seed: stored.seed };
+  if (stored.kind !== 'file-error') return stored;
+  return { kind: 'file', how: stored.code === 'ENOSPC' ? 'disk-full' : 'disk-error' };
 }
 
 function decodeCallFault(stored: StoredCallFault): CallFault {
   const { cue, call, kind, when, ms, outlastsLock = false, effect } = stored;
   const trigger = { kind: 'call', point: cue, occurrence: call, when } as const;
-  if (effect !== undefined) return { trigger, effect, durationMs: ms };
+  if (effect !== undefined) return { trigger, effect: decodeEffect(effect), durationMs: ms };
   if (kind === 'skew')
     return { trigger, effect: { kind: 'skew-program', offsetMs: ms }, durationMs: 0 };
   if (kind === 'pause')

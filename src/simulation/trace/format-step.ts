@@ -166,12 +166,12 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     case 'pause-program':
       // A program cannot be stopped within a write, so the message is on its way in any case.
       return `is paused for ${timeOf(durationMs)} ${'message' in at ? `after ${site}` : moment}`;
-    case 'file-error': {
+    case 'file': {
       const short = formatShortWrite(at, purpose);
       if (short !== null) return `${site} runs out of space: ${short}`;
-      return `${site} ${effect.code === 'EIO' ? 'fails' : 'runs out of space'} (${effect.code})`;
+      return `${site} ${effect.how === 'disk-error' ? 'fails (EIO)' : 'runs out of space (ENOSPC)'}`;
     }
-    case 'crash-host':
+    case 'power-cut':
       return `loses power ${moment}`;
     default:
       return `crashes ${moment}`;

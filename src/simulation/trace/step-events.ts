@@ -45,7 +45,7 @@ export function eventsOfSteps(
 /** Some faults are over with the one message or call that they hit. */
 function lengthOf({ effect, durationMs }: CallFault): number {
   const isSingle = effect.kind === 'connection' && ['reset', 'slice'].includes(effect.how);
-  return isSingle || effect.kind === 'file-error' || effect.kind === 'lose' ? 0 : durationMs;
+  return isSingle || effect.kind === 'file' || effect.kind === 'lose' ? 0 : durationMs;
 }
 
 function arrowOf({ who, event }: Step, programs: readonly string[]): Arrow {

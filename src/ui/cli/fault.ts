@@ -1,7 +1,7 @@
 // Shared by the commands that start faults in a running cluster.
 
 import { DsysError } from '../../foundation/errors.ts';
-import type { LiveEffect } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import { type Cluster, openCluster } from '../../harness/cluster/cluster.ts';
 import type { SelectedNodes } from '../../harness/cluster/faults/target.ts';

@@ -2,6 +2,7 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { containingCharsMax } from '../../foundation/faults/fault.ts';
+import { faultName } from '../../foundation/faults/kinds.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { freshSeed } from '../../harness/cluster/faults/target.ts';
 import type { FoundHistory } from '../../harness/runs/history-file.ts';
@@ -11,7 +12,7 @@ import { withWitnessTimes } from '../../harness/runs/witness-times.ts';
 import type { NamedPlan, WorkloadResult } from '../../harness/runs/workload.ts';
 import { serverNodes } from '../../harness/servers/layout.ts';
 import { checkText } from '../../verification/checkers/check.ts';
-import { countsText, faultName } from '../../verification/checkers/evidence.ts';
+import { countsText } from '../../verification/checkers/evidence.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import { parseFaultKinds, randomFaultKinds } from '../../verification/faults/random-faults.ts';
 import { settleMsDefault, workloadNames } from '../../verification/workloads/workloads.ts';

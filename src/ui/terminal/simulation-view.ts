@@ -2,9 +2,9 @@
 // and the coverage.
 
 import type { Command } from '../../foundation/errors.ts';
+import { faultName } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
-import { faultName } from '../../verification/checkers/evidence.ts';
 import { count, durationText, type Palette } from './text.ts';
 
 export interface TimeFacts {

@@ -1,7 +1,7 @@
 // What `dsys split` says about the sides that it has made, and the commands with which to try them.
 
 import { advice, dsys } from '../../foundation/errors.ts';
-import type { NetworkEffect } from '../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { Service } from '../../foundation/wire/server-facts.ts';
 import {

@@ -1,6 +1,8 @@
 // The evidence behind a verdict: what was checked, what was left out, and which faults took effect.
-// Every command and function that gives a verdict returns this one type. The file imports nothing,
-// because its types are part of `dsys/testing` and `dsys/sim`.
+// Every command and function that gives a verdict returns this one type. Its types refer to no others,
+// because they are part of `dsys/testing` and `dsys/sim`.
+
+import { faultName } from '../../foundation/faults/kinds.ts';
 
 export interface Evidence {
   /** The name of the recorded run, for `dsys check` and `dsys ui`. null if none was saved. */
@@ -158,11 +160,6 @@ function faultWarnings(faults: FaultEvidence | null): readonly string[] {
   if (faults === null || !missedAllFaults(faults)) return [];
   const kinds = faults.requested.map(faultName).join(', ');
   return [`none of the requested faults took effect (${kinds}), so they were not tested`];
-}
-
-/** In text, a partition is a share of the keys. JSON keeps the name that the fault has in `status`. */
-export function faultName(kind: string): string {
-  return kind === 'partition' ? 'split' : kind;
 }
 
 /** For example `kill 2, split 1`. */

@@ -6,22 +6,17 @@ import { limits } from '../../core/model/limits.ts';
 import { pick, type Random } from '../../core/model/random.ts';
 import {
   type ClientFault,
-  type Corrupt,
   type Fault,
-  type FaultKind,
-  generatedFaultKinds,
   type MembershipFault,
-  membershipFaultKinds,
   messageKinds,
 } from '../../foundation/faults/fault.ts';
+import { faultTable, type KindIn, kindsIn } from '../../foundation/faults/kinds.ts';
 
 /** Faults that happen by themselves, unlike changes by the operator. */
-export type BasicFault = Exclude<Fault, MembershipFault | Corrupt>;
+export type BasicFault = Exclude<Extract<Fault, { kind: KindIn<'sim'> }>, MembershipFault>;
 export type BasicFaultKind = BasicFault['kind'];
-const isOfMembership = (kind: FaultKind): boolean =>
-  (membershipFaultKinds as readonly FaultKind[]).includes(kind);
-export const basicFaultKinds = generatedFaultKinds.filter(
-  (kind): kind is BasicFaultKind => !isOfMembership(kind),
+export const basicFaultKinds = kindsIn('sim').filter(
+  (kind): kind is BasicFaultKind => faultTable[kind].target !== 'members',
 );
 
 interface FaultSite {

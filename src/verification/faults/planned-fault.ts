@@ -2,7 +2,9 @@
 // `simulate` and `dsys test --simulate` produce these, and nemesis.ts plays them.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import type { Effect, LiveEffect } from '../../foundation/faults/fault.ts';
+import type { Effect } from '../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import { namesIn } from '../../foundation/faults/kinds.ts';
 
 export interface PlannedFault {
   readonly trigger: Trigger;
@@ -51,7 +53,7 @@ export type ProcessEffect = Extract<Effect, { kind: 'kill' | 'pause' | 'restart'
 /** What the nemesis injects. */
 export type NodeEffect = ClusterEffect | DiskEffect;
 
-export const diskFaultKinds = ['power-cut', 'disk-error', 'disk-full'] as const;
+export const diskFaultKinds = namesIn('simulated-test', ['power-cut', 'disk-failing']);
 
 /** Hits the simulated disk of a user's node. */
 export interface DiskEffect {
@@ -74,9 +76,10 @@ export type ProgramEffect =
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
   | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
   | { readonly kind: 'skew-program'; readonly offsetMs: number }
-  /** A power cut. `seed` decides which unsynced data is lost. */
-  | { readonly kind: 'crash-host'; readonly seed: number }
-  | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' }
+  /** `seed` decides which unsynced data is lost. */
+  | { readonly kind: 'power-cut'; readonly seed: number }
+  /** One operation on a file fails. */
+  | { readonly kind: 'file'; readonly how: 'disk-full' | 'disk-error' }
   | ConnectionEffect;
 
 /** Hits one message; with `refuse`, `split` and `slow`, all connections between its two programs. */
@@ -100,8 +103,8 @@ const programKinds: readonly AnyEffect['kind'][] = [
   'crash',
   'pause-program',
   'skew-program',
-  'crash-host',
-  'file-error',
+  'power-cut',
+  'file',
   'connection',
 ];
 

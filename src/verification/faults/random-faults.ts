@@ -7,9 +7,9 @@ import { pick, type Random, shuffled } from '../../core/model/random.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { effectOf } from '../../foundation/faults/fault.ts';
-import { faultName } from '../checkers/evidence.ts';
+import { faultName, findKind, type KindIn, kindsIn } from '../../foundation/faults/kinds.ts';
 import { leaderOf, type SystemUnderTest } from '../system-under-test.ts';
-import { type BasicFaultKind, generateFault } from './fault-details.ts';
+import { generateFault } from './fault-details.ts';
 import {
   countFaults,
   type EndFault,
@@ -19,8 +19,10 @@ import {
 } from './inject-fault.ts';
 import type { ClusterEffect } from './planned-fault.ts';
 
-/** The faults that a workload can have, on every system under test. */
-export const randomFaultKinds = [
+export type RandomFaultKind = KindIn<'workload'>;
+
+/** The faults that a workload can have, on some system under test. */
+export const randomFaultKinds = kindsIn('workload', [
   'kill',
   'power-cut',
   'pause',
@@ -34,18 +36,14 @@ export const randomFaultKinds = [
   'skew',
   'disk-slow',
   'disk-full',
-  'clients',
-] as const satisfies readonly BasicFaultKind[];
-export type RandomFaultKind = (typeof randomFaultKinds)[number];
+]);
 
 /** `text`: the value of --faults. */
 export function parseFaultKinds(text: string | undefined): readonly RandomFaultKind[] {
   if (text === undefined) return [];
   if (text === 'all') return randomFaultKinds;
   return text.split(',').map((word) => {
-    const kind = randomFaultKinds.find(
-      (each) => each === word.trim().replace(/^split$/, 'partition'),
-    );
+    const kind = randomFaultKinds.find((each) => each === findKind(word.trim()));
     if (kind !== undefined) return kind;
     const names = randomFaultKinds.map(faultName);
     const similar = didYouMean(word, names);
@@ -198,7 +196,7 @@ async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promi
   for (const node of busy)
     ends.push(await system.inject({ kind: 'disk-slow', node, delayMs: 50 }, lastsMsMax));
   await system.sleep(busyMs);
-  await system.act('cut-power', 'all');
+  await system.act('power-cut', 'all');
   return async () => {
     for (const end of ends) await end();
     await system.act('start', 'all');

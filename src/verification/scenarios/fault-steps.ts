@@ -1,7 +1,8 @@
 // The faults that the steps of a scenario start.
 
 import type { NodeId } from '../../core/model/ids.ts';
-import { type Corruption, clientWays, type LiveEffect } from '../../foundation/faults/fault.ts';
+import { type Corruption, clientWays } from '../../foundation/faults/fault.ts';
+import { type LiveEffect } from '../../foundation/faults/kinds.ts';
 import {
   clientStream,
   defaultDelayMs,

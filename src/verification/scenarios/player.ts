@@ -8,7 +8,8 @@ import type { ConsensusName } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { type Capability, capabilityFor } from '../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { isStreamEffect, type LiveEffect } from '../../foundation/faults/fault.ts';
+import { isStreamEffect } from '../../foundation/faults/fault.ts';
+import { type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
@@ -67,7 +68,7 @@ export function capabilitiesFor(step: Step): readonly Capability[] {
   if (isOf(step, 'call') || isOf(step, 'survey')) return ['store'];
   if (verb === 'wait' && subject === 'converged') return ['convergence'];
   const needed = steps.flatMap(capabilitiesFor);
-  if (verb === 'cut-power') needed.push('unsynced writes');
+  if (verb === 'power-cut') needed.push('unsynced writes');
   if (isOf(step, 'fault')) needed.push(capabilityFor(verb));
   if (isOf(step, 'fault') && effectsOf(step, [nodeId(subject)]).some(isStreamEffect))
     needed.push('stream faults');
@@ -186,7 +187,7 @@ export class Player {
     const nodes = await this.bindings.choose(step);
     for (const node of nodes) {
       await this.#system.act(step.verb, node);
-      if (['kill', 'cut-power', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
+      if (['kill', 'power-cut', 'stop', 'pause'].includes(step.verb)) this.#down.add(node);
       else this.#down.delete(node);
       if (!['start', 'resume'].includes(step.verb)) this.#faults.push(step.verb);
     }

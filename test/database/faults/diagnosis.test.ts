@@ -11,7 +11,7 @@ import {
   type DsysErrorOptions,
   dsys,
 } from '../../../src/foundation/errors.ts';
-import type { LiveEffect } from '../../../src/foundation/faults/fault.ts';
+import type { LiveEffect } from '../../../src/foundation/faults/kinds.ts';
 
 const node1 = nodeId('node1');
 const links = { from: [node1], to: [], oneWay: false };

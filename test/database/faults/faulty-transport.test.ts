@@ -1,7 +1,7 @@
 // Network faults between a node and its transport, with a manual clock.
 
 import { expect, test } from 'vitest';
-import type { NetworkEffect } from '../../../src/foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
 import { NetworkWorld, node1, node2, node3 } from './test-network.ts';
 
 const oneToTwo = { from: [node1], to: [node2], oneWay: true };

@@ -12,7 +12,7 @@ import {
 } from '../../../src/core/model/ids.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { FaultyTransport, type Timer } from '../../../src/database/faults/faulty-transport.ts';
-import type { NetworkEffect } from '../../../src/foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
 import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
 import { encodePeerFrame } from '../../../src/foundation/wire/frame.ts';
 

@@ -3,19 +3,10 @@
 import { describe, expect, test } from 'vitest';
 import { nodeId, tick } from '../../../src/core/model/ids.ts';
 import { describeFault } from '../../../src/foundation/faults/description.ts';
-import {
-  durationOf,
-  type Fault,
-  faultKinds,
-  type LiveEffect,
-  liveKinds,
-} from '../../../src/foundation/faults/fault.ts';
-import {
-  formatFaultFile,
-  MalformedFault,
-  parseFaultFile,
-  readFault,
-} from '../../../src/foundation/faults/file.ts';
+import { durationOf, type Fault } from '../../../src/foundation/faults/fault.ts';
+import { formatFaultFile, parseFaultFile } from '../../../src/foundation/faults/file.ts';
+import { faultKinds, type LiveEffect, liveKinds } from '../../../src/foundation/faults/kinds.ts';
+import { MalformedFault, readFault } from '../../../src/foundation/faults/read-fault.ts';
 
 const node1 = nodeId('node1');
 const node2 = nodeId('node2');

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import type { NetworkEffect } from '../../../src/foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
 import { type Envelope, type Latency, Network } from '../../../src/harness/maelstrom/network.ts';
 import { nodeNames } from '../../../src/harness/maelstrom/program-system.ts';
 import { messageOf } from '../../../src/harness/maelstrom/protocol.ts';

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { systemClock } from '../../../src/database/node/clock.ts';
-import type { NetworkEffect } from '../../../src/foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
 import type { Caller } from '../../../src/harness/proxy/callers.ts';
 import { FaultyProxy } from '../../../src/harness/proxy/proxy.ts';
 import { eventually } from '../../commands/lab.ts';

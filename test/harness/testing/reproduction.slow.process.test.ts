@@ -55,7 +55,7 @@ test('a violation that the cluster has not caused gets a scenario, but no seed',
   const { message, details } = await cluster.check({ simulateMs: 1 }).catch((error) => error);
   expect(message).toMatch(/none of \d+ seeds/);
   const { code, stderr } = await lab.run(['sim', '--seed', '1', '--scenario', details.scenario]);
-  expect(stderr).toMatch(/slow node.*cut-power node.*get a: "b", \{c\} #ü.*check: ok/s);
+  expect(stderr).toMatch(/slow node.*power-cut node.*get a: "b", \{c\} #ü.*check: ok/s);
   expect(code).toBe(0);
   expect(await lab.json(['replay', details.scenario])).toMatchObject({
     json: { value: { verdict: 'passes' } },

@@ -2,7 +2,8 @@
 
 import type { NodeId } from '../../../core/model/ids.ts';
 import type { Random } from '../../../core/model/random.ts';
-import type { ConnectionChoice, LossRule, NetworkEffect } from '../fault.ts';
+import type { ConnectionChoice, LossRule } from '../fault.ts';
+import type { NetworkEffect } from '../kinds.ts';
 import { isOnLinks, linkState } from '../links.ts';
 import type { LossCounter } from '../losses.ts';
 import type { ConnectionRules, Direction } from './connection.ts';

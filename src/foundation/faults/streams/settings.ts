@@ -8,13 +8,13 @@ import {
   type ClientFault,
   type ConnectionChoice,
   containingCharsMax,
-  type LiveEffect,
   type LossRule,
   lossesMax,
   type OnLinks,
   type StreamOptions,
   streamDirections,
 } from '../fault.ts';
+import { type LiveEffect } from '../kinds.ts';
 
 /** Sizes are bytes, or texts such as `10KB`. */
 export interface StreamSettings {

@@ -2,15 +2,13 @@
 
 import { type ConsensusName, liarsMax, majority } from '../../../core/model/configuration.ts';
 import { nodeId } from '../../../core/model/ids.ts';
+import { type Corrupt, type Corruption, isStreamEffect } from '../../../foundation/faults/fault.ts';
+import { corruptActions } from '../../../foundation/faults/impact.ts';
 import {
-  type Corrupt,
-  type Corruption,
   isNetworkEffect,
-  isStreamEffect,
   type LiveEffect,
   type NetworkEffect,
-} from '../../../foundation/faults/fault.ts';
-import { corruptActions } from '../../../foundation/faults/impact.ts';
+} from '../../../foundation/faults/kinds.ts';
 import { type LinkState, linkState } from '../../../foundation/faults/links.ts';
 import { directionsOf } from '../../../foundation/faults/streams/rules.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';

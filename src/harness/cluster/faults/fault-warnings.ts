@@ -4,8 +4,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { byNumber, type NodeId } from '../../../core/model/ids.ts';
 import { describeEffect } from '../../../foundation/faults/description.ts';
-import { isNetworkEffect, isStreamEffect } from '../../../foundation/faults/fault.ts';
+import { isStreamEffect } from '../../../foundation/faults/fault.ts';
 import type { ActiveFault } from '../../../foundation/faults/file.ts';
+import { isNetworkEffect } from '../../../foundation/faults/kinds.ts';
 import { directionsOf } from '../../../foundation/faults/streams/rules.ts';
 import type { FaultWarning } from '../../../foundation/faults/warning.ts';
 import { serviceOf } from '../../servers/layout.ts';

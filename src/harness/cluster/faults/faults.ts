@@ -14,11 +14,7 @@ import {
 import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { describeEffect } from '../../../foundation/faults/description.ts';
-import {
-  isStreamEffect,
-  type LiveEffect,
-  type LossRule,
-} from '../../../foundation/faults/fault.ts';
+import { isStreamEffect, type LossRule } from '../../../foundation/faults/fault.ts';
 import {
   type ActiveFault,
   digestOf,
@@ -28,6 +24,7 @@ import {
   parseFaultFile,
   tallyFileOf,
 } from '../../../foundation/faults/file.ts';
+import { type LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
@@ -83,7 +80,7 @@ export async function startFaults(
   forMs: number | null,
 ): Promise<StartedFaults> {
   for (const effect of effects) {
-    expectFault(cluster, effect.kind === 'lose' ? 'clients' : effect.kind);
+    expectFault(cluster, effect.kind);
     if (isStreamEffect(effect)) expectStreams(cluster, effect);
     if (effect.kind === 'clients' && effect.first !== null && effect.node !== gatewayName)
       expectCapability(kindOf(cluster), 'counted faults');

@@ -3,7 +3,7 @@
 
 import { type ConsensusName, quorumOf } from '../../../core/model/configuration.ts';
 import { nodeId } from '../../../core/model/ids.ts';
-import type { NetworkEffect } from '../../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../foundation/faults/kinds.ts';
 import { linkState } from '../../../foundation/faults/links.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 

@@ -1,8 +1,8 @@
 // What a command that starts nodes can wait for while faults are active. Faults outlast the processes, and a
 // command that waited for what they prevent would lock the user out of the cluster.
 
-import type { LiveEffect } from '../../../foundation/faults/fault.ts';
 import { isSevere, mayPreventReadiness } from '../../../foundation/faults/impact.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import type { Cluster } from '../cluster.ts';
 import { hasProxy } from '../processes/proxy-process.ts';
 import type { WaitLimit } from '../wait-until.ts';

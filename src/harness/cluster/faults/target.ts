@@ -8,7 +8,7 @@ import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import { type Random, seededRandom, shuffled } from '../../../core/model/random.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import type { LiveEffect } from '../../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { askRoles } from '../../servers/adapters/roles.ts';
 import { nodesByService } from '../../servers/layout.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';

@@ -10,7 +10,7 @@ import { type NodeRecord, rounded } from '../../../database/events/node-events.t
 import { beliefs } from '../../../database/events/recorder.ts';
 import { isMissing } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import type { LiveEffect } from '../../../foundation/faults/fault.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import type { ClusterPaths } from '../../../foundation/home/home.ts';
 import { exactDuration } from '../../../foundation/home/settings.ts';
 import { wallMs } from '../../../foundation/real-time.ts';

@@ -18,11 +18,11 @@ import { DsysError } from '../../../foundation/errors.ts';
 import { describeFault } from '../../../foundation/faults/description.ts';
 import {
   type Configure,
-  isMembershipFault,
   type Join,
   type Leave,
   type MembershipFault,
 } from '../../../foundation/faults/fault.ts';
+import { isMembershipFault } from '../../../foundation/faults/kinds.ts';
 import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';

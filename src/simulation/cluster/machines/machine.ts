@@ -12,7 +12,7 @@ import {
 import type { Random } from '../../../core/model/random.ts';
 import { Node } from '../../../core/node.ts';
 import { PbftNode } from '../../../core/pbft-node.ts';
-import type { NetworkEffect } from '../../../foundation/faults/fault.ts';
+import type { NetworkEffect } from '../../../foundation/faults/kinds.ts';
 import type { EndReason, MachineState, MachineView } from '../observers/observers.ts';
 import type { Pace } from '../plans/plan.ts';
 import type { CrashOptions } from './disk.ts';

@@ -9,7 +9,7 @@ import type { GroupId } from '../../../core/model/ids.ts';
 import type { Result } from '../../../core/model/operation.ts';
 import type { LogRecord, Recovered } from '../../../core/model/records.ts';
 import type { RaftMessage } from '../../../core/raft/contract.ts';
-import { generatedFaultKinds } from '../../../foundation/faults/fault.ts';
+import { kindsIn } from '../../../foundation/faults/kinds.ts';
 import { expectedUsage } from '../clients/clients.ts';
 import { type ConfigurationRules, membersOf } from '../invariants/configurations.ts';
 import type {
@@ -26,7 +26,7 @@ import { DefaultMap, type EndReason, type MachineView, type Observer } from './o
 /** Events that must happen at least once in a few hundred runs. */
 export const expectedCoverage: readonly string[] = [
   ...expectedUsage,
-  ...generatedFaultKinds.map((kind) => `fault ${kind}`),
+  ...kindsIn('sim').map((kind) => `fault ${kind}`),
   ...[
     'alive',
     'forward',

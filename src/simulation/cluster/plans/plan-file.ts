@@ -7,8 +7,8 @@ import type { Bounds } from '../../../core/model/limits.ts';
 import { consistencies } from '../../../core/model/operation.ts';
 import { type PbftBounds, pbftBounds } from '../../../core/pbft/contract.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
-import { faultKinds } from '../../../foundation/faults/fault.ts';
-import { MalformedFault, readFault } from '../../../foundation/faults/file.ts';
+import { faultKinds } from '../../../foundation/faults/kinds.ts';
+import { MalformedFault, readFault } from '../../../foundation/faults/read-fault.ts';
 import {
   formatJsonFile,
   type JsonField,

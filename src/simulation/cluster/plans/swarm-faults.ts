@@ -10,8 +10,8 @@ import {
   type Isolate,
   type MembershipFault,
   type MessageKind,
-  membershipFaultKinds,
 } from '../../../foundation/faults/fault.ts';
+import { membershipFaultKinds } from '../../../foundation/faults/kinds.ts';
 import {
   type BasicFault,
   type BasicFaultKind,

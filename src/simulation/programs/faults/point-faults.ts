@@ -52,10 +52,7 @@ export function generateFault(
       return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
     case 'crash':
     case 'power-cut': {
-      const effect =
-        kind === 'crash'
-          ? { kind }
-          : ({ kind: 'crash-host', seed: random.below(2 ** 30) } as const);
+      const effect = kind === 'crash' ? { kind } : { kind, seed: random.below(2 ** 30) };
       return { when, effect, durationMs: pick(random, [10, durationMs]) };
     }
     case 'skew': {
@@ -63,10 +60,8 @@ export function generateFault(
       return { when, effect: { kind: 'skew-program', offsetMs }, durationMs: 0 };
     }
     case 'disk-full':
-    case 'disk-error': {
-      const code = kind === 'disk-full' ? 'ENOSPC' : 'EIO';
-      return { when: 'before', effect: { kind: 'file-error', code }, durationMs: 0 };
-    }
+    case 'disk-error':
+      return { when: 'before', effect: { kind: 'file', how: kind }, durationMs: 0 };
     default:
       if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
       return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };

@@ -32,7 +32,7 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
   const { trigger, effect } = last;
   // With other files on the disk, the same power cut loses other data.
   const effects =
-    effect.kind === 'crash-host'
+    effect.kind === 'power-cut'
       ? [1, 2, 3, 4, 5, 6].map((seed) => ({ ...effect, seed }))
       : [effect];
   return visitsUpTo(trigger.occurrence).flatMap((occurrence) =>

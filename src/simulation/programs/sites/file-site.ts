@@ -12,6 +12,7 @@ import { originHere } from '../../runtime/origins.ts';
 import type { SiteContext } from './site.ts';
 
 const kindOf = { ENOSPC: 'disk-full', EIO: 'disk-error' } as const;
+const codeOf = { 'disk-full': 'ENOSPC', 'disk-error': 'EIO' } as const;
 
 export class FileSite implements FileObserver {
   readonly #context: SiteContext;
@@ -38,7 +39,7 @@ export class FileSite implements FileObserver {
     const site = { operation, directory: this.#directory };
     this.#faults.set(operation, faults);
     for (const fault of faults.filter(({ trigger }) => trigger.when === 'before')) {
-      if (fault.effect.kind === 'file-error') return fault.effect.code;
+      if (fault.effect.kind === 'file') return codeOf[fault.effect.how];
       context.hitProcess(fault, site, originHere());
     }
     return null;
@@ -52,7 +53,7 @@ export class FileSite implements FileObserver {
     const site = { operation, directory: this.#directory };
     // A call that fails anyway ignores an injected error.
     const fault = faults.find(
-      ({ effect }) => effect.kind === 'file-error' && effect.code === errorCode,
+      ({ effect }) => effect.kind === 'file' && codeOf[effect.how] === errorCode,
     );
     context.onOperation(null);
     if (errorCode === null && method === this.#failedMethod)

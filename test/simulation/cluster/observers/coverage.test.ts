@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { incarnation, tick } from '../../../../src/core/model/ids.ts';
-import { generatedFaultKinds } from '../../../../src/foundation/faults/fault.ts';
+import { kindsIn } from '../../../../src/foundation/faults/kinds.ts';
 import {
   CoverageCounter,
   expectedCoverage,
@@ -72,7 +72,7 @@ describe('coverage', () => {
   });
 
   test('expects every kind of fault that is generated, and has each name once', () => {
-    for (const kind of generatedFaultKinds) expect(expectedCoverage).toContain(`fault ${kind}`);
+    for (const kind of kindsIn('sim')) expect(expectedCoverage).toContain(`fault ${kind}`);
     expect(new Set(expectedCoverage).size).toBe(expectedCoverage.length);
   });
 });
