@@ -59,7 +59,7 @@ export const clusterLane = 'the cluster';
 
 export type ProgramActivity = LogEvent | SourceEvent | StateEvent | TopologyEvent | StepEvent;
 
-const statePrefix = 'dsys.state ';
+export const statePrefix = 'dsys.state ';
 const lineLengthMax = 300;
 const fieldsMax = 16;
 const fieldLengthMax = 80;

@@ -28,7 +28,20 @@ const variants = {
     publish({ role: 'leader', term: 1 });
     return true;
   },
-  'n3-leads': () => true,
+  'n3-leads'() {
+    void pingAll();
+    return true;
+  },
+  'each-leads'() {
+    publish({ role: 'leader', term: node.id });
+    if (requests === 3) publish({ role: 'leader' });
+    if (requests === 4) console.error('dsys.state {"role":');
+    return true;
+  },
+  async 'hangs-when-cut'() {
+    isStuck ||= !(await pingAll()).some(Boolean);
+    return isStuck ? null : true;
+  },
 };
 
 if (variant === 'n3-leads' && process.env.DSYS_NODE === 'n3') publish({ role: 'leader', term: 1 });

@@ -123,6 +123,26 @@ it('the turns do not hide that the random faults have hit nothing', async () => 
   ]);
 });
 
+it('invariants prove nothing about nodes that send no messages, or in states that cannot be used', async () => {
+  const flags = `unique-ids --tolerate isolate ${oneLeader} ${simulated}`;
+  const { code, why, evidence } = await test(flags, 'each-leads');
+  expect([code, why]).toEqual([2, expect.stringContaining('no message between nodes was lost')]);
+  expect(evidence.warnings).toEqual(
+    expect.arrayContaining([
+      expect.stringContaining('skipped 3 states that are too long, or no JSON object'),
+      expect.stringContaining('on 3 states without a usable value'),
+    ]),
+  );
+});
+
+it('a node that never recovers from its turn is explained by that turn', async () => {
+  const flags = `unique-ids --recover-from isolate ${simulated}`;
+  const { run } = await test(flags, 'hangs-when-cut');
+  expect(await explain(run)).toMatch(
+    /first unanswered request: .* to n1, .*\nFaults at that time: isolate n1/,
+  );
+});
+
 it('only a run that is stuck has its refusals explained', async () => {
   const healthy = await test(`unique-ids ${oneLeader} ${simulated}`, 'only-n1');
   expect(await explain(healthy.run)).toMatch(/^No verdict: the invariant .*\nThe nodes at /);

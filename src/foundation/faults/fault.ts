@@ -1,5 +1,5 @@
-// The types of faults. Faults are plain data, so they can be stored in files. kinds.ts has the table that says
-// where each kind can be injected.
+// The types of faults. Faults are plain data, so they can be stored in files. kinds.ts has the table that
+// says where each kind can be injected.
 
 import type { MembershipMessage } from '../../core/membership/contract.ts';
 import type { PeerMessage } from '../../core/messages.ts';

@@ -37,7 +37,10 @@ export type FaultPlace =
   | 'command'
   /** `dsys workload --faults` injects it at random. */
   | 'workload'
-  /** Commands and workloads can also inject it into etcd and into a user's servers, which run behind a proxy. */
+  /**
+   * Commands and workloads can also inject it into etcd and into a user's servers, which run behind a
+   * proxy.
+   */
   | 'proxy'
   /** `dsys test --faults`, live or simulated. */
   | 'test'
@@ -49,7 +52,10 @@ export type FaultPlace =
   | 'simulate';
 
 export interface FaultRow {
-  /** The word for users, if it differs from the key. Files, JSON and traces keep the key, so it cannot change. */
+  /**
+   * The word for users, if it differs from the key. Files, JSON and traces keep the key, so it cannot
+   * change.
+   */
   readonly name?: string;
   /** Words that earlier releases accepted from users. */
   readonly oldNames?: readonly string[];
@@ -353,7 +359,10 @@ export function namesIn<Place extends FaultPlace>(
   return kindsIn(place, order).map((kind) => faultName(kind) as NameIn<Place>);
 }
 
-/** The word for users. For example, a `partition` is a `split`, because a partition is also a share of the keys. */
+/**
+ * The word for users. For example, a `partition` is a `split`, because a partition is also a share of the
+ * keys.
+ */
 export function faultName(kind: string): string {
   return rows.get(kind)?.name ?? kind;
 }

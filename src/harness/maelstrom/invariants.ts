@@ -18,6 +18,8 @@ interface Rule {
   observe(state: State): Violation | null;
   /** Why the states so far could not have broken the rule; null: they could. */
   missing(): string | null;
+  /** True if the rule is about this state, but cannot use the value of its field. */
+  cannotUse?(state: State): boolean;
 }
 
 const forms: readonly (readonly [RegExp, (first: string, second: string) => Rule])[] = [
@@ -53,6 +55,9 @@ export class Invariants {
   /** The first violation. */
   failure: FailedCheck | null = null;
   readonly #rules: ReadonlyMap<string, Rule>;
+  /** For each invariant, the number of states that it could not use. */
+  readonly #skipped = new Map<string, number>();
+  #unreadable = 0;
 
   constructor(invariants: readonly string[]) {
     this.#rules = new Map(invariants.map((invariant) => [invariant, createRule(invariant)]));
@@ -67,8 +72,25 @@ export class Invariants {
     return null;
   }
 
+  get warnings(): readonly string[] {
+    const unreadable = `skipped ${this.#unreadable} states that are too long, or no JSON object`;
+    return [
+      ...(this.#unreadable > 0 && this.#rules.size > 0 ? [unreadable] : []),
+      ...[...this.#skipped].map(
+        ([invariant, count]) =>
+          `"${invariant}" was not checked on ${count} states without a usable value`,
+      ),
+    ];
+  }
+
+  onUnreadableState(): void {
+    this.#unreadable += 1;
+  }
+
   observe(state: State): void {
     for (const [invariant, rule] of this.#rules) {
+      if (rule.cannotUse?.(state))
+        this.#skipped.set(invariant, (this.#skipped.get(invariant) ?? 0) + 1);
       const violation = rule.observe(state);
       if (violation === null || this.failure !== null) continue;
       const why = `the invariant "${invariant}" is violated: ${violation.what}`;
@@ -97,6 +119,7 @@ function oneRolePer(role: string, per: string): Rule {
     },
     missing: () =>
       holders.size > 0 ? null : `no node published the role "${role}" together with "${per}"`,
+    cannotUse: (state) => valueIn(state, 'role') === role && valueIn(state, per) === null,
   };
 }
 
@@ -163,6 +186,7 @@ function neverDecreases(field: string): Rule {
       if (latest.size === 0) return noNumber(field);
       return hasIncreased ? null : `"${field}" never changed`;
     },
+    cannotUse: (state) => hasOtherThanNumber(state, field),
   };
 }
 
@@ -177,7 +201,13 @@ function atMost(field: string, limit: string): Rule {
       return { what: `${state.node} reached ${field} ${value}`, states: [state] };
     },
     missing: () => (isPublished ? null : noNumber(field)),
+    cannotUse: (state) => hasOtherThanNumber(state, field),
   };
+}
+
+/** JSON has null in place of NaN. */
+function hasOtherThanNumber(state: State, field: string): boolean {
+  return Object.hasOwn(state.fields, field) && typeof valueIn(state, field) !== 'number';
 }
 
 function noNumber(field: string): string {

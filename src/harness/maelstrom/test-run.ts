@@ -13,7 +13,7 @@ import { rounded } from '../../database/events/node-events.ts';
 import { percentile } from '../../database/events/operations.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
-import { readState, shortened } from '../../timeline/program-events.ts';
+import { readState, shortened, statePrefix } from '../../timeline/program-events.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { omissionReasons, sumCounts } from '../../verification/checkers/evidence.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
@@ -235,13 +235,15 @@ export class TestRun {
       protocolViolation === null
         ? shortfall
         : `${protocolViolation.node} ${protocolViolation.what}`;
-    const doubt = found.doubt ?? this.#invariants.doubt;
+    const doubt =
+      found.doubt ?? this.#invariants.doubt ?? this.#isolationDoubt(found.faults.effective);
     const ofChecks: CheckFindings = {
       ...(failedCheck && { failedCheck }),
       ...(!failedCheck && shortfall && { isUnavailable: true }),
       ...(figures.isUnresponsive && { isUnresponsive: true }),
     };
-    const findings = { ...found, difference, doubt, ...ofChecks };
+    const warnings = [...found.warnings, ...this.#invariants.warnings];
+    const findings = { ...found, difference, doubt, warnings, ...ofChecks };
     // After a protocol violation the history is cut short, so what the checker says about it is noise.
     const { verdict, operations, evidence } = result;
     const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
@@ -249,9 +251,24 @@ export class TestRun {
     return { ...figures, history, model, checked, protocolViolation, findings, endMs };
   }
 
+  /**
+   * Nodes that never talk to each other can publish any states, so their invariants say nothing about a
+   * protocol.
+   */
+  #isolationDoubt(effective: FaultCounts['effective']): string | null {
+    const isNeeded =
+      this.#plan.invariants !== undefined && turnKindsOf(this.#plan).includes('isolate');
+    if (!isNeeded || 'isolate' in effective) return null;
+    return 'the invariants were not tested under isolation: no message between nodes was lost';
+  }
+
   #onLog(t: number, node: string, line: string): void {
-    const fields = this.readsStates ? readState(line, (state) => state as JsonMap) : null;
-    if (fields === null) return;
+    if (!this.readsStates || !line.startsWith(statePrefix)) return;
+    const fields = readState(line, (state) => state as JsonMap);
+    if (fields === null) {
+      this.#invariants.onUnreadableState();
+      return;
+    }
     if (fields.role === 'leader') this.#leaders.add(node);
     else this.#leaders.delete(node);
     this.#invariants.observe({ t, node, fields });

@@ -40,7 +40,9 @@ export function causeOfUndecided({ t }: VerdictEvent, run: RunDiagram): Cause {
   const findings = [
     ...(all.length === 0 && moments.length > 0 ? [noFault(Math.min(...moments.map(beginOf)))] : []),
     ...outages.map((outage) => findingAt(outage.start, outageText(outage), 'fault')),
-    ...(first === undefined ? [] : [requestFinding(first, streak)]),
+    ...(first === undefined
+      ? []
+      : [requestFinding(first, streak, all.length > 0 || crashes.length > 0)]),
     ...crashes,
     ...nodes.map((node) => summaryAt(t, stateText(node, byNode.get(node.name) ?? []))),
   ];
@@ -88,7 +90,11 @@ function faultsAround(all: readonly Outage[], row: Row): readonly Outage[] {
 const openMs = 500;
 const toleranceMs = 50;
 
-function requestFinding(request: Request, streak: readonly Request[] | undefined): Finding {
+function requestFinding(
+  request: Request,
+  streak: readonly Request[] | undefined,
+  isAfterFault: boolean,
+): Finding {
   const { event } = request;
   const { client, node, why } = event;
   const text = shortened(operationText({ ...event, outcome: 'ok' }), textLengthMax);
@@ -101,7 +107,9 @@ function requestFinding(request: Request, streak: readonly Request[] | undefined
   const { length } = streak;
   const others = length === 1 ? '' : ` The next ${length - 1} there did not succeed either.`;
   const kind = event.outcome === 'unknown' ? 'unanswered' : 'refused';
-  const since = `${node} did not recover. Its first ${kind} request`;
+  const since = isAfterFault
+    ? `${node} did not recover. Its first ${kind} request`
+    : `At ${node}, requests failed from this one on`;
   return findingAt(request, `${since}: ${asked}${error}.${others}`, 'failure');
 }
 

@@ -178,6 +178,22 @@ it('does not take a stale read of a bank for the beginning of a later loss', () 
   expect(faultsIn(explain('bank', operations))).toEqual([expect.stringMatching('^Fault: n4')]);
 });
 
+it('does not blame the stale reads of a node that lags, nor trust those in which the lag hides the loss', () => {
+  const transfer = (ms: number, from: string, to: string) =>
+    operationAt(ms, { f: 'transfer', input: { from, to, amount: 1 } });
+  const readAt = (ms: number, a: number) =>
+    operationAt(ms, { ...read({ a, b: 1000 - a }), incarnation: 1 });
+  const operations = [
+    readAt(50, 500),
+    ...[transfer(100, 'a', 'b'), readAt(400, 500), readAt(600, 499)],
+    // This transfer is lost, during the second fault.
+    transfer(5500, 'a', 'b'),
+    ...[transfer(9500, 'b', 'a'), readAt(9600, 499)],
+    { ...readAt(12_000, 500), isFinal: true },
+  ];
+  expect(faultsIn(explain('bank', operations))).toContainEqual(expect.stringMatching('^Fault: n3'));
+});
+
 it('explains a run without a verdict by the node that did not come back', () => {
   const operations = play('set', () => undefined).map((each): WrittenOperation => {
     const isAtN2 = each.f === 'add' && each.call > 4_000_000;

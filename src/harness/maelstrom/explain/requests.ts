@@ -68,14 +68,20 @@ export function readsAt(
   );
 }
 
-/** The writes that would have ended the outage. */
+/**
+ * The writes that would have ended the outage. If a node had stopped responding before it began, the requests
+ * to that node since then are included.
+ */
 export function writesDuring(
   exchanges: readonly Exchange[],
   { fromMs, atMs, excused }: Outage,
 ): readonly Exchange[] {
-  return exchanges.filter(
+  const past = exchanges.filter(({ request: { t, node } }) => t <= atMs && node !== excused);
+  const answered = past.filter(({ outcome }) => outcome !== 'unanswered');
+  const lastAnswers = new Map(answered.map(({ request }) => [request.node, request.t]));
+  return past.filter(
     ({ request: { t, node, what } }) =>
-      t > fromMs && t <= atMs && node !== excused && !isRead({ type: what }),
+      t > Math.min(fromMs, lastAnswers.get(node) ?? fromMs) && !isRead({ type: what }),
   );
 }
 

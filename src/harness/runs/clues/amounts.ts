@@ -17,10 +17,12 @@ interface Bounds {
 
 interface Reading {
   readonly operation: Operation;
-  /** Those of the first account that is outside of them; null: the read is right. */
-  readonly broken: Bounds | null;
+  /** Those of the accounts that are outside of them; empty: the read is right. */
+  readonly broken: readonly Bounds[];
   /** True if no acknowledged write overlaps it. Such a write can hide an error of the same size. */
   readonly isQuiet: boolean;
+  /** For each account, when the latest write to it began. */
+  readonly lastWrites: Amounts;
 }
 
 /** A transfer does nothing if the balance is too low, and a stale snapshot can make it look so. */
@@ -32,26 +34,29 @@ export function amountClues(
 ): readonly FoundClue[] {
   const shown = witness.at(-1);
   if (shown === undefined) return [];
-  const readings = readingsUntil(shown, history);
+  const all = readingsUntil(shown, history);
+  const readings = limitToWrongAccount(all);
   // A read that was only stale is followed by right ones.
   const since = readings.findLastIndex(
-    ({ operation, broken, isQuiet }) => operation !== shown && isQuiet && broken === null,
+    ({ operation, broken, isQuiet }) => operation !== shown && isQuiet && broken.length === 0,
   );
-  const wrong = readings.slice(since + 1).find(({ broken }) => broken !== null) ?? readings.at(-1);
+  const wrong =
+    readings.slice(since + 1).find(({ broken }) => broken.length > 0) ?? readings.at(-1);
   if (wrong === undefined) return [];
   const right = readings.findLast(
-    ({ operation, broken }) => broken === null && precedes(operation, wrong.operation),
+    ({ operation, broken }) => broken.length === 0 && precedes(operation, wrong.operation),
   );
-  const { broken } = wrong;
+  const [broken] = wrong.broken;
   const last = readings.at(-1) ?? wrong;
-  const place = placeOf(shown);
+  const selection = readings.length < all.length ? ' (of those that the lag cannot affect)' : '';
+  const place = `${placeOf(shown)}${selection}`;
   const clue = (role: FoundClue['role'], reading: Reading, remark: string): FoundClue => ({
     role,
     operation: reading.operation,
-    text: readText(reading.operation, (reading.broken ?? broken)?.account),
+    text: readText(reading.operation, (reading.broken[0] ?? broken)?.account),
     remark,
   });
-  const allowed = broken === null ? '' : `: the writes until then allow ${boundsText(broken)}`;
+  const allowed = broken === undefined ? '' : `: the writes until then allow ${boundsText(broken)}`;
   return [
     ...(right
       ? [clue('right', right, `It is the last read${place} that the writes explain.`)]
@@ -59,6 +64,44 @@ export function amountClues(
     clue('wrong', wrong, `It is the ${right ? 'next' : 'first wrong'} read${place}${allowed}.`),
     ...(last === wrong ? [] : [clue('result', last, '')]),
   ];
+}
+
+/**
+ * At a node that lags, some account is stale in almost every read, and staleness can also hide an error. So
+ * only the account that stays wrong counts, and only in reads that came long enough after its last write.
+ */
+function limitToWrongAccount(readings: readonly Reading[]): readonly Reading[] {
+  const last = readings.at(-1);
+  const account = last?.broken[0]?.account;
+  if (account === undefined) return readings;
+  const lag = observedLag(readings);
+  return readings
+    .filter((reading) => reading === last || lag === 0 || timeSinceWrite(reading, account) > lag)
+    .map((reading) => ({
+      ...reading,
+      broken: reading.broken.filter((each) => each.account === account),
+    }));
+}
+
+/**
+ * The longest time after a write at which an account was wrong, and then became right without another
+ * write.
+ */
+function observedLag(readings: readonly Reading[]): number {
+  let lag = 0;
+  for (const [at, reading] of readings.entries())
+    for (const { account } of reading.broken) {
+      const next = readings[at + 1];
+      const hasCaughtUp =
+        next?.broken.every((each) => each.account !== account) &&
+        next.lastWrites.get(account) === reading.lastWrites.get(account);
+      if (hasCaughtUp) lag = Math.max(lag, timeSinceWrite(reading, account));
+    }
+  return lag;
+}
+
+function timeSinceWrite({ operation, lastWrites }: Reading, account: string): number {
+  return operation.times[0] - (lastWrites.get(account) ?? Number.NEGATIVE_INFINITY);
 }
 
 function boundsText({ least, most }: Bounds): string {
@@ -124,6 +167,7 @@ class Sums {
   readonly #initial: Amounts;
   readonly #begun = new Totals();
   readonly #certain = new Totals();
+  readonly #lastWrites = new Map<string, number>();
   /** For each open read, what was certain when it began. */
   readonly #snapshots = new Map<Operation, Totals>();
 
@@ -136,7 +180,9 @@ class Sums {
       this.#snapshots.set(operation, this.#certain.copy());
       return;
     }
-    this.#begun.add(changesBy(operation));
+    const changes = changesBy(operation);
+    this.#begun.add(changes);
+    for (const account of changes.keys()) this.#lastWrites.set(account, operation.times[0]);
     if (operation.outcome === 'ok') this.#begun.writes += 1;
   }
 
@@ -155,7 +201,8 @@ class Sums {
       const bounds = this.#boundsOf(account, certain);
       return amount >= bounds.least && amount <= bounds.most ? [] : [bounds];
     });
-    return { operation, broken: broken[0] ?? null, isQuiet: certain.writes === this.#begun.writes };
+    const isQuiet = certain.writes === this.#begun.writes;
+    return { operation, broken, isQuiet, lastWrites: new Map(this.#lastWrites) };
   }
 
   #boundsOf(account: string, certain: Totals): Bounds {

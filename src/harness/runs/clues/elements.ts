@@ -80,17 +80,21 @@ export function lossClues(
 function findLoss(
   witness: readonly Operation[],
 ): { readonly element: Element; readonly read: Operation } | undefined {
-  for (const read of witness.toReversed())
-    for (const { key, values } of listsReadBy(read)) {
-      const present = new Set(values.map(canonical));
-      const earlier = witness.filter((each) => each.outcome === 'ok' && precedes(each, read));
-      const known = [
-        ...earlier.flatMap(elementsWrittenBy),
-        ...earlier.flatMap(listsReadBy).flatMap(elementsIn),
-      ];
-      const element = known.find((each) => each.key === key && !present.has(canonical(each.value)));
-      if (element !== undefined) return { element, read };
-    }
+  for (const read of witness.toReversed()) {
+    const present = new Map(
+      listsReadBy(read).map(({ key, values }) => [key, new Set(values.map(canonical))]),
+    );
+    const earlier = witness.filter((each) => each.outcome === 'ok' && precedes(each, read));
+    const known = [
+      ...earlier.flatMap(elementsWrittenBy),
+      ...earlier.flatMap(listsReadBy).flatMap(elementsIn),
+    ];
+    // The checker also names the first lost element in the order of the write.
+    const element = known.find(
+      ({ key, value }) => present.get(key)?.has(canonical(value)) === false,
+    );
+    if (element !== undefined) return { element, read };
+  }
   return undefined;
 }
 

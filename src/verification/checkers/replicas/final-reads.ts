@@ -17,7 +17,10 @@ type FindLosses = (
 
 const lossFinders: Readonly<Record<string, FindLosses>> = {
   set: findLostElements,
-  counter: (reads, operations) => reads.flatMap((read) => checkSum(read, addsIn(operations))),
+  'set-full': findLostElements,
+  'converging-set': findLostElements,
+  counter: findWrongSums,
+  'converging-counter': findWrongSums,
   bank: findWrongBalances,
   'list-append': findLostAppends,
 };
@@ -35,7 +38,13 @@ export function checkFinalReads(
 ): readonly Anomaly[] {
   const losses = lossFinders[model]?.(reads, operations);
   if (losses === undefined) return [];
-  return losses.length > 0 ? losses : findDivergence(reads, model === 'set');
+  return losses.length > 0
+    ? losses
+    : findDivergence(reads, lossFinders[model] === findLostElements);
+}
+
+function findWrongSums(reads: readonly Operation[], operations: readonly Operation[]) {
+  return reads.flatMap((read) => checkSum(read, addsIn(operations)));
 }
 
 function addsIn(operations: readonly Operation[]): readonly Operation[] {

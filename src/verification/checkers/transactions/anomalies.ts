@@ -14,7 +14,7 @@ export interface Finding {
   /** One sentence. */
   readonly why: string;
   readonly transactions: readonly Transaction[];
-  /** The transaction depends on itself, which is circular information flow (G1c) too. */
+  /** The value did not exist yet, so no isolation level allows the read. */
   readonly isFutureRead?: true;
 }
 
@@ -181,6 +181,8 @@ type Phenomenon =
   | 'G1a'
   | 'G1b'
   | 'incompatible-order'
+  | 'reordered-appends'
+  | 'fractured-read'
   | 'internal'
   | 'lost-update';
 
@@ -189,9 +191,10 @@ const uncommitted: readonly Phenomenon[] = [
   'unwritten-read',
   'dirty-update',
   'cyclic-versions',
+  'reordered-appends',
 ];
 const committed: readonly Phenomenon[] = [...uncommitted, 'G1a', 'G1b', 'incompatible-order'];
-const snapshot: readonly Phenomenon[] = [...committed, 'internal', 'lost-update'];
+const snapshot: readonly Phenomenon[] = [...committed, 'internal', 'lost-update', 'fractured-read'];
 
 const phenomena: Readonly<Record<Family, readonly Phenomenon[]>> = {
   'read-uncommitted': uncommitted,
@@ -208,7 +211,7 @@ const shapes: Readonly<Record<Family, readonly CycleShape[]>> = {
 };
 
 export function forbids({ family }: Isolation, { phenomenon, isFutureRead }: Finding): boolean {
-  return isFutureRead ? shapes[family].includes('G1c') : phenomena[family].includes(phenomenon);
+  return isFutureRead === true || phenomena[family].includes(phenomenon);
 }
 
 /** The most serious first. */

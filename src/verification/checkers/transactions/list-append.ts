@@ -24,6 +24,8 @@ interface Append {
   readonly value: Json;
   /** The last append of its transaction to that key. */
   readonly isFinal: boolean;
+  /** The canonical text of the element that its transaction appended to that key just before. */
+  readonly previous: string | undefined;
 }
 
 interface KeyHistory {
@@ -70,6 +72,7 @@ function historyOf(keys: Map<string, KeyHistory>, key: string): KeyHistory {
 function record(transaction: Transaction, keys: Map<string, KeyHistory>): MalformedHistory | null {
   const last = new Set(finalWrites(transaction));
   const external = new Set(externalReads(transaction));
+  const latest = new Map<string, string>();
   for (const step of transaction.steps) {
     const history = historyOf(keys, step.key);
     if (step.kind === 'read') {
@@ -79,7 +82,14 @@ function record(transaction: Transaction, keys: Map<string, KeyHistory>): Malfor
     }
     const known = history.appends.get(step.text);
     if (known !== undefined) return duplicateAppend(transaction, known, step);
-    history.appends.set(step.text, { transaction, value: step.value, isFinal: last.has(step) });
+    const previous = latest.get(step.key);
+    latest.set(step.key, step.text);
+    history.appends.set(step.text, {
+      transaction,
+      value: step.value,
+      isFinal: last.has(step),
+      previous,
+    });
   }
   return null;
 }
@@ -134,6 +144,7 @@ function checkReads(history: KeyHistory): readonly Finding[] {
     ...findDuplicates(history, read),
     ...elementsOf(read).flatMap((element) => checkElement(history, read, element)),
     ...findIntermediateRead(history, read),
+    ...findReorderedAppends(history, read),
   ]);
 }
 
@@ -163,9 +174,30 @@ function findIntermediateRead({ key, appends }: KeyHistory, read: Read): readonl
   const last = elementsOf(read).at(-1);
   const append = last === undefined ? undefined : appends.get(canonical(last));
   if (append === undefined || append.isFinal || append.transaction === read.transaction) return [];
+  const hasAll = elementsOf(read).some((element) => {
+    const other = appends.get(canonical(element));
+    return other?.transaction === append.transaction && other.isFinal;
+  });
+  if (hasAll) return [];
   const seen = `${nameOf(read.transaction)} read key ${key} up to ${show(append.value)}`;
   const why = `${seen}, without the later appends of ${nameOf(append.transaction)} (intermediate read)`;
   return [{ phenomenon: 'G1b', why, transactions: [append.transaction, read.transaction] }];
+}
+
+/** The graph has no edges within a transaction, so no cycle shows that its own appends are out of order. */
+function findReorderedAppends({ key, appends }: KeyHistory, read: Read): readonly Finding[] {
+  const seen = new Set<string>();
+  for (const text of elementsOf(read).map(canonical)) {
+    seen.add(text);
+    const { transaction, previous } = appends.get(text) ?? {};
+    // A dirty read may see any part of a transaction that is being rolled back.
+    if (transaction?.outcome !== 'ok' || previous === undefined || seen.has(previous)) continue;
+    const found = `${nameOf(read.transaction)} read key ${key} without ${previous} before ${text}`;
+    const why = `${found}, although ${nameOf(transaction)} appended them in this order`;
+    const transactions = [...new Set([transaction, read.transaction])];
+    return [{ phenomenon: 'reordered-appends', why, transactions }];
+  }
+  return [];
 }
 
 function findIncompatibleOrder(

@@ -52,7 +52,7 @@ export function analyseRwRegister(
     const writer = writes.get(key)?.get(text)?.transaction;
     return writer !== undefined && isCommitted.has(writer) ? writer : undefined;
   });
-  findings.push(...findLostUpdates(ok));
+  findings.push(...findLostUpdates(ok), ...ok.flatMap((each) => findFracturedRead(each, writes)));
   return { kind: 'analysis', graph, findings, committed };
 }
 
@@ -122,6 +122,36 @@ function checkRead(
   if (write.isFinal) return [];
   const why = `${seen}, which ${nameOf(writer)} wrote and then overwrote itself (intermediate read)`;
   return [{ phenomenon: 'G1b', why, transactions: [writer, transaction] }];
+}
+
+/**
+ * Finds a transaction that read two keys from two writers, each of which wrote both keys. Whichever writer
+ * came second, the reader saw only a part of it. Without reads before the writes, no cycle shows this.
+ */
+function findFracturedRead(reader: Transaction, writes: Writes): readonly Finding[] {
+  const sources = new Map<string, Transaction>();
+  for (const { key, text } of externalReads(reader)) {
+    const writer = writes.get(key)?.get(text)?.transaction;
+    if (writer !== undefined && writer !== reader && writer.outcome !== 'fail')
+      sources.set(key, writer);
+  }
+  // For each writer, the others whose values were read instead of its own, with one such key.
+  const hiddenBy = new Map<Transaction, Map<Transaction, string>>();
+  for (const writer of new Set(sources.values())) {
+    const others = new Map<Transaction, string>();
+    for (const { key } of finalWrites(writer)) {
+      const other = sources.get(key);
+      if (other === undefined || other === writer) continue;
+      others.set(other, key);
+      const otherKey = hiddenBy.get(other)?.get(writer);
+      if (otherKey === undefined) continue;
+      const seen = `key ${key} from ${nameOf(other)} and key ${otherKey} from ${nameOf(writer)}`;
+      const why = `${nameOf(reader)} read ${seen}, although each of them wrote both keys`;
+      return [{ phenomenon: 'fractured-read', why, transactions: [other, writer, reader] }];
+    }
+    hiddenBy.set(writer, others);
+  }
+  return [];
 }
 
 function accessesByKey(committed: readonly Transaction[]): ReadonlyMap<string, readonly Access[]> {

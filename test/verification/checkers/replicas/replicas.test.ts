@@ -122,6 +122,15 @@ describe('a counter', () => {
   });
 });
 
+test.each([
+  ['converging-counter', 2, 7],
+  ['converging-set', [2], [2, 5]],
+  ['set-full', [2], [2, 5]],
+])('the nodes of a %s must agree in the end', (model, one, other) => {
+  const result = check([add(2), add(5, 'unknown'), final('a', one), final('b', other)], { model });
+  expect(result.anomalies).toMatchObject([{ name: 'divergence' }]);
+});
+
 describe('a bank', () => {
   const transfer = (amount: number, outcome: Outcome = 'ok') => ({
     f: 'transfer',

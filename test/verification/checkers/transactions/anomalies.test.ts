@@ -257,13 +257,35 @@ describe('anomalies', () => {
     // Read committed allows the first disagreement, which must not hide the second.
     ['append', 'r y, r y 1, r x 5, a x 5'],
     ['w', 'r y, r y 1, r x 5, w x 5'],
-  ] as const)('read-committed forbids a read of a later own write: %s, %s', (word, text) => {
+  ] as const)('every level forbids a read of a later own write: %s, %s', (word, text) => {
     const operations = history(word, [text, word === 'w' ? 'w y 1' : 'a y 1', 'r x 5']);
     expect(check(word, operations, 'read-committed')).toMatchObject({
       verdict: 'invalid',
       why: 'internal: the transaction on line 1 read 5 from key x before writing it itself',
     });
-    expect(check(word, operations, 'read-uncommitted').verdict).toBe('valid');
+    expect(check(word, operations, 'read-uncommitted').verdict).toBe('invalid');
+  });
+
+  it.each([
+    ['reversed', 'r x 2 1 3'],
+    ['reversed at the end of the list', 'r x 3 2 1'],
+    ['without the first', 'r x 3 2'],
+  ])('every level forbids the appends of one transaction %s', (_, read) => {
+    const operations = history('append', ['a x 1, a x 2', 'a x 3', read]);
+    for (const { name } of isolations) {
+      const found = names(check('append', operations, name));
+      expect(found, name).toContain('reordered-appends');
+      expect(found, name).not.toContain('G1b');
+    }
+  });
+
+  it('snapshot isolation forbids a read of two writers that each wrote both keys', () => {
+    const writers = ['w x 1, w y 1', 'w y 2, w x 2'];
+    const fractured = history('w', [...writers, 'r x 1, r y 2']);
+    expect(names(check('w', fractured, 'snapshot-isolation'))).toEqual(['fractured-read']);
+    expect(check('w', fractured, 'read-committed').verdict).toBe('valid');
+    const whole = history('w', ['w x 1, w y 1', 'w y 2', 'r x 1, r y 2']);
+    expect(check('w', whole, 'serializable').verdict).toBe('valid');
   });
 
   it('a register may get an element of the list that it held', () => {
