@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { DsysError } from '../src/foundation/errors.ts';
 import { packageRoot } from '../src/foundation/package.ts';
-import { runDsys } from '../src/harness/cluster/processes/workers.ts';
+import { runDsys } from '../src/harness/cluster/processes/child-process.ts';
 import {
   type Program,
   type SimulateOptions,

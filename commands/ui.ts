@@ -61,7 +61,7 @@ async function testOf(word: string | undefined) {
 async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
   const { followTimeline } = await import('../src/harness/cluster/status/timelines.ts');
-  const { runDsys } = await import('../src/harness/cluster/processes/workers.ts');
+  const { runDsys } = await import('../src/harness/cluster/processes/child-process.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
   const sampler = new ReplicaSampler();
   return {

@@ -123,7 +123,7 @@ it('the turns do not hide that the random faults have hit nothing', async () => 
   ]);
 });
 
-it('invariants prove nothing about nodes that send no messages, or in states that cannot be used', async () => {
+it('invariants prove nothing about silent nodes, and skip states that they cannot use', async () => {
   const flags = `unique-ids --tolerate isolate ${oneLeader} ${simulated}`;
   const { code, why, evidence } = await test(flags, 'each-leads');
   expect([code, why]).toEqual([2, expect.stringContaining('no message between nodes was lost')]);

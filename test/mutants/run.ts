@@ -11,7 +11,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { limitInlining } from '../../src/harness/cluster/processes/workers.ts';
+import { limitInlining } from '../../src/simulation/search/process-worker.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';

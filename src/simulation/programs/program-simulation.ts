@@ -31,8 +31,8 @@ import { type Delay, FaultHistory } from './causes/fault-history.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
 import { describeEnd, type Excuse } from './outcome.ts';
-import { redisGateway, redisHost } from './redis-gateway.ts';
 import { Servers } from './servers.ts';
+import { serviceNames, services } from './services/services.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { type ProcessEnd, type RunContext, SimulatedProgram } from './simulated-program.ts';
@@ -118,7 +118,7 @@ class ProgramSimulation implements RunContext {
   readonly #tally = new Tally();
   readonly #setup: SimulatedProgram;
   readonly #test: SimulatedProgram;
-  readonly #gateway: SimulatedProgram | null;
+  readonly #services: readonly SimulatedProgram[];
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #steps: Step[] = [];
   /** The open calls of `finished`, as steps for the report of a hang. */
@@ -153,7 +153,9 @@ class ProgramSimulation implements RunContext {
     });
     this.#setup = new SimulatedProgram('setup', settings.setup, this);
     this.#test = new SimulatedProgram('test', settings.test, this);
-    this.#gateway = settings.redis ? new SimulatedProgram(redisHost, redisGateway, this) : null;
+    this.#services = settings.services.map(
+      (name) => new SimulatedProgram(name, services[name].program, this),
+    );
     const programs = Object.entries(settings.programs);
     this.#programs = new Map(
       programs.map(([name, program]) => [name, new SimulatedProgram(name, program, this)]),
@@ -320,12 +322,11 @@ class ProgramSimulation implements RunContext {
   }
 
   get #all(): readonly SimulatedProgram[] {
-    const gateway = this.#gateway === null ? [] : [this.#gateway];
-    return [...gateway, this.#setup, ...this.#programs.values(), this.#test];
+    return [...this.#services, this.#setup, ...this.#programs.values(), this.#test];
   }
 
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
-    const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), redisHost])];
+    const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), ...serviceNames])];
     const cluster = this.#cluster?.timeline?.events ?? [openingOf(this.seed)];
     const steps = eventsOfSteps(this.#steps, programs);
     const events = programTimeline({ cluster, startMs: this.#startMs, programs, steps });
@@ -357,7 +358,7 @@ class ProgramSimulation implements RunContext {
     if (cluster === null) this.#watchdog.checkRegularly();
     else await cluster.start(() => this.#watchdog.onTimePassed(limits.tickMs, cluster.isDeserted));
     this.#startMs = this.scheduler.nowMs;
-    for (const program of [this.#gateway ?? [], this.#setup].flat()) {
+    for (const program of [...this.#services, this.#setup]) {
       program.start();
       await program.returned;
     }

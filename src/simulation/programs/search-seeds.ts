@@ -9,6 +9,7 @@ import type { ProgramPlan } from './faults/fault-source.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
 import { ExcuseCounts } from './outcome.ts';
 import { type ProgramRunResult, play } from './program-simulation.ts';
+import { services } from './services/services.ts';
 import type { Settings } from './settings.ts';
 import type { SimulateResult } from './types.ts';
 import { loopIn } from './watchdog.ts';
@@ -19,8 +20,9 @@ export type Finding = SearchResult<ProgramPlan, ProgramRunResult> &
 const progressMs = 5000;
 const progressSteps = 1000;
 
-export function baselinePlan({ redis }: Settings): ProgramPlan {
-  return { seed: baselineSeed, faults: [], withoutCluster: !redis };
+export function baselinePlan(settings: Settings): ProgramPlan {
+  const needsCluster = settings.services.some((name) => services[name].needsCluster);
+  return { seed: baselineSeed, faults: [], withoutCluster: !needsCluster };
 }
 
 export async function searchSeeds(settings: Settings): Promise<Finding> {

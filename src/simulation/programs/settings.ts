@@ -8,7 +8,7 @@ import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts'
 import { nodesRange } from '../cluster/plans/plan-file.ts';
 import { locationIn, stackHere } from '../runtime/source-locations.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
-import { redisHost } from './redis-gateway.ts';
+import { type ServiceName, serviceNames } from './services/services.ts';
 import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [
@@ -27,7 +27,11 @@ const faultNames: readonly FaultName[] = namesIn('simulate', [
 ]);
 
 export interface Settings
-  extends Required<Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs'>> {
+  extends Required<
+    Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs' | ServiceName>
+  > {
+  /** Those that the options ask for. */
+  readonly services: readonly ServiceName[];
   readonly seeds: readonly string[];
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
@@ -47,7 +51,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'seed',
   'nodes',
   'programs',
-  'redis',
+  ...serviceNames,
   'setup',
   'faults',
   'strict',
@@ -67,15 +71,18 @@ export function settingsOf(
     throw wrongArgument('the options', 'an object', options);
   for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
   const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
-  const { redis = false } = options;
-  if (typeof redis !== 'boolean') throw wrongArgument('redis', 'true or false', redis);
+  const services = serviceNames.filter((name) => {
+    const { [name]: isWanted = false } = options;
+    if (typeof isWanted !== 'boolean') throw wrongArgument(name, 'true or false', isWanted);
+    return isWanted;
+  });
   if (options.artifacts !== undefined && typeof options.artifacts !== 'string')
     throw wrongArgument('artifacts', 'the path of a directory', options.artifacts);
   const names = Object.keys(programs);
   const test = given ?? (names.length > 0 ? untilFinished : undefined);
   if (test === undefined) throw wrongArgument('the test', 'a function', test);
   const taken = names.find(
-    (name) => /^(test|setup|leader|node\d+)$/.test(name) || (redis && name === redisHost),
+    (name) => /^(test|setup|leader|node\d+)$/.test(name) || services.some((each) => each === name),
   );
   if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
   for (const [name, program] of Object.entries({ setup, test }))
@@ -87,7 +94,7 @@ export function settingsOf(
     faults,
     strict,
     test,
-    redis,
+    services,
     programs: Object.fromEntries(
       Object.entries(programs).map(([name, program]) => [name, programOf(name, program, shared)]),
     ),

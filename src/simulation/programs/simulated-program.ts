@@ -21,8 +21,8 @@ import type { FaultHistory } from './causes/fault-history.ts';
 import { LoggedBugs } from './causes/logged-bugs.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
-import { redisGateway, redisUrl } from './redis-gateway.ts';
 import type { Servers } from './servers.ts';
+import { findService, type ServiceName, serviceNames, services } from './services/services.ts';
 import type { FileProgram, Settings } from './settings.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { ClientSite, retiredClient } from './sites/client-site.ts';
@@ -85,12 +85,18 @@ interface Process {
 
 const awaitedMax = 3;
 
+const serviceUrls = Object.fromEntries(
+  serviceNames.map((name) => [`${name}Url`, services[name].url]),
+) as Record<`${ServiceName}Url`, string>;
+
 export class SimulatedProgram {
   readonly name: string;
   /** Resolves when its function has first returned, or its file has first listened or exited. */
   readonly returned: Promise<void>;
   readonly #program: Program | FileProgram;
   readonly #context: RunContext;
+  /** A built-in service can crash, but its timers, calls and errors are not under test. */
+  readonly #isService: boolean;
   readonly #host: Host;
   readonly #disk: Disk;
   #onReturn = (): void => undefined;
@@ -106,6 +112,7 @@ export class SimulatedProgram {
     this.name = name;
     this.#program = program;
     this.#context = context;
+    this.#isService = findService(name)?.program === program;
     this.#host = context.network.addHost(name);
     context.servers.add(this.#host);
     this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
@@ -164,7 +171,7 @@ export class SimulatedProgram {
       new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
     );
     setWorld(guest, this.#worldOf(process));
-    if (context.isExplained && !this.#isGateway) trackOrigins(guest);
+    if (context.isExplained && !this.#isService) trackOrigins(guest);
   }
 
   /** `event` tells the user why. `fault` explains the errors that other programs get from the crash. */
@@ -195,7 +202,7 @@ export class SimulatedProgram {
 
   /** For the report of a hang. */
   recordWhatItAwaits(): void {
-    if (this.#process === null || this.#isGateway) return;
+    if (this.#process === null || this.#isService) return;
     const { guest, clients, sockets } = this.#process;
     const requests = this.#context.network
       .connectionsOf(this.name)
@@ -209,21 +216,18 @@ export class SimulatedProgram {
     if (this.name === 'test') this.#record({ kind: 'waiting' }, waitingAt(guest));
   }
 
-  /** The gateway is a part of dsys, so its timers and calls are not under test. */
-  get #isGateway(): boolean {
-    return this.#program === redisGateway;
-  }
-
   /** None of the callbacks is called before the first event of the process. */
   #launch(excuses: Excuses, loggedBugs: LoggedBugs): Guest {
     const context = this.#context;
-    const usesHostModules = typeof this.#program === 'function' && !this.#isGateway;
+    const usesHostModules = typeof this.#program === 'function' && !this.#isService;
     return launch(this.#program, {
       scheduler: context.scheduler,
       random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
       env: {
         DSYS_DIR: this.#disk.directory,
-        ...(context.settings.redis && { REDIS_URL: redisUrl }),
+        ...Object.fromEntries(
+          context.settings.services.map((name) => [services[name].variable, services[name].url]),
+        ),
       },
       ...(context.uses && usesHostModules && { uses: context.uses }),
       wallMs: () => context.wallMs() + this.#clockOffMs,
@@ -240,7 +244,7 @@ export class SimulatedProgram {
       onUncaught: (error) => excuses.errors.add(error, true),
       onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
       onRefusal: (error) => context.onRefusal(error),
-      onTimerSet: (ms) => this.#isGateway || context.noteDuration(ms),
+      onTimerSet: (ms) => this.#isService || context.noteDuration(ms),
       onTimer: (ms) => this.#onTimer(ms),
       onLoaded: () => this.#onProgress('isLoaded'),
       onExitCode: () => excuses.onExitCode(),
@@ -261,7 +265,7 @@ export class SimulatedProgram {
   #onListen(site: SiteContext, port: number | string): void {
     this.#context.servers.onListen(this.name);
     this.#onProgress('hasListened');
-    if (this.#isGateway || this.name === 'test' || this.name === 'setup') return;
+    if (this.#isService || this.name === 'test' || this.name === 'setup') return;
     // The name is without the port, which may be different in each run.
     const name = `${this.name}: listen`;
     // The crash is an event of its own, so that the program can first complete its start.
@@ -313,10 +317,10 @@ export class SimulatedProgram {
         if (guest.isAlive && !context.isHealed) outside(() => this.#hit(fault, site, location));
       },
       onFault: (kind, durationMs, delayMs) => context.onFault(kind, this.name, durationMs, delayMs),
-      onOperation: (error) => this.#isGateway || context.onOperation(error),
-      noteDuration: (ms) => this.#isGateway || context.noteDuration(ms),
+      onOperation: (error) => this.#isService || context.onOperation(error),
+      noteDuration: (ms) => this.#isService || context.noteDuration(ms),
       record: (event, location = null, who = this.name) => {
-        const isHidden = who === this.name && this.#isGateway && event.kind === 'network-failure';
+        const isHidden = who === this.name && this.#isService && event.kind === 'network-failure';
         if (!isHidden) context.record({ who, event, location });
       },
     };
@@ -332,7 +336,7 @@ export class SimulatedProgram {
       name: this.name,
       starts: this.#starts,
       dir: this.#disk.directory,
-      redisUrl,
+      ...serviceUrls,
       connect: () => this.#connect(process),
       async sleep(ms) {
         if (typeof ms !== 'number' || Number.isNaN(ms))
@@ -349,11 +353,14 @@ export class SimulatedProgram {
         if (guest.isAlive) context.sometimes(label, Boolean(condition));
       },
     };
-    const get = (): never => {
-      throw guest.refuse('Redis', 'pass the option redis: true');
-    };
-    if (context.settings.redis) return world;
-    return Object.defineProperty(world, 'redisUrl', { get, enumerable: false });
+    for (const name of serviceNames) {
+      if (context.settings.services.includes(name)) continue;
+      const get = (): never => {
+        throw guest.refuse(services[name].title, `pass the option ${name}: true`);
+      };
+      Object.defineProperty(world, `${name}Url`, { get, enumerable: false });
+    }
+    return world;
   }
 
   async #connect(process: Process): Promise<Db> {
@@ -366,7 +373,7 @@ export class SimulatedProgram {
     const id = process.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
     const aheadMs = () => context.aheadMs;
-    return process.clients[this.#isGateway ? 'connectUntraced' : 'connect'](name, aheadMs);
+    return process.clients[this.#isService ? 'connectUntraced' : 'connect'](name, aheadMs);
   }
 
   #reach({ name, group = name, kinds, site }: InjectionPoint): readonly CallFault[] {
@@ -380,7 +387,7 @@ export class SimulatedProgram {
   }
 
   #processFaults(): readonly FaultName[] {
-    if (this.#isGateway) return ['crash'];
+    if (this.#isService) return ['crash'];
     if (this.name === 'test') return ['pause', 'skew'];
     return ['pause', 'skew', ...this.#crashes];
   }
@@ -391,7 +398,7 @@ export class SimulatedProgram {
 
   #onTimer(timerMs: number): void {
     const site = this.#process?.site;
-    if (this.#isGateway || site === undefined) return;
+    if (this.#isService || site === undefined) return;
     site.onOperation(null);
     const point = { name: 'timer', group: `timer ${classOf(timerMs)}`, kinds: [] };
     for (const fault of site.reach({ ...point, site: { kind: 'timer' } }))

@@ -178,7 +178,7 @@ it('does not take a stale read of a bank for the beginning of a later loss', () 
   expect(faultsIn(explain('bank', operations))).toEqual([expect.stringMatching('^Fault: n4')]);
 });
 
-it('does not blame the stale reads of a node that lags, nor trust those in which the lag hides the loss', () => {
+it('neither blames nor trusts the reads that the lag of a node can affect', () => {
   const transfer = (ms: number, from: string, to: string) =>
     operationAt(ms, { f: 'transfer', input: { from, to, amount: 1 } });
   const readAt = (ms: number, a: number) =>

@@ -5,7 +5,9 @@ import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { constants } from 'node:os';
-import { ownEnvironment } from '../../../foundation/package.ts';
+import { join } from 'node:path';
+import { exitCodes } from '../../../foundation/errors.ts';
+import { ownEnvironment, packageRoot } from '../../../foundation/package.ts';
 import { clearTimeout, setTimeout } from '../../../foundation/real-time.ts';
 import { markDescriptor } from './processes.ts';
 
@@ -58,6 +60,7 @@ function carryVariables(given: NodeJS.ProcessEnv): { env: NodeJS.ProcessEnv; res
 /** When descriptor 3 is closed, by this process or by its end, the whole process group is killed. */
 const boundScript = '{ read -r _ <&3; kill -9 0; } >/dev/null 2>&1 & exec "$@" 2>&1 3<&-';
 const outputBytesMax = 4096;
+const stderrTailMax = 400;
 
 /** Runs a program of the user. Nothing of it stays afterwards. `exitCode` is null after a timeout. */
 export function runBriefly(
@@ -244,46 +247,22 @@ export function startForeground(options: {
   return { ended, pid: child.pid ?? null };
 }
 
-/** A child process that exchanges lines with this one and exits with it. */
-export interface LineProcess {
-  send(line: string): void;
-  readonly lines: AsyncIterable<string>;
-  /** Never rejects. */
-  readonly ended: Promise<ProgramExit>;
-  kill(): void;
-}
-
-interface ProgramExit {
-  readonly exitCode: number | null;
-  readonly signal: string | null;
-  /** The end of its stderr output. */
-  readonly stderrTail: string;
-}
-
-const stderrTailMax = 400;
-
-export async function startLineProcess(args: readonly string[]): Promise<LineProcess> {
+/** Runs this command line once, with --json. Without output, `json` is the end of its standard error. */
+export async function runDsys(
+  args: readonly string[],
+): Promise<{ readonly exitCode: number; readonly json: unknown }> {
   const { execa } = await import('execa');
-  const child = execa(process.execPath, args, {
+  const words = [join(packageRoot(), 'bin', 'dsys.js'), ...args, '--json'];
+  const options = {
     reject: false,
-    // It has nothing to clean up, and a busy event loop would not handle SIGTERM.
     killSignal: 'SIGKILL',
-    buffer: { stdout: false },
-    maxBuffer: { stderr: 1_000_000 },
-    stdin: 'pipe',
     env: ownEnvironment(),
     extendEnv: false,
-  });
-  // The exit status says more than an EPIPE error.
-  child.stdin.on('error', () => child.stdin.destroy());
-  return {
-    send: (line) => void child.stdin.write(`${line}\n`),
-    lines: child.iterable(),
-    ended: child.then(({ exitCode, signal, stderr }) => ({
-      exitCode: exitCode ?? null,
-      signal: signal ?? null,
-      stderrTail: stderr.slice(-stderrTailMax),
-    })),
-    kill: () => void child.kill(),
-  };
+  } as const;
+  const {
+    exitCode = exitCodes.bug,
+    stdout,
+    stderr,
+  } = await execa(process.execPath, words, options);
+  return { exitCode, json: stdout === '' ? stderr.slice(-stderrTailMax) : JSON.parse(stdout) };
 }

@@ -14,8 +14,8 @@ import type { TestPlan } from '../test-run.ts';
 import { baselinePlan, generatePlan, type SimulatedTestPlan } from './fault-strategies.ts';
 import { scriptIn } from './script.ts';
 import type { SimulatedTestResult } from './test-run.ts';
+import { createThreadPool, type OnSlowRun } from './test-threads.ts';
 import { baselineOf, type WantedTest } from './time-scales.ts';
-import { type OnSlowRun, WorkerPool } from './worker-pool.ts';
 
 export type TestSearchResult = SearchResult<SimulatedTestPlan, SimulatedTestResult>;
 
@@ -26,8 +26,8 @@ export async function searchTestRuns(
   { onSeed, onSlowRun }: { onSeed: (played: SimulatedTestResult) => void; onSlowRun: OnSlowRun },
 ): Promise<TestSearchResult> {
   const wanted = { open, test: { ...test, command: scriptIn(test.command) } };
-  const threads = new WorkerPool(signal, onSlowRun);
-  const run = (plan: SimulatedTestPlan) => threads.play({ plan, run: null, port: null });
+  const threads = createThreadPool(signal, onSlowRun);
+  const run = (plan: SimulatedTestPlan) => threads.run({ plan, run: null, port: null });
   const observe = async (each: TestPlan) =>
     (await run(baselinePlan(baselineSeed, each))).observations;
   try {
@@ -53,10 +53,10 @@ export async function recordPlan(
   signal: AbortSignal,
   port: number | null,
 ): Promise<{ readonly run: Run; readonly played: SimulatedTestResult }> {
-  const threads = new WorkerPool(signal);
+  const threads = createThreadPool(signal);
   const run = createRun(programTests(), plan.test.workload);
   try {
-    return { run, played: await threads.play({ plan, run, port }) };
+    return { run, played: await threads.run({ plan, run, port }) };
   } catch (error) {
     rmSync(run.directory, { recursive: true, force: true });
     throw error;

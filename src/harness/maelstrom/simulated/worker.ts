@@ -1,11 +1,11 @@
-// A thread that plays simulated tests of a program, one after the other (worker-pool.ts).
+// A thread that runs simulated tests of a program, one after the other (test-threads.ts).
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { DsysError } from '../../../foundation/errors.ts';
 import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
 import { inRuntime } from '../../../simulation/runtime/runtime.ts';
 import { SimulatedTestRun } from './test-run.ts';
-import { type Heartbeat, type Job, noNode, type WorkerReply } from './worker-pool.ts';
+import { type Heartbeat, type Job, noNode, type WorkerReply } from './test-threads.ts';
 
 const { turns, node: lastNode, messages }: Heartbeat = workerData;
 

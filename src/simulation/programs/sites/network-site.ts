@@ -17,8 +17,8 @@ import type {
 import { handshake, type Message } from '../../network/protocols/message.ts';
 import { outside } from '../../runtime/guest.ts';
 import { originHere } from '../../runtime/origins.ts';
-import { isClusterFailure, redisHost } from '../redis-gateway.ts';
 import type { Servers } from '../servers.ts';
+import { findService } from '../services/services.ts';
 import type { FaultName } from '../types.ts';
 import type { SiteContext } from './site.ts';
 
@@ -148,8 +148,9 @@ export class NetworkSite implements NetworkObserver {
 
   onReceive(message: Message, afterMs: number, sender: string): void {
     const { history, excuses } = this.#context;
-    const fault =
-      sender === redisHost && isClusterFailure(message) ? history.latestFaultOfCall(sender) : null;
+    const fault = findService(sender)?.isClusterFailure(message)
+      ? history.latestFaultOfCall(sender)
+      : null;
     excuses.events.onCommunication();
     if (fault === null) excuses.events.onResponse(sender);
     else excuses.events.onFailure({ fault, resource: sender, isOwnRequest: true });

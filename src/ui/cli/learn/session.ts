@@ -3,7 +3,7 @@
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import type { Cluster } from '../../../harness/cluster/cluster.ts';
-import { runDsys } from '../../../harness/cluster/processes/workers.ts';
+import { runDsys } from '../../../harness/cluster/processes/child-process.ts';
 import {
   followTimeline,
   monotonicMs,

@@ -1,11 +1,11 @@
 // Parses the flags of `dsys sim`.
 
+import { availableParallelism } from 'node:os';
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
 import { freshSeed } from '../../../harness/cluster/faults/target.ts';
-import { defaultWorkerCount } from '../../../harness/cluster/processes/workers.ts';
 import type {
   GeneratorOptions,
   MemberMode,
@@ -44,7 +44,7 @@ export interface SimRequest {
 
 /** Throws if flags cannot be combined. */
 export function requestOf(flags: SimFlags): SimRequest {
-  const { seed, seeds = 1, trace, workers = defaultWorkerCount(), shrink, out } = flags;
+  const { seed, seeds = 1, trace, workers = availableParallelism(), shrink, out } = flags;
   if (trace !== undefined && seeds > 1) throw oneTraceOnly(seeds);
   return {
     seeds: seedsFrom(seed ?? String(freshSeed()), seeds),

@@ -1,12 +1,9 @@
 // Runs simulations, a single one in this process, several in worker processes.
 
+import { join } from 'node:path';
 import { DsysError } from '../../../foundation/errors.ts';
+import { packageRoot } from '../../../foundation/package.ts';
 import { LineFile } from '../../../harness/cluster/processes/line-file.ts';
-import {
-  limitInlining,
-  ProcessPool,
-  workerInput,
-} from '../../../harness/cluster/processes/workers.ts';
 import { yieldToEventLoop } from '../../../harness/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
@@ -17,7 +14,13 @@ import {
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import { type RunReport, reportOf, summaryOf } from '../../../simulation/cluster/run-totals.ts';
 import { simulate } from '../../../simulation/cluster/simulator.ts';
+import {
+  limitInlining,
+  ProcessWorker,
+  workerInput,
+} from '../../../simulation/search/process-worker.ts';
 import { runSeeds } from '../../../simulation/search/run-seeds.ts';
+import { WorkerPool } from '../../../simulation/search/worker-pool.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { planLines } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
@@ -99,15 +102,21 @@ async function runMany(
   { seeds, generator, workers }: SimRequest,
   onReport: (report: RunReport) => void,
 ): Promise<readonly RunReport[]> {
-  const pool = workers > 1 ? new ProcessPool() : null;
+  const args = [
+    join(packageRoot(), 'bin', 'dsys.js'),
+    'sim',
+    '--as-worker',
+    ...generatorFlags(generator),
+  ];
+  const pool =
+    workers > 1 ? new WorkerPool(workers, () => new ProcessWorker<RunReport>(args)) : null;
   const run = async (seed: string): Promise<RunReport> => {
     const report = await (pool?.run(seed) ?? runSeed(seed, { generator, trace: null }));
-    onReport(report as RunReport);
-    return report as RunReport;
+    onReport(report);
+    return report;
   };
   const reports: RunReport[] = [];
   try {
-    await pool?.start(['sim', '--as-worker', ...generatorFlags(generator)], workers);
     const window = pool === null ? 1 : workers * seedsAheadPerWorker;
     for await (const report of runSeeds(seeds, run, window)) reports.push(report);
   } finally {

@@ -1,5 +1,5 @@
-// Plays simulated tests of a program on all cores. Threads end with this process, and can be stopped in an
-// endless loop.
+// The workers that run simulated tests of a program. They are threads, because a thread ends with this
+// process and can be stopped in an endless loop.
 
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
+import { type PoolWorker, WorkerPool } from '../../../simulation/search/worker-pool.ts';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import type { Run } from '../../runs/runs.ts';
 import type { SimulatedTestPlan } from './fault-strategies.ts';
@@ -43,54 +44,35 @@ const threadsMax = 8;
 const heartbeatMs = 250;
 const slowRunMs = 5000;
 
-export class WorkerPool {
-  readonly size = Math.min(threadsMax, availableParallelism());
-  readonly #closed = new AbortController();
-  readonly #signal: AbortSignal;
-  readonly #all: readonly Thread[];
-  readonly #idle: Thread[];
-  readonly #waiting: ((thread: Thread) => void)[] = [];
-
-  constructor(signal: AbortSignal, onSlowRun: OnSlowRun = () => undefined) {
-    this.#all = Array.from({ length: this.size }, () => new Thread(onSlowRun));
-    this.#idle = [...this.#all];
-    this.#signal = AbortSignal.any([signal, this.#closed.signal]);
-  }
-
-  async play(job: Job): Promise<SimulatedTestResult> {
-    const thread =
-      this.#idle.pop() ?? (await new Promise<Thread>((resolve) => this.#waiting.push(resolve)));
-    try {
-      return await thread.play(job, this.#signal);
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#idle.push(thread);
-      else next(thread);
-    }
-  }
-
-  async close(): Promise<void> {
-    this.#closed.abort();
-    await Promise.all(this.#all.map((thread) => thread.close()));
-  }
+export function createThreadPool(
+  signal: AbortSignal,
+  onSlowRun: OnSlowRun = () => undefined,
+): WorkerPool<Job, SimulatedTestResult> {
+  const size = Math.min(threadsMax, availableParallelism());
+  return new WorkerPool(size, () => new Thread(signal, onSlowRun));
 }
 
 const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
 
-class Thread {
+/** The thread starts with the first job, and again after one has failed. */
+class Thread implements PoolWorker<Job, SimulatedTestResult> {
   readonly #heartbeat: Heartbeat = {
     turns: sharedNumber(),
     node: sharedNumber(),
     messages: sharedNumber(),
   };
   readonly #onSlowRun: OnSlowRun;
+  readonly #closed = new AbortController();
+  readonly #signal: AbortSignal;
   #thread: Worker | null = null;
 
-  constructor(onSlowRun: OnSlowRun) {
+  constructor(signal: AbortSignal, onSlowRun: OnSlowRun) {
+    this.#signal = AbortSignal.any([signal, this.#closed.signal]);
     this.#onSlowRun = onSlowRun;
   }
 
-  async play(job: Job, signal: AbortSignal): Promise<SimulatedTestResult> {
+  async run(job: Job): Promise<SimulatedTestResult> {
+    const signal = this.#signal;
     assertNotInterrupted({ signal });
     const path = join(packageRoot(), 'dist/src/harness/maelstrom/simulated/worker.js');
     this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#heartbeat });
@@ -104,7 +86,7 @@ class Thread {
       if ('played' in answer) return answer.played;
       throw new DsysError(answer.error);
     } catch (error) {
-      await this.close();
+      await this.#terminate();
       assertNotInterrupted({ signal });
       throw stuck.signal.reason ?? error;
     } finally {
@@ -112,7 +94,12 @@ class Thread {
     }
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    this.#closed.abort();
+    return this.#terminate();
+  }
+
+  async #terminate(): Promise<void> {
     const thread = this.#thread;
     this.#thread = null;
     await thread?.terminate();
@@ -130,7 +117,8 @@ class Thread {
       if (runMs % slowRunMs === 0) this.#onSlowRun(seed, Atomics.load(this.#heartbeat.messages, 0));
       const turns = Atomics.load(this.#heartbeat.turns, 0);
       const node = Atomics.load(this.#heartbeat.node, 0);
-      [seen, stillMs] = [turns, turns === seen && node !== noNode ? stillMs + heartbeatMs : 0];
+      stillMs = turns === seen && node !== noNode ? stillMs + heartbeatMs : 0;
+      seen = turns;
       if (stillMs < test.startMs) return;
       const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';

@@ -1,0 +1,18 @@
+// What the simulator must know about a server that it provides to the user's programs.
+
+import type { Message } from '../../network/protocols/message.ts';
+import type { Program } from '../types.ts';
+
+export interface Service {
+  /** For messages. */
+  readonly title: string;
+  /** Its host is the name of its row in services.ts. */
+  readonly url: string;
+  /** Programs that are files find the URL in this environment variable. */
+  readonly variable: string;
+  readonly program: Program;
+  /** True if it keeps its data in the simulated cluster, which must then run from the start. */
+  readonly needsCluster: boolean;
+  /** True if this response passes on a failure of that cluster, which a fault may excuse. */
+  isClusterFailure(response: Message): boolean;
+}

@@ -1,0 +1,79 @@
+// A worker of a pool that is a Node.js process, and both ends of its protocol: it reads one job per line from
+// its standard input, and writes one line of JSON for each result. It exits when its input is closed, so it
+// cannot outlive its parent.
+
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { setFlagsFromString } from 'node:v8';
+import { DsysError } from '../../foundation/errors.ts';
+import { ownEnvironment } from '../../foundation/package.ts';
+import type { PoolWorker } from './worker-pool.ts';
+
+const stderrTailMax = 400;
+
+export class ProcessWorker<Result> implements PoolWorker<string, Result> {
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #results: AsyncIterator<string>;
+  readonly #ended: Promise<void>;
+  #stderrTail = '';
+
+  /** `args`: those of Node.js. */
+  constructor(args: readonly string[]) {
+    const child = spawn(process.execPath, args, { env: ownEnvironment() });
+    const keep = (text: unknown): void => {
+      this.#stderrTail = `${this.#stderrTail}${text}`.slice(-stderrTailMax);
+    };
+    child.on('error', keep).stderr.on('data', keep);
+    // The exit status says more than an EPIPE error.
+    child.stdin.on('error', () => child.stdin.destroy());
+    this.#child = child;
+    this.#results = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+    this.#ended = new Promise((resolve) => child.once('close', () => resolve()));
+  }
+
+  async run(job: string): Promise<Result> {
+    this.#child.stdin.write(`${job}\n`);
+    const { value, done } = await this.#results.next();
+    if (done !== true) return JSON.parse(value);
+    await this.#ended;
+    const { exitCode, signalCode: signal } = this.#child;
+    const how = signal ?? `exit code ${exitCode ?? 'unknown'}`;
+    const output = this.#stderrTail.trim() || 'no output';
+    throw new DsysError({
+      code: 'internal',
+      message: `a worker process exited (${how}) while running ${job}: ${output}`,
+      hint: 'run it alone; if it fails the same way, please report it',
+      details: { job, exitCode, signal },
+    });
+  }
+
+  async close(): Promise<void> {
+    // It has nothing to clean up, and a busy event loop would not handle SIGTERM.
+    this.#child.kill('SIGKILL');
+    await this.#ended;
+  }
+}
+
+/** The worker's side. */
+interface WorkerInput {
+  readonly jobs: AsyncIterable<string>;
+  /** True if the parent has closed the input and no longer waits for results. */
+  readonly isClosed: boolean;
+}
+
+export function workerInput(): WorkerInput {
+  const jobs = createInterface({ input: process.stdin });
+  const input = { jobs, isClosed: false };
+  jobs.once('close', () => {
+    input.isClosed = true;
+  });
+  return input;
+}
+
+/**
+ * For work that is spread over thousands of functions. V8 would spend a third of the processor time on
+ * compiling them into each other, and with a worker on every core, no core is free for that.
+ */
+export function limitInlining(): void {
+  setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');
+}
