@@ -9,7 +9,7 @@
 //   dist/lib/             the library and the other programs, in chunks that they share
 //   dist/packages/        large packages that are rarely needed, and the drivers of recipes
 
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { type BuildOptions, build, type Plugin } from 'esbuild';
@@ -34,19 +34,28 @@ export const libraries = [
   'simulation/programs/simulate',
 ];
 
-/** Code starts a module as a process of its own by such a path. Each of them becomes a bundle. */
-const programPath = /'dist\/src\/([\w/-]+)\.js'/g;
-const programs = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.ts'))
-  .flatMap((file) => [...readFileSync(join(root, 'src', file), 'utf8').matchAll(programPath)])
-  .map(([, name = '']) => name);
+/** The modules below src/ that dsys starts as processes or threads. Each of them becomes a bundle. */
+const programs = [
+  'database/client/platform/socket-process',
+  'harness/cluster/processes/reaper',
+  'harness/maelstrom/simulated/worker',
+  'harness/proxy/lookup-thread',
+  'harness/proxy/main',
+  'harness/servers/adapters/worker',
+  'redis/main',
+];
+
+function bundledPath(_: string, name: string): string {
+  if (!programs.includes(name)) throw new Error(`add ${name} to the programs in .build/bundle.ts`);
+  return `'dist/lib/${name}.js'`;
+}
 
 /** The package has no dist/src, so bundles start the bundled programs. */
 const bundledPrograms: Plugin = {
   name: 'bundled-programs',
   setup({ onLoad }) {
     onLoad({ filter: /\/dist\/src\/.*\.js$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replaceAll(programPath, "'dist/lib/$1.js'"),
+      contents: readFileSync(path, 'utf8').replaceAll(/'dist\/src\/([\w/-]+)\.js'/g, bundledPath),
     }));
   },
 };
@@ -202,7 +211,7 @@ const chunks: BuildOptions = {
   banner: {
     js: 'import { createRequire as loader } from "node:module"; const require = loader(import.meta.url);',
   },
-  entryPoints: [...new Set([...libraries, ...programs])].map((out) => ({
+  entryPoints: [...libraries, ...programs].map((out) => ({
     in: join(dist, `src/${out}.js`),
     out,
   })),

@@ -7,7 +7,7 @@ source .ci/install.sh
 # `commit` stages run without arguments, and `nightly` ones only by name or with `all`.
 list_stages() {
   cat <<'STAGES'
-tests        commit   npm test: build, types, linter and the quick tests
+tests        commit   npm test: build, types, linter, quick tests; unused code
 long         commit   the long tests, most of them with real processes
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
@@ -61,6 +61,8 @@ need_external_data() {
 stage_tests() {
   need_external_data
   counted npm test
+  npm run --silent check:unused
+  npm run --silent check:unused -- --production --exclude exports
 }
 
 stage_long() {

@@ -1,5 +1,6 @@
-// `npm run bench [-- NAME …]`: runs all benchmarks, or the named ones, one after the other, and lists the
-// goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was missed.
+// `npm run bench [-- NAME … FLAGS]`: runs all benchmarks, or the named ones, one after the other, and lists
+// the goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was
+// missed.
 
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -31,6 +32,9 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['samples', ['samples']],
 ]);
 
+/** It takes an hour and needs four database servers, so it runs only by name. */
+const recipes = 'recipes';
+
 type Verdict = Pick<Outcome, 'broken' | 'missed'>;
 
 /** With --json a benchmark writes its text to stderr, where the user sees it. */
@@ -45,12 +49,12 @@ function run([program, ...flags]: readonly string[]): Verdict {
   return { broken: [`ended without a result (${signal ?? `exit code ${status}`})`], missed: [] };
 }
 
-function runAll(names: readonly string[]): number {
+function runAll(names: readonly string[], flags: readonly string[]): number {
   const broken: string[] = [];
   const missed: string[] = [];
   for (const name of names) {
     process.stdout.write(`\n== ${name}\n`);
-    const verdict = run(benchmarks.get(name) ?? []);
+    const verdict = run([...(benchmarks.get(name) ?? [name]), ...flags]);
     broken.push(...verdict.broken.map((what) => `BROKEN: ${name}: ${what}`));
     missed.push(...verdict.missed.map((what) => `MISSED: ${name}: ${what}`));
   }
@@ -59,10 +63,16 @@ function runAll(names: readonly string[]): number {
   return broken.length > 0 ? 1 : missed.length > 0 ? 2 : 0;
 }
 
-const wanted = process.argv.slice(2);
-const known = [...benchmarks.keys()];
-const unknown = wanted.find((name) => !benchmarks.has(name));
-if (unknown === undefined) process.exitCode = runAll(wanted.length > 0 ? wanted : known);
+const words = process.argv.slice(2);
+const flagsAt = words.findIndex((word) => word.startsWith('-'));
+const wanted = flagsAt < 0 ? words : words.slice(0, flagsAt);
+const known = [...benchmarks.keys(), recipes];
+const unknown = wanted.find((name) => !known.includes(name));
+if (unknown === undefined)
+  process.exitCode = runAll(
+    wanted.length > 0 ? wanted : [...benchmarks.keys()],
+    words.slice(wanted.length),
+  );
 else {
   process.stderr.write(`there is no benchmark ${unknown}; use one of ${known.join(', ')}\n`);
   process.exitCode = 1;

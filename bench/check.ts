@@ -1,6 +1,7 @@
-// `npm run bench:check [-- --peer PROGRAM]`: records a run of the register workload, repeats it on other keys
-// up to 72,000 and a million operations, and measures the time and the memory of `dsys check`. PROGRAM is
-// another checker, which is measured in turn: it gets the file, and exits with 0 if the history is valid.
+// `npm run bench -- check [-- --peer PROGRAM]`: records a run of the register workload, repeats it on other
+// keys up to 72,000 and a million operations, and measures the time and the memory of `dsys check`. PROGRAM
+// is another checker, which is measured in turn: it gets the file, and exits with 0 if the history is
+// valid.
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// `npm run bench:classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the default
-// faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
+// `npm run bench -- classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the
+// default faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
 
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// `npm run bench:commands`: measures how long frequent commands take, in turn with a Node.js that does
+// `npm run bench -- commands`: measures how long frequent commands take, in turn with a Node.js that does
 // nothing.
 
 import { BenchCluster } from './cluster.ts';

@@ -1,4 +1,4 @@
-// `npm run bench:elastic`: grows a cluster from 3 to 7 nodes and shrinks it to 4, under load with
+// `npm run bench -- elastic`: grows a cluster from 3 to 7 nodes and shrinks it to 4, under load with
 // consistency `quorum`. Requirements: no operation is lost, and at the end all replicas are equal.
 // After each step the replicas are balanced with max/mean ≤ 1.30. Goal: for 99 % of the partitions,
 // the longest unavailability in a step is at most 500 ms.

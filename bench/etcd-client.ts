@@ -1,14 +1,15 @@
 // The three etcd requests that the comparison needs (etcd v3 API, rpc.proto).
 
-import type { Channel } from './channel.ts';
+import { GrpcChannel } from './grpc-channel.ts';
 import { bytesField, readFields } from './protobuf.ts';
 import type { Session } from './store.ts';
 
 export class EtcdClient implements Session {
-  readonly #channel: Channel;
+  readonly #channel: GrpcChannel;
 
-  constructor(channel: Channel) {
-    this.#channel = channel;
+  /** `address` is for example `127.0.0.1:2379`. */
+  constructor(address: string) {
+    this.#channel = new GrpcChannel(address);
   }
 
   async put(key: string, value: Uint8Array): Promise<void> {

@@ -7,7 +7,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { randomBlock } from '../src/harness/cluster/ports/port-blocks.ts';
-import type { ChannelKind } from './channel.ts';
 import { EtcdClient } from './etcd-client.ts';
 import { firstPut, type Session, type Store, smallValue } from './store.ts';
 
@@ -25,21 +24,13 @@ interface Member {
   process: ChildProcess | null;
 }
 
-export interface EtcdOptions {
-  readonly version: string;
-  /** The gRPC client used while waiting for the cluster. Sessions may use a different one. */
-  readonly channels: ChannelKind;
-}
-
 export class EtcdStore implements Store {
   readonly name: string;
-  readonly #channels: ChannelKind;
   readonly #directory: string;
   readonly #members: readonly Member[];
 
-  constructor(options: EtcdOptions & { directory: string; basePort: number }) {
-    this.name = `etcd ${options.version}${options.channels.suffix}`;
-    this.#channels = options.channels;
+  constructor(options: { version: string; directory: string; basePort: number }) {
+    this.name = `etcd ${options.version}`;
     this.#directory = options.directory;
     this.#members = [0, 1, 2].map((number) => ({
       name: `etcd${number + 1}`,
@@ -49,9 +40,9 @@ export class EtcdStore implements Store {
     }));
   }
 
-  static async prepare(options: EtcdOptions): Promise<EtcdStore> {
+  static async prepare(version: string): Promise<EtcdStore> {
     const directory = await mkdtemp(join(tmpdir(), 'dsys-bench-etcd-'));
-    return new EtcdStore({ ...options, directory, basePort: await randomBlock(6) });
+    return new EtcdStore({ version, directory, basePort: await randomBlock(6) });
   }
 
   async start(): Promise<void> {
@@ -59,8 +50,8 @@ export class EtcdStore implements Store {
     await this.#firstPutAt(this.#members);
   }
 
-  async connect(channels = this.#channels): Promise<Session> {
-    return new EtcdClient(channels.open((await this.#leader()).client));
+  async connect(): Promise<Session> {
+    return new EtcdClient((await this.#leader()).client);
   }
 
   async failOver(key: string): Promise<number> {
@@ -106,13 +97,9 @@ export class EtcdStore implements Store {
     member.process = spawn('etcd', argv, { stdio: 'ignore' });
   }
 
-  #client(member: Member): EtcdClient {
-    return new EtcdClient(this.#channels.open(member.client));
-  }
-
   /** Waits for the first commit, trying the members in turn. */
   async #firstPutAt(members: readonly Member[], key = 'first'): Promise<void> {
-    const clients = members.map((member) => this.#client(member));
+    const clients = members.map((member) => new EtcdClient(member.client));
     let turn = 0;
     await firstPut(async () => clients[turn++ % clients.length]?.put(key, smallValue));
     for (const client of clients) await client.close();
@@ -120,7 +107,7 @@ export class EtcdStore implements Store {
 
   async #leader(): Promise<Member> {
     for (const member of this.#members) {
-      const client = this.#client(member);
+      const client = new EtcdClient(member.client);
       const leads = await client.isLeader().catch(() => false);
       await client.close();
       if (leads) return member;

@@ -1,4 +1,4 @@
-// `npm run bench:failover -- --rounds 10`: kills a leader under load and measures the time until
+// `npm run bench -- failover --rounds 10`: kills a leader under load and measures the time until
 // the next commit in its partition. No acknowledged write may be lost. Goal: a median of at most
 // 500 ms.
 

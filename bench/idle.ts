@@ -1,4 +1,4 @@
-// `npm run bench:idle -- --seconds 10 --nodes 9`: measures the CPU time of an idle cluster. Goals:
+// `npm run bench -- idle --seconds 10 --nodes 9`: measures the CPU time of an idle cluster. Goals:
 // less than 0.7 % of a core per node, and a cluster of up to nine nodes starts within 3 s.
 
 import { setTimeout as sleep } from 'node:timers/promises';

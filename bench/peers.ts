@@ -1,15 +1,12 @@
-// `npm run bench:peers`: compares three local etcd processes with three dsys nodes. Both run the
+// `npm run bench -- peers`: compares three local etcd processes with three dsys nodes. Both run the
 // same operations in turn on the same machine. Exits with 2 if a goal was missed.
 
-import type { ChannelKind } from './channel.ts';
 import { BenchCluster } from './cluster.ts';
 import { DsysStore } from './dsys-store.ts';
 import { EtcdStore, etcdVersion } from './etcd-store.ts';
 import { startFloor } from './floor.ts';
-import { leanChannel } from './lean-channel.ts';
 import { compareInTurn, type Operation, runFor } from './load.ts';
 import { type Cleanup, type Outcome, runProgram } from './program.ts';
-import { standardChannel } from './standard-channel.ts';
 import { type Session, type Store, smallValue } from './store.ts';
 
 const keys = 10_000;
@@ -37,7 +34,7 @@ interface Row {
   readonly unit: Comparison['unit'];
 }
 
-/** The goals, for both clients of etcd: a minimum for operations/s, a maximum for ms. */
+/** The goals: a minimum for operations/s, a maximum for ms. */
 const goals: Readonly<Record<string, number>> = {
   'put, 1 in flight': 1.2,
   'put, 64 in flight': 3,
@@ -217,10 +214,9 @@ await runProgram({
     const version = etcdVersion();
     if (version === null) return skipped();
     const options = { seconds, rounds, say, cleanup };
-    const etcdBy = (channels: ChannelKind) => () => EtcdStore.prepare({ version, channels });
-    const newEtcd = etcdBy(standardChannel);
+    const newEtcd = () => EtcdStore.prepare(version);
     const newDsys = async () => new DsysStore(await BenchCluster.prepare());
-    const stores = [newEtcd, etcdBy(leanChannel), newDsys];
+    const stores = [newEtcd, newDsys];
     const starts = await measureStarts(stores, options);
     const first = await measureFirstSeconds(stores, options);
     const etcd = await newEtcd();
@@ -229,7 +225,6 @@ await runProgram({
     for (const store of [etcd, dsys]) await store.start();
     const sessions = new Map([
       [etcd.name, await etcd.connect()],
-      [`${etcd.name}${leanChannel.suffix}`, await etcd.connect(leanChannel)],
       [dsys.name, await dsys.connect()],
     ]);
     const running = await measureLoads(sessions, options);

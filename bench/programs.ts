@@ -1,4 +1,4 @@
-// `npm run bench:programs`: how many messages the network of `dsys test` carries, and how exact its
+// `npm run bench -- programs`: how many messages the network of `dsys test` carries, and how exact its
 // delays are. With the argument `node`, this file is the program under test: its nodes pass tokens around
 // in a ring.
 

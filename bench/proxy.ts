@@ -1,4 +1,4 @@
-// `npm run bench:proxy`: compares the proxy with a bare pipe in Node.js, and measures what faults cost
+// `npm run bench -- proxy`: compares the proxy with a bare pipe in Node.js, and measures what faults cost
 // connections that they do not affect. The sides of each comparison run in turn, `--seconds` at a time.
 
 import { fork } from 'node:child_process';

@@ -1,5 +1,6 @@
-// `npm run bench:put`: where a put spends its time, and what it costs the nodes: frames, writes of the log,
-// processor time and memory. The times depend on the machine; the counts hardly do, so they have limits.
+// `npm run bench -- put`: where a put spends its time, and what it costs the nodes: frames, writes of the
+// log, processor time and memory. The times depend on the machine; the counts hardly do, so they have
+// limits.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

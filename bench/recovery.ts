@@ -1,7 +1,7 @@
-// `npm run bench:recovery [-- --keys N]`: writes 100,000 keys of 100 bytes, measures the memory of the nodes,
-// kills all nodes and starts them again. No key may be lost. Then compares the speed with that of a cluster
-// with 1,000 keys. Goals for 100,000 keys: less than 250 MB per node, and ready within 2 s. For more keys, up
-// to a million: 500 MB and 3 s.
+// `npm run bench -- recovery [-- --keys N]`: writes 100,000 keys of 100 bytes, measures the memory of the
+// nodes, kills all nodes and starts them again. No key may be lost. Then compares the speed with that of a
+// cluster with 1,000 keys. Goals for 100,000 keys: less than 250 MB per node, and ready within 2 s. For
+// more keys, up to a million: 500 MB and 3 s.
 
 import type { Db } from '../src/database/client/api.ts';
 import { waitUntil } from '../src/harness/cluster/wait-until.ts';

@@ -1,4 +1,4 @@
-// `npm run bench:redis`: the Redis gateway at real sizes. Commands on small and large collections in turn,
+// `npm run bench -- redis`: the Redis gateway at real sizes. Commands on small and large collections in turn,
 // bullmq on dsys and on a Redis that syncs every write, a restart with a million elements, and the memory
 // and disk that queues use during a million pushes and pops. Needs `redis-server` on the PATH.
 

@@ -1,4 +1,4 @@
-// `npm run bench:rolling`: runs `dsys rolling-restart` on five nodes under load with consistency
+// `npm run bench -- rolling`: runs `dsys rolling-restart` on five nodes under load with consistency
 // `quorum`. No operation may fail within its timeout, which includes retries. Goal: p99 of the
 // latency under 1 s.
 

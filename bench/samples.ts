@@ -1,7 +1,6 @@
-// `npm run samples`: tests the programs in templates/samples under faults. A false positive is an error,
-// and so is a bug that no attempt catches. Whether one real run meets a bug depends on timing, so catching
-// it at the first attempt and within 30 seconds is only a goal.
-// Needs python3, go and rustc.
+// `npm run bench -- samples`: tests the programs in templates/samples under faults. A false positive is an
+// error, and so is a bug that no attempt catches. Whether one real run meets a bug depends on timing, so
+// catching it at the first attempt and within 30 seconds is only a goal. Needs python3, go and rustc.
 
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';

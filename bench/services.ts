@@ -1,4 +1,4 @@
-// `npm run bench:services`: two HTTP services in the simulator, with faults. A client places five orders
+// `npm run bench -- services`: two HTTP services in the simulator, with faults. A client places five orders
 // at a shop, which charges each at a payment service, so a run without faults has ten requests.
 
 import assert from 'node:assert/strict';

@@ -1,4 +1,4 @@
-// `npm run bench:sim [-- --rounds SEEDS]`: measures how many seeds the simulator runs in a second with two
+// `npm run bench -- sim [-- --rounds SEEDS]`: measures how many seeds the simulator runs in a second with two
 // workers. Always the same seeds, because some take several times as long as others.
 
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// `npm run bench:simulate`: the programs of users in the simulator. Every sample bug must be found
+// `npm run bench -- simulate`: the programs of users in the simulator. Every sample bug must be found
 // within 200 seeds, no corrected program may fail in `--rounds` seeds, and a seed should be cheap.
 
 import { mkdtempSync } from 'node:fs';

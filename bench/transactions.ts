@@ -1,5 +1,5 @@
-// `npm run bench:transactions`: what transactions cost compared with a put, in the same run: one caller at a
-// time, and 64 at once. All kinds take turns, so that a busy moment affects them equally.
+// `npm run bench -- transactions`: what transactions cost compared with a put, in the same run: one caller
+// at a time, and 64 at once. All kinds take turns, so that a busy moment affects them equally.
 
 import type { Db } from '../src/database/client/api.ts';
 import { groupOfKey } from '../src/foundation/wire/key-hash.ts';

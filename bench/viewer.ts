@@ -1,4 +1,4 @@
-// `npm run bench:viewer`: how long the page of a failed run with 200,000 messages takes to open, to search
+// `npm run bench -- viewer`: how long the page of a failed run with 200,000 messages takes to open, to search
 // and to scroll. With the argument `node`, this file is the program under test: it sends every broadcast to
 // all peers a hundred times in a row, so a split loses it.
 

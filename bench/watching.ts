@@ -1,4 +1,4 @@
-// `npm run bench:watching`: what it costs to watch a cluster under load. `dsys ui` runs with one connected
+// `npm run bench -- watching`: what it costs to watch a cluster under load. `dsys ui` runs with one connected
 // browser, and is suspended every other second.
 
 import { type ChildProcess, spawn } from 'node:child_process';

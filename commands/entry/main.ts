@@ -153,7 +153,6 @@ function print(text: string): void {
 /** The part of oclif's configuration that commands need. Loading all of it takes longer than they do. */
 const commandConfig: Partial<Config> = {
   bin: 'dsys',
-  scopedEnvVarKeys: () => [],
   // dsys has no hooks.
   runHook: async () => ({ successes: [], failures: [] }),
 };

@@ -62,54 +62,6 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
     ],
     passes: [{ 'src/database/client/connect.ts': "export type { Log } from './log.ts';" }],
   },
-  'there are no import cycles': {
-    breaks: [
-      { 'src/a.ts': "import { b } from './b.ts';", 'src/b.ts': "import { a } from './a.ts';" },
-      { 'src/a.ts': "import { a } from './a.ts';" },
-      {
-        'src/a.ts': "import type { B } from './b.ts';",
-        'src/b.ts': "export { c } from './c.ts';",
-        'src/c.ts': "const a = await import('./a.ts');",
-      },
-    ],
-    passes: [
-      {
-        'src/a.ts': "import { b } from './b.ts'; import { c } from './c.ts';",
-        'src/b.ts': "import { c } from './c.ts';",
-        'src/c.ts': '',
-      },
-    ],
-  },
-  'every source file is reachable from an entry point': {
-    breaks: [
-      { 'src/lumber.ts': '' },
-      { 'src/lumber.ts': '', 'test/lumber.test.ts': "import { a } from '../src/lumber.ts';" },
-    ],
-    passes: [
-      {
-        'src/database/client/connect.ts': "import { a } from './link.ts';",
-        'src/database/client/link.ts': '',
-      },
-      { 'commands/up.ts': "const a = await import('../src/a.ts');", 'src/a.ts': '' },
-    ],
-  },
-  'every exported value is imported by another file': {
-    breaks: [
-      { 'src/a.ts': 'export const unused = 1;' },
-      { 'src/a.ts': 'export function unused() {}', 'src/b.ts': "import { used } from './a.ts';" },
-      { 'src/a.ts': 'export class Unused {}' },
-      { 'src/a.ts': 'const a = 1; export { a as unused };' },
-    ],
-    passes: [
-      {
-        'src/a.ts': 'export const used = 1;',
-        'test/a.test.ts': "import { used } from '../src/a.ts';",
-      },
-      { 'src/a.ts': 'export type A = 1; export interface B { a: A }' },
-      { 'src/a.ts': 'export class Used {}', 'src/b.ts': "const a = await import('./a.ts');" },
-      { 'src/database/client/connect.ts': 'export const connect = 1;' },
-    ],
-  },
   'core uses no time, randomness, promises or process': {
     breaks: [
       { [model]: 'const a = Date.now();' },

@@ -1,7 +1,6 @@
 // The rules for source code (docs/internals/architecture.md). Each is a pure function from the source
 // files to their violations.
 
-import { noCycles, noDeadExports, noDeadFiles } from './graph-rules.ts';
 import { importsResolve, layerOrder, noBarrels, nodePrefix } from './import-rules.ts';
 import { corePurity } from './purity-rules.ts';
 import { fileSize, functionSize, lineLength, parameterCount, shortRun } from './size-rules.ts';
@@ -33,9 +32,6 @@ export const rules = {
   'a relative import names an existing file with its extension': importsResolve,
   'imports of Node modules have the prefix node:': nodePrefix,
   'there are no re-exports': noBarrels,
-  'there are no import cycles': noCycles,
-  'every source file is reachable from an entry point': noDeadFiles,
-  'every exported value is imported by another file': noDeadExports,
   'core uses no time, randomness, promises or process': corePurity,
   'a file has at most 600 lines': fileSize,
   'a line has at most 110 columns': lineLength,

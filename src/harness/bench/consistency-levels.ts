@@ -13,7 +13,7 @@ import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import { findLeader } from '../cluster/status/probe.ts';
 import { pause, type WaitProgress } from '../cluster/wait-until.ts';
 import { type LatencySummary, latencyRecorder } from './bench.ts';
-export const levels = ['one', 'quorum', 'all'] as const;
+const levels = ['one', 'quorum', 'all'] as const;
 type Level = (typeof levels)[number];
 
 export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {

@@ -48,9 +48,12 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   /** Runs the command; the result is printed. */
   abstract execute(input: Input<Class>): Promise<CommandResult>;
 
-  /** Skips oclif's own startup, which would search for plugins a second time. */
-  start(): Promise<unknown> {
-    return this._run();
+  /**
+   * The static `run` of oclif would load its whole configuration first, which takes longer than most
+   * commands.
+   */
+  start(): Promise<void> {
+    return this.run().catch((cause) => this.catch(cause));
   }
 
   override async run(): Promise<void> {

@@ -4,18 +4,18 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
+  add,
   context,
   type DottedSet,
-  put,
-  sync,
   values,
 } from '../../../src/core/clocks/dotted-version-vectors.ts';
 import type { Origin, VersionVector } from '../../../src/core/model/ids.ts';
 
-const a = 'a' as Origin;
-const b = 'b' as Origin;
 const nothing: VersionVector = {};
-type Set = DottedSet<string> | undefined;
+const version = (origin: string, counter: number) => ({
+  dot: { origin: origin as Origin, counter },
+  value: `${origin}${counter}`,
+});
 
 describe('a set', () => {
   it('that was never written has no values, and its reader has seen nothing', () => {
@@ -24,75 +24,40 @@ describe('a set', () => {
   });
 
   it('keeps the values that a writer had not seen', () => {
-    const first = put(undefined, nothing, 'x', a);
-    const second = put(first, nothing, 'y', a);
-    expect(values(second)).toEqual(['x', 'y']);
+    const first = add(undefined, nothing, version('a', 1));
+    const second = add(first, nothing, version('a', 2));
+    expect(values(second)).toEqual(['a1', 'a2']);
     expect(context(second)).toEqual({ a: 2 });
-    expect(values(put(second, context(first), 'z', a))).toEqual(['y', 'z']);
-    expect(values(put(second, context(second), 'z', a))).toEqual(['z']);
+    expect(values(add(second, context(first), version('a', 3)))).toEqual(['a2', 'a3']);
+    expect(values(add(second, context(second), version('a', 3)))).toEqual(['a3']);
   });
 
-  it('does not take a value back that a later write has replaced elsewhere', () => {
-    const first = put(undefined, nothing, 'x', a);
-    const replaced = put(first, context(first), 'y', b);
-    expect(values(sync(first, replaced))).toEqual(['y']);
-    expect(values(sync(replaced, first))).toEqual(['y']);
-  });
-
-  it('never counts backwards when the client has seen more than the replica', () => {
-    const ahead = put(put(undefined, nothing, 'x', a), nothing, 'y', a);
-    const behind = put(undefined, context(ahead), 'z', a);
-    expect(context(behind)).toEqual({ a: 3 });
-    expect(values(sync(behind, ahead))).toEqual(['z']);
+  it('ignores a write that arrives after the one that has replaced it', () => {
+    const replaced = add(
+      undefined,
+      context(add(undefined, nothing, version('a', 1))),
+      version('b', 1),
+    );
+    expect(values(add(replaced, nothing, version('a', 1)))).toEqual(['b1']);
   });
 });
 
-type Step =
-  | { readonly kind: 'put'; readonly at: number; readonly seen: number | null }
-  | { readonly kind: 'sync'; readonly at: number; readonly from: number };
-const replicas = 3;
-const replica = fc.nat(replicas - 1);
-const steps: fc.Arbitrary<readonly Step[]> = fc.array(
-  fc.oneof(
-    fc.record({ kind: fc.constant('put' as const), at: replica, seen: fc.option(fc.nat(20)) }),
-    fc.record({ kind: fc.constant('sync' as const), at: replica, from: replica }),
-  ),
-  { maxLength: 30 },
-);
-
-/** Every replica knows all writes that it has heard of, and for each one what its writer had seen. */
-interface Twin {
-  readonly known: ReadonlySet<string>;
-}
-
-it('has exactly the values that no known write had seen', () => {
+it('has exactly the values that no later writer had seen', () => {
+  const write = fc.record({ origin: fc.constantFrom('a', 'b', 'c'), hasRead: fc.nat(30) });
   fc.assert(
-    fc.property(steps, (script) => {
-      const sets: Set[] = Array.from({ length: replicas }, () => undefined);
-      const twins: Twin[] = Array.from({ length: replicas }, () => ({ known: new Set() }));
-      const pasts = new Map<string, ReadonlySet<string>>();
-      const reads: { seen: VersionVector; known: ReadonlySet<string> }[] = [];
-      for (const [number, step] of script.entries()) {
-        const known = twins[step.at]?.known ?? new Set<string>();
-        if (step.kind === 'sync') {
-          sets[step.at] = sync(sets[step.at], sets[step.from]);
-          twins[step.at] = { known: new Set([...known, ...(twins[step.from]?.known ?? [])]) };
-        } else {
-          const read =
-            step.seen === null ? undefined : reads[step.seen % Math.max(1, reads.length)];
-          const value = `v${number}`;
-          sets[step.at] = put(sets[step.at], read?.seen ?? nothing, value, `r${step.at}` as Origin);
-          pasts.set(value, read?.known ?? new Set());
-          twins[step.at] = { known: new Set([...known, ...(read?.known ?? []), value]) };
-        }
-        const now = twins[step.at]?.known ?? new Set<string>();
-        const replaced = new Set([...now].flatMap((each) => [...(pasts.get(each) ?? [])]));
-        const expected = [...now].filter((value) => !replaced.has(value)).sort();
-        expect([...values(sets[step.at])].sort()).toEqual(expected);
-        reads.push({ seen: context(sets[step.at]), known: now });
+    fc.property(fc.array(write, { maxLength: 30 }), (writes) => {
+      // The state after each number of writes. A writer has read one of the earlier states.
+      const sets: (DottedSet<string> | undefined)[] = [undefined];
+      const written: string[] = [];
+      let replaced = 0;
+      for (const { origin, hasRead } of writes) {
+        const read = hasRead % sets.length;
+        const next = version(origin, written.filter((each) => each.startsWith(origin)).length + 1);
+        sets.push(add(sets.at(-1), context(sets[read]), next));
+        written.push(next.value);
+        replaced = Math.max(replaced, read);
+        expect(values(sets.at(-1))).toEqual(written.slice(replaced));
       }
-      expect(sync(sets[0], sets[1])).toEqual(sync(sets[1], sets[0]));
-      expect(sync(sync(sets[0], sets[1]), sets[2])).toEqual(sync(sets[0], sync(sets[1], sets[2])));
     }),
     { numRuns: 500 },
   );

@@ -365,7 +365,7 @@ describe('after the faults', () => {
     expect(message).toMatch(/^seed \d+: web does not listen on port 80 /);
     expect(message).toContain('crashes after it listens on port 80');
     const { evidence } = await simulate({ out, ...crashes, programs: { web } }, idle);
-    expect(evidence.faults.effective.crash).toBeGreaterThan(10);
+    expect(evidence.faults?.effective.crash).toBeGreaterThan(10);
   });
 
   test('a server fails that opens only one of its two ports again', async () => {

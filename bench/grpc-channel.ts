@@ -1,16 +1,13 @@
-// Unary gRPC calls over Node's HTTP/2 module: one stream per call on a few connections, which are
-// reopened immediately when they are lost. This minimal client shows how fast etcd can be with a
-// Node client.
+// Unary gRPC calls over Node's HTTP/2 module: one stream per call on a few connections, which are reopened
+// immediately when they are lost. The gRPC library for Node.js spends so much time on each call that it would
+// make etcd look slower than it is.
 
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
-import { type Channel, type ChannelKind, connectionsPerChannel } from './channel.ts';
 
-export const leanChannel: ChannelKind = {
-  suffix: ' (minimal client)',
-  open: (address) => new LeanChannel(address),
-};
+/** One connection could carry all streams, but several distribute the work better. */
+const connectionsPerChannel = 4;
 
-class LeanChannel implements Channel {
+export class GrpcChannel {
   readonly #address: string;
   readonly #sessions: (ClientHttp2Session | null)[] = new Array(connectionsPerChannel).fill(null);
   #next = 0;
@@ -19,6 +16,7 @@ class LeanChannel implements Channel {
     this.#address = `http://${address}`;
   }
 
+  /** `path` is `/package.Service/Method`. Rejects if the status is not 0. */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     const stream = this.#session(this.#next++ % connectionsPerChannel).request({
       [constants.HTTP2_HEADER_METHOD]: 'POST',
