@@ -27,7 +27,7 @@ const suspectsMax = 5;
 /** A fault is recorded a moment after it has begun. */
 const toleranceMs = 5;
 /** Servers reconnect, repeat requests and change their leaders for a while after a fault. */
-const recoveryMs = 1000;
+const recoveryMs = 3000;
 const nameLengthMax = 40;
 
 /** `operations`: in the order of their calls. Invariant: at least one. */

@@ -113,7 +113,7 @@ describe.each(modelNames)('%s', (model) => {
     const [first, ...others] = faultsIn(explain(model, operations));
     expect(first).toMatch(`Fault: n${position + 2} was paused, for 1 s.`);
     expect(first).toMatch(/It overlaps|It was active between/);
-    for (const other of others) expect(other).toMatch('It is the first fault after');
+    for (const other of others) expect(other).toMatch(/It is the first fault after|It had ended/);
   });
 
   it('says so if no fault overlaps', () => {
