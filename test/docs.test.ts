@@ -2,11 +2,11 @@
 // dependency is listed. `npm run docs` (DSYS_WRITE_DOCS=1) updates the generated parts.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../src/core/model/limits.ts';
 import { apiReference } from './docs/api.ts';
-import { anchorsOf, linksOf } from './docs/links.ts';
+import { anchorsOf, targetsOf } from './docs/links.ts';
 import { readCommands } from './docs/manifest.ts';
 import {
   blockOf,
@@ -52,14 +52,6 @@ it.each(generated)(
   },
 );
 
-/** The links of a page, with paths from the root of the repository. */
-function targetsOf(page: string): { link: string; path: string; anchor: string | undefined }[] {
-  return linksOf(read(page)).map((link) => {
-    const [path = '', anchor] = link.split('#');
-    return { link, path: path === '' ? page : join(dirname(page), path), anchor };
-  });
-}
-
 it('the help of every command has an example', () => {
   const without = readCommands().filter(({ examples = [] }) => examples.length === 0);
   expect(without.map(({ id }) => id)).toEqual([]);
@@ -85,7 +77,7 @@ describe('the documentation', () => {
   it('links only to files, images and headings that exist', () => {
     const anchors = new Map(pages.map((page) => [page, anchorsOf(read(page))]));
     const broken = pages.flatMap((page) =>
-      targetsOf(page)
+      targetsOf(page, read(page))
         .filter(({ path, anchor }) =>
           anchor === undefined
             ? !existsSync(join(root, path))
@@ -121,7 +113,7 @@ describe('the documentation', () => {
   });
 
   it(`lists every page in ${index}`, () => {
-    const listed = new Set([index, ...targetsOf(index).map(({ path }) => path)]);
+    const listed = new Set([index, ...targetsOf(index, read(index)).map(({ path }) => path)]);
     expect(pages.filter((page) => page.startsWith('docs/') && !listed.has(page))).toEqual([]);
   });
 

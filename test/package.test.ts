@@ -1,8 +1,10 @@
-// The package has only a part of dist/ and of node_modules. In a clone, code that needs the rest would work.
+// The package has only a part of the repository, of dist/ and of node_modules. In a clone, code and links
+// that need the rest would work.
 
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { expect, it } from 'vitest';
+import { anchorsOf, targetsOf } from './docs/links.ts';
 
 const root = new URL('..', import.meta.url);
 const read = (path: string): string => readFileSync(new URL(path, root), 'utf8');
@@ -11,15 +13,21 @@ const { files, dependencies } = JSON.parse(read('package.json')) as {
   dependencies: object;
 };
 const isPacked = (path: string): boolean => files.some((each) => `${path}/`.startsWith(`${each}/`));
-const packed = readdirSync(new URL('dist', root), { recursive: true })
-  .map((path) => `dist/${path}`)
-  .filter(isPacked);
+const isDirectory = (path: string): boolean => statSync(new URL(path, root)).isDirectory();
+const addedByNpm = ['package.json', 'README.md', 'LICENSE'];
+/** Follows `files` instead of asking `npm pack`, which would build the package first. */
+const packed = [...addedByNpm, ...files].flatMap(filesUnder);
 
-/** The first group of each match, in the packed files with such names. */
+function filesUnder(path: string): string[] {
+  if (!isDirectory(path)) return [path];
+  return readdirSync(new URL(path, root)).flatMap((name) => filesUnder(`${path}/${name}`));
+}
+
+/** The first group of each match, in the packed files of dist/ with such names. */
 function matches(names: RegExp, pattern: RegExp): string[] {
   // The bundler continues long strings in the next line.
   const texts = packed
-    .filter((path) => names.test(path))
+    .filter((path) => path.startsWith('dist/') && names.test(path))
     .map((path) => read(path).replaceAll('\\\n', ''));
   return texts.flatMap((text) => [...text.matchAll(pattern)].map(([, found = '']) => found));
 }
@@ -28,6 +36,20 @@ it('has every file of dist/ that its code names', () => {
   const paths = matches(/\.c?js$/, /packageRoot\(\s*\),\s*["`](dist\/[^"`]+)/g);
   expect(paths).toContain('dist/bugs.json');
   expect(paths.filter((path) => !isPacked(path))).toEqual([]);
+});
+
+it('has every file and heading that its README and its manual link to', () => {
+  const pages = packed.filter((path) => path.endsWith('.md'));
+  expect(pages).toContain('docs/README.md');
+  const anchors = new Map(pages.map((page) => [page, anchorsOf(read(page))]));
+  const broken = pages.flatMap((page) =>
+    targetsOf(page, read(page))
+      .filter(({ path, anchor }) =>
+        anchor === undefined ? !packed.includes(path) : !anchors.get(path)?.includes(anchor),
+      )
+      .map(({ link }) => `${page}: ${link}`),
+  );
+  expect(broken).toEqual([]);
 });
 
 it('imports only packages that are installed with it', () => {
