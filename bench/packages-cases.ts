@@ -83,6 +83,65 @@ export const publishedBugs: readonly PublishedBug[] = [
   },
 ];
 
+/** A bug for which no fixed version exists, so the benchmark expects to find it. */
+export interface OpenBug {
+  /** Of its test in bench/packages/bugs/open. */
+  readonly name: string;
+  /** What the test needs, with exact versions. The first package has the bug. */
+  readonly packages: readonly [withBug: string, ...others: string[]];
+  /** Matches the error with which the test fails. Any other failure does not count. */
+  readonly symptom: RegExp;
+}
+
+/** docs/reference/package-bugs.md describes them. */
+export const openBugs: readonly OpenBug[] = [
+  {
+    name: 'aedes-qos-2',
+    packages: ['aedes-persistence@11.0.0', 'aedes@1.2.0', 'mqtt@5.17.0'],
+    symptom: /the subscriber never receives/,
+  },
+  {
+    name: 'socket-io-recovery',
+    packages: ['socket.io@4.8.4', 'socket.io-client@4.8.4'],
+    symptom: /is connected, and gets nothing/,
+  },
+  {
+    name: 'bee-queue-start',
+    packages: ['bee-queue@2.0.0'],
+    symptom: /takes no job/,
+  },
+  {
+    name: 'nedb-full-disk',
+    packages: ['@seald-io/nedb@4.1.2'],
+    symptom: /the note "\w+" is gone/,
+  },
+  {
+    name: 'nedb-fsync',
+    packages: ['@seald-io/nedb@4.1.2'],
+    symptom: /loading fails with TypeError.*'code'/,
+  },
+  {
+    name: 'tus-power-cut',
+    packages: ['@tus/file-store@2.1.1', '@tus/server@2.4.5', 'tus-js-client@4.3.1'],
+    symptom: /the file contains zeros/,
+  },
+  {
+    name: 'write-file-atomic-short-write',
+    packages: ['write-file-atomic@8.0.0'],
+    symptom: /the saved file is cut off/,
+  },
+  {
+    name: 'atomically-short-write',
+    packages: ['atomically@2.1.1'],
+    symptom: /the saved file is cut off/,
+  },
+  {
+    name: 'conf-short-write',
+    packages: ['conf@16.0.0'],
+    symptom: /the saved file is cut off/,
+  },
+];
+
 /** Of the tests in bench/packages/correct. */
 export const correctPrograms: readonly string[] = [
   'express',

@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../src/foundation/package.ts';
-import { currentVersions, publishedBugs } from './packages-cases.ts';
+import { currentVersions, type OpenBug, publishedBugs } from './packages-cases.ts';
 
 const tests = join(packageRoot(), 'bench/packages');
 
@@ -15,14 +15,17 @@ export function installPackages(directory: string): void {
   const old = publishedBugs.flatMap(({ package: name, versions }) =>
     versions.map((version) => `${aliasOf(name, version)}@npm:${name}@${version}`),
   );
-  // redis-semaphore 5.3 asks for an older ioredis, but only uses the client that it is given.
-  const flags = '--ignore-scripts --legacy-peer-deps --no-audit --no-fund --prefer-offline'.split(
-    ' ',
-  );
-  execFileSync('npm', ['install', '--prefix', directory, ...flags, ...current, ...old], {
-    stdio: 'pipe',
-  });
-  cpSync(tests, directory, { recursive: true });
+  install(directory, [...current, ...old]);
+}
+
+/**
+ * Returns a directory inside the project with the tests and the packages of one bug. They are installed
+ * only now, so that a run of other cases does not wait for them.
+ */
+export function withPackagesOf(project: string, bug: OpenBug): string {
+  const directory = join(project, `open-${bug.name}`);
+  install(directory, bug.packages);
+  return directory;
 }
 
 /** Returns a directory inside the project with the tests, in which one package has another version. */
@@ -33,6 +36,15 @@ export function withVersion(project: string, name: string, version: string): str
   symlinkSync(join(project, 'node_modules', alias), join(directory, 'node_modules', name));
   cpSync(tests, directory, { recursive: true });
   return directory;
+}
+
+function install(directory: string, packages: readonly string[]): void {
+  // redis-semaphore 5.3 asks for an older ioredis, but only uses the client that it is given.
+  const flags = '--ignore-scripts --legacy-peer-deps --no-audit --no-fund --prefer-offline'.split(
+    ' ',
+  );
+  execFileSync('npm', ['install', '--prefix', directory, ...flags, ...packages], { stdio: 'pipe' });
+  cpSync(tests, directory, { recursive: true });
 }
 
 function aliasOf(name: string, version: string): string {

@@ -1,6 +1,7 @@
 // `npm run bench:packages`: packages from npm in the simulator, unchanged and under the default faults. A
 // published bug must be found in the last version that has it, and the first version without it must pass
 // `--rounds` seeds. Correct programs with current versions must pass, and repeat exactly in another process.
+// An open bug has no fixed version, and must be found under the kinds of faults that its test names.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,8 +11,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { correctPrograms, type PublishedBug, publishedBugs } from './packages-cases.ts';
-import { installPackages, withVersion } from './packages-project.ts';
+import {
+  correctPrograms,
+  type OpenBug,
+  openBugs,
+  type PublishedBug,
+  publishedBugs,
+} from './packages-cases.ts';
+import { installPackages, withPackagesOf, withVersion } from './packages-project.ts';
 import type { Search } from './packages-search.ts';
 import { type Cleanup, type Flags, type Outcome, runProgram } from './program.ts';
 
@@ -63,6 +70,8 @@ await runProgram({
 function casesNamed(only: string | undefined) {
   const cases = new Map<string, (context: Context) => Promise<Row>>();
   for (const bug of publishedBugs) cases.set(`bugs/${bug.name}`, (context) => ofBug(bug, context));
+  for (const bug of openBugs)
+    cases.set(`bugs/open/${bug.name}`, (context) => ofOpenBug(bug, context));
   for (const name of correctPrograms)
     cases.set(`correct/${name}`, (context) => ofCorrectProgram(name, context));
   const beginnings = only?.split(',') ?? [''];
@@ -76,29 +85,40 @@ async function ofBug(bug: PublishedBug, context: Context): Promise<Row> {
   const [brokenVersion, fixedVersion] = bug.versions;
   const testWith = (version: string): string =>
     join(withVersion(context.project, bug.package, version), `bugs/${bug.name}.mjs`);
-  const test = testWith(brokenVersion);
+  const found = await findBug(testWith(brokenVersion), bug.symptom, context);
+  const fixed = await search(testWith(fixedVersion), context.rounds, context);
+  return {
+    line: `${brokenVersion} ${found.line}; ${fixedVersion} ${summaryOf(fixed)}`,
+    searches: [...found.searches, fixed],
+    broken: [...found.broken, ...failureOf(fixed)],
+    missed: found.missed,
+  };
+}
+
+async function ofOpenBug(bug: OpenBug, context: Context): Promise<Row> {
+  const test = join(withPackagesOf(context.project, bug), `bugs/open/${bug.name}.mjs`);
+  const found = await findBug(test, bug.symptom, context);
+  return { ...found, line: `${bug.packages[0]} ${found.line}` };
+}
+
+/** Each search must fail with the symptom. */
+async function findBug(test: string, symptom: RegExp, context: Context): Promise<Row> {
   const searches: TimedSearch[] = [];
   for (let at = 0; at < (context.hasGoals ? searchesPerBug : 1); at++) {
     const seed = String(Number(context.seed) + at * seedsPerSearch);
     searches.push(await search(test, seedsPerSearch, { ...context, seed }));
   }
-  const fixed = await search(testWith(fixedVersion), context.rounds, context);
-  const isFound = (each: Search): boolean => !each.hasPassed && bug.symptom.test(each.thrown);
+  const isFound = (each: Search): boolean => !each.hasPassed && symptom.test(each.thrown);
   const list = (key: 'seeds' | 'seconds'): string => searches.map((each) => each[key]).join(', ');
   const isLate = searches.some(({ seconds }) => seconds > context.seconds);
   return {
     line:
-      `${brokenVersion} shows the bug in ${searches.filter(isFound).length} of ${searches.length} ` +
-      `searches, after ${list('seeds')} seeds and ${list('seconds')} s; ${fixedVersion} ${summaryOf(fixed)}`,
-    searches: [...searches, fixed],
-    broken: [
-      ...searches
-        .filter((each) => !isFound(each))
-        .map((each) =>
-          each.hasPassed ? 'not found' : `fails for another reason: ${each.message}`,
-        ),
-      ...failureOf(fixed),
-    ],
+      `shows the bug in ${searches.filter(isFound).length} of ${searches.length} searches, ` +
+      `after ${list('seeds')} seeds and ${list('seconds')} s`,
+    searches,
+    broken: searches
+      .filter((each) => !isFound(each))
+      .map((each) => (each.hasPassed ? 'not found' : `fails for another reason: ${each.message}`)),
     missed: isLate ? [`a search has taken more than ${context.seconds} s`] : [],
   };
 }

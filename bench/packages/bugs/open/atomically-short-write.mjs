@@ -1,0 +1,8 @@
+// If atomically saves a file without an error, the file is complete.
+
+const file = new URL('settings-writer.mjs', import.meta.url);
+
+export const options = {
+  programs: { writer: { file, args: ['atomically'] } },
+  faults: ['disk-full'],
+};
