@@ -38,7 +38,8 @@ function entryPoints(): { name: string; path: string }[] {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     exports: Record<string, { default: string }>;
   };
-  return Object.entries(exports).map(([subpath, target]) => ({
+  const modules = Object.entries(exports).filter(([subpath]) => subpath !== './package.json');
+  return modules.map(([subpath, target]) => ({
     name: `dsys${subpath.slice(1)}`,
     path: target.default.replace('./dist/lib/', 'src/').replace(/\.js$/, '.ts'),
   }));
