@@ -50,7 +50,7 @@ export async function syncTree(directory: string): Promise<void> {
   await syncAll([directory, ...entries.map((entry) => join(entry.parentPath, entry.name))]);
 }
 
-/** Under Yarn's Plug'n'Play, `FileHandle.sync` is replaced by a method that throws. */
+/** Uses `fsync` directly, because Yarn's Plug'n'Play replaces `FileHandle.sync` with a method that throws. */
 export function syncHandle({ fd }: FileHandle): Promise<void> {
   return new Promise((resolve, reject) =>
     fsync(fd, (error) => (error ? reject(error) : resolve())),
@@ -66,7 +66,9 @@ async function syncOne(path: string): Promise<void> {
   }
 }
 
-/** Leaves no partial file if the disk is full. */
+/**
+ * Writes a temporary file next to `path` and returns its path. Leaves no partial file if the disk is full.
+ */
 function writeDraft(path: string, text: string): string {
   const draft = `${path}.${process.pid}.tmp`;
   try {
@@ -128,7 +130,7 @@ export function readJsonObjectIfAny(path: string): Readonly<Record<string, unkno
   return text === null ? null : jsonObjectIn(text);
 }
 
-/** null: the text is something else. */
+/** Parses the text as a JSON object. Returns null if it is invalid JSON or not an object. */
 export function jsonObjectIn(text: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(text);
@@ -142,7 +144,7 @@ export function isMissing(cause: unknown): boolean {
   return hasCode(cause, 'ENOENT');
 }
 
-/** Errors of the system are no instances of this program's `Error` if jest runs it. */
+/** Avoids `instanceof Error`, which is false for the errors of Node.js when the code runs under Jest. */
 export function hasCode(cause: unknown, code: string): boolean {
   return typeof cause === 'object' && cause !== null && 'code' in cause && cause.code === code;
 }

@@ -116,14 +116,14 @@ export interface Command {
 }
 
 /**
- * What a person can do, with commands as data. Whoever prints it makes them complete: the program may be
- * `npx dsys`, and the cluster may need `--name`.
+ * A hint for the user. Its commands are kept as data and completed when they are printed, because the
+ * program may be `npx dsys` and the cluster may need `--name`.
  */
 export type Advice = string | Command | readonly Advice[];
 
 type Word = string | number;
 
-/** For example dsys`start ${nodes}`, where every node becomes a word. */
+/** A template tag that builds a command. In dsys`start ${nodes}`, each node becomes one argument. */
 export function dsys(
   text: TemplateStringsArray,
   ...values: readonly (Word | readonly Word[])[]
@@ -132,7 +132,7 @@ export function dsys(
   return { dsys: line.join('').match(shellWords) ?? [] };
 }
 
-/** A command as somebody has written it; null: it is none of dsys. */
+/** Parses a command line. Returns null if it is not a dsys command. */
 export function commandIn(line: string): Command | null {
   const [program, ...words] = line.match(shellWords) ?? [];
   return program === 'dsys' && words.length > 0 ? { dsys: words } : null;
@@ -140,13 +140,13 @@ export function commandIn(line: string): Command | null {
 
 const shellWords = /(?:'[^']*'|\\.|[^\s'\\])+/g;
 
-/** The word as a shell needs it. */
+/** Quotes the word for a shell, if necessary. */
 export function quoted(word: Word): string {
   const text = String(word);
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** For example advice`start it: ${dsys`start node1`}`. */
+/** A template tag that builds a hint, for example advice`start it: ${dsys`start node1`}`. */
 export function advice(text: TemplateStringsArray, ...values: readonly (Word | Advice)[]): Advice {
   return text.flatMap((part, at) => {
     const value = values[at] ?? '';
@@ -158,7 +158,7 @@ export function piecesOf(text: Advice): readonly (string | Command)[] {
   return typeof text === 'string' || 'dsys' in text ? [text] : text.flatMap(piecesOf);
 }
 
-/** `commandLine` writes a command; by default, without anything that depends on the reader. */
+/** Formats a hint as text. `commandLine` formats each command; by default, it begins with plain `dsys`. */
 export function adviceText(
   text: Advice,
   commandLine = (command: Command): string => ['dsys', ...command.dsys].join(' '),
@@ -175,7 +175,7 @@ export interface DsysErrorOptions {
   readonly outcome?: FailureOutcome;
   readonly details?: Readonly<Record<string, unknown>>;
   readonly cause?: unknown;
-  /** What callers of the library are told instead, if the message or the hint names flags. */
+  /** The wording for callers of the library, if the message or the hint mentions command-line flags. */
   readonly libraryWording?: Wording;
 }
 
@@ -196,7 +196,7 @@ export class DsysError extends Error {
   readonly #libraryWording: Wording;
 
   constructor(options: DsysErrorOptions) {
-    // Any word that a message quotes may be a URL that was given in the wrong place.
+    // The message may quote an argument that is a URL with a password, given in the wrong place.
     const message = maskPasswords(options.message);
     super(message, options.cause === undefined ? {} : { cause: options.cause });
     this.code = options.code;
@@ -213,12 +213,12 @@ export class DsysError extends Error {
     return this.#advice;
   }
 
-  /** The message and the hint with options in place of flags, where they differ. */
+  /** The message and the hint for library callers, which name options instead of command-line flags. */
   get libraryWording(): Wording {
     return this.#libraryWording;
   }
 
-  /** This error with other words or details. */
+  /** Returns a copy of this error with some fields changed. */
   with(changes: Partial<DsysErrorOptions>): DsysError {
     const { code, message, advice: hint, outcome, details } = this;
     return errorOf({ code, message, hint, outcome, details, cause: this, ...changes });
@@ -229,19 +229,22 @@ export class DsysError extends Error {
   }
 }
 
-/** The bundler renames a class that refers to itself, and Node.js would print that name. */
+/**
+ * Defined outside the class: the bundler renames a class that refers to itself, and Node.js would print the
+ * new name.
+ */
 function errorOf(options: DsysErrorOptions): DsysError {
   return new DsysError(options);
 }
 
-/** For a text that was meant as an address, even if it is malformed or has no scheme. */
+/** Masks the password in an address, even if the address is malformed or has no scheme. */
 export function withoutPassword(url: string): string {
   return url.replace(/^((?:[^:@]*:\/+)?[^:]*):(?!\/\/).*@/s, '$1:***@');
 }
 
-/** For any text. Recognizes only complete URLs. */
+/** Masks the passwords of all URLs in a text. Recognizes only complete URLs. */
 export function maskPasswords(text: string): string {
-  // Word by word, because one pattern for all would take quadratic time on a long line of addresses.
+  // Work word by word: a single pattern would take quadratic time on a long line of addresses.
   return text.replace(/\S+/g, (word) => {
     const end = word.lastIndexOf('@');
     const login = end === -1 ? null : /:\/\/[^:/]*:/.exec(word.slice(0, end));
@@ -249,7 +252,10 @@ export function maskPasswords(text: string): string {
   });
 }
 
-/** Programs compare keys, so these stay as they are. So do details that are not enumerable. */
+/**
+ * Masks passwords in the details, except in `key`, which programs compare, and in non-enumerable
+ * properties.
+ */
 function maskDetails(details: DsysError['details']): DsysError['details'] {
   const masked = Object.defineProperties({}, Object.getOwnPropertyDescriptors(details));
   for (const [name, value] of Object.entries(details))

@@ -1,6 +1,6 @@
-// Writes advice for the person who has run this command, so that its commands can be typed as printed. Where
-// `dsys` is not on the PATH, because it was started with npx, they begin with `npx dsys`; if it was started
-// by its path, they begin with that. After a command with --name, they name the same cluster.
+// Formats hints so that the user can type their commands as printed. Commands begin with `npx dsys` if dsys
+// is not on the PATH, or with its path if it was started that way. If the current command has --name, the
+// suggested commands name the same cluster.
 
 import { accessSync, constants } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
@@ -11,7 +11,7 @@ const isOfNpm = (folder: string) => folder.endsWith(join(sep, 'node_modules', '.
 
 let known: string | null = null;
 
-/** How commands begin for the person at the terminal. */
+/** What the user must type to start dsys: `dsys`, `npx dsys` or a path. */
 function invocation(): string {
   known ??= isOnPath() ? 'dsys' : (ownPath() ?? 'npx dsys');
   return known;
@@ -78,12 +78,14 @@ export function formatAdvice(advice: Advice): string {
   return adviceText(advice, (command) => [invocation(), ...withCluster(command)].join(' '));
 }
 
-/** The same for programs, which know how to start dsys. */
+/** Formats a hint for a program rather than a person. Commands always begin with plain `dsys`. */
 export function formatAdviceForProgram(advice: Advice): string {
   return adviceText(advice, (command) => ['dsys', ...withCluster(command)].join(' '));
 }
 
-/** The words of `formatAdvice`, between which a line may end: never inside of a command. */
+/**
+ * Splits the text of `formatAdvice` for line wrapping. A command counts as one word, so it is never broken.
+ */
 export function commandWords(advice: Advice): readonly string[] {
   const unbroken = '\u00A0';
   const text = adviceText(advice, (command) => formatAdvice(command).replaceAll(' ', unbroken));

@@ -26,7 +26,10 @@ export function nodeProgram(): string {
 
 type TemplateKind = 'scenario' | 'lesson';
 
-/** Paths by name, in order. A number at the beginning of a file's name only gives it its place. */
+/**
+ * The paths of the bundled templates by name, in order. A number at the start of a file name only sets the
+ * order.
+ */
 function templatesOf(kind: TemplateKind): ReadonlyMap<string, string> {
   const folder = join(packageRoot(), 'templates', `${kind}s`);
   const files = readdirSync(folder)
@@ -44,14 +47,14 @@ export function recipeNames(): readonly string[] {
 }
 
 interface Template {
-  /** Finds it again from any directory. */
+  /** A built-in name or an absolute path, so that the template can be found again from any directory. */
   readonly id: string;
   /** For error messages. */
   readonly file: string;
   readonly text: string;
 }
 
-/** `word`: a path, or the name of one that comes with dsys. */
+/** Reads a scenario or lesson. `word` is a path, or the name of a template that comes with dsys. */
 export function readTemplate(kind: TemplateKind, word: string): Template {
   const own = templatesOf(kind).get(word);
   const isFile = existsSync(word) && !statSync(word).isDirectory();
@@ -67,7 +70,9 @@ export function readTemplate(kind: TemplateKind, word: string): Template {
   });
 }
 
-/** What `node --watch`, `node --test` and measurements of coverage tell the program that they start. */
+/**
+ * The variables that `node --watch`, `node --test` and coverage tools set for the program that they start.
+ */
 const forCaller = ['WATCH_REPORT_DEPENDENCIES', 'NODE_TEST_CONTEXT', 'NODE_V8_COVERAGE'];
 const heapSize = /--max[-_](?:old|semi)[-_]space[-_]size(?:[-_]percentage)?=\d+/g;
 /** Under Yarn's Plug'n'Play there is no node_modules, and only these files can find the packages of dsys. */

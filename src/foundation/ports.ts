@@ -1,13 +1,11 @@
-// The surroundings of a node as interfaces. The real process and the simulator implement them.
+// The interfaces through which a node uses the network, the disk and the clock. The real process and the
+// simulator implement them.
 
 import type { Member } from '../core/model/control-row.ts';
 import type { ConnectionId, GroupId, Lane, LogIndex, NodeId } from '../core/model/ids.ts';
 import type { NodeEvent, PersistBatch, Recovered, StateBatch } from '../core/model/records.ts';
 
-/**
- * Sends frames to other nodes and to clients. Frames can get lost, which is not an error. They are
- * delivered at most once, and in order for each peer and lane.
- */
+/** The callbacks through which a transport reports received frames and changes of its connections. */
 export interface TransportEvents {
   /** `connection` identifies the socket of the sender, for logs. */
   onPeerFrame(frame: Uint8Array, connection: string): void;
@@ -26,6 +24,10 @@ export interface ClientFrame {
   readonly onLost: () => void;
 }
 
+/**
+ * Sends frames to other nodes and to clients. Frames can get lost, which is not an error. They are
+ * delivered at most once, and in order for each peer and lane.
+ */
 export interface Transport {
   /** Opens the three server sockets and connects to every peer. Rejects with `port-busy`. */
   start(events: TransportEvents): Promise<void>;
@@ -40,8 +42,8 @@ export interface Transport {
   sendToPeer(options: { peer: NodeId; lane: Lane; frame: Uint8Array }): void;
   sendToClient(options: ClientFrame): void;
   /**
-   * Closes the socket for clients, which breaks their connections, or opens it again. The last call
-   * counts.
+   * Closes the socket for clients, which breaks their connections, or opens it again. The most recent call
+   * wins.
    */
   acceptClients(isAccepting: boolean): Promise<void>;
   close(): Promise<void>;
@@ -49,8 +51,8 @@ export interface Transport {
 
 /**
  * The durable storage of a node. There are two implementations: files and an embedded engine in
- * runtime/, and a simulated disk that can lose unsynced writes in simulation/. Both pass the tests in
- * test/foundation/ports/storage.contract.ts.
+ * database/storage/, and a simulated disk that can lose unsynced writes in simulation/. Both pass the tests
+ * in test/foundation/ports/storage.contract.ts.
  */
 export interface Storage {
   /**

@@ -4,7 +4,10 @@ import { existsSync, lstatSync, mkdtempSync, rmdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 
-/** null if the directory can be written, or created. It tries that, because permissions do not tell all. */
+/**
+ * Returns why the directory cannot be written or created, or null if it can. It tries to write, because
+ * permissions alone do not show that.
+ */
 export function whyUnwritable(directory: string): string | null {
   try {
     let nearest = resolve(directory);

@@ -12,8 +12,8 @@ import {
 } from './fault.ts';
 
 /**
- * In the words of the commands that start it, for example `split node1 | node2 node3, connections break,
- * 1.2 s`.
+ * Describes a fault in the words of the command that starts it, for example `split node1 | node2 node3,
+ * connections break, 1.2 s`.
  */
 export function describeFault(fault: Fault): string {
   const ticks = durationOf(fault);
@@ -78,7 +78,7 @@ export function describeEffect(effect: Effect): string {
   }
 }
 
-/** Groups that overlap are easier to understand by the links that are cut. */
+/** Lists the groups of a split. If they overlap, lists the links that are cut, which is easier to read. */
 function groupsText(groups: readonly (readonly string[])[]): string {
   const nodes = [...new Set(groups.flat())];
   if (nodes.length === groups.flat().length)
@@ -92,7 +92,7 @@ function groupsText(groups: readonly (readonly string[])[]): string {
   return `so that ${cuts.slice(0, 3).join(', ') || 'no nodes'}${more} cannot reach each other`;
 }
 
-/** Where it acts and how much, for example `node1–node2 100 ms`. */
+/** Describes where a fault acts and how strong it is, for example `node1–node2 100 ms`. */
 export function scopeOf(effect: MeasuredEffect): string {
   switch (effect.kind) {
     case 'slow':
@@ -160,7 +160,7 @@ function clientsOf(effect: Extract<Effect, { kind: 'clients' }>): string {
   return `${how} ${node}${after ? ' after the command' : amounts}${count}`;
 }
 
-/** For example ` 100 ms, 10 KB/s (responses)`. Beside stream options, an amount of 0 is left out. */
+/** For example ` 100 ms, 10 KB/s (responses)`. An amount of 0 is omitted if there are stream options. */
 function amountsOf(amount: number, text: string, stream: StreamOptions | undefined): string {
   const { bytesPerSecond, sliceBytes, afterBytes, isHalfOpen, direction, connections } =
     stream ?? {};
@@ -182,7 +182,7 @@ function amountsOf(amount: number, text: string, stream: StreamOptions | undefin
   return scope.length > 0 ? `${amounts} (${scope.join(', ')})` : amounts;
 }
 
-/** Exact, in the largest unit that divides it. */
+/** Formats a size without rounding, in the largest unit that divides it evenly. */
 function sizeOf(bytes: number): string {
   const units = { GB: 1e9, GiB: 2 ** 30, MB: 1e6, MiB: 2 ** 20, KB: 1e3, KiB: 2 ** 10 };
   const fitting = Object.entries(units).find(([, size]) => bytes > 0 && bytes % size === 0);

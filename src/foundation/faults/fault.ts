@@ -32,7 +32,7 @@ export interface OnLinks {
   readonly from: readonly NodeId[];
   /** Empty: all other nodes. */
   readonly to: readonly NodeId[];
-  /** True: only what `from` sends to `to`. */
+  /** If true, the fault affects only what `from` sends to `to`. */
   readonly oneWay: boolean;
 }
 
@@ -42,17 +42,20 @@ export const streamDirections = ['requests', 'responses', 'both'] as const;
 export type ConnectionChoice =
   | { readonly kind: 'first'; readonly count: number }
   | { readonly kind: 'share'; readonly share: number }
-  /** Only those that are open when it begins. */
+  /** Only the connections that are open when the fault begins. */
   | { readonly kind: 'open' };
 
-/** What can only be done to a stream of bytes (streams/). Amounts are for each connection and direction. */
+/**
+ * Options of faults that act on TCP byte streams (see streams/). Amounts apply to each connection and
+ * direction separately.
+ */
 export interface StreamOptions {
   readonly bytesPerSecond?: number;
-  /** The size of the largest piece. */
+  /** Delivers the data in pieces of at most this size. */
   readonly sliceBytes?: number;
-  /** So many bytes pass before the connection is reset, or its bytes are discarded. */
+  /** The number of bytes that pass before the connection is reset or the rest is discarded. */
   readonly afterBytes?: number;
-  /** Only for `flaky`: one side of each connection is closed, and the other is not told. */
+  /** Only for `flaky`: closes one side of each connection without notifying the other side. */
   readonly isHalfOpen?: true;
   /** Only for `clients`. Default: the responses for `lose`, otherwise the requests. */
   readonly direction?: (typeof streamDirections)[number];
@@ -64,12 +67,12 @@ interface OnStreams {
   readonly stream?: StreamOptions;
 }
 
-/** Kills the process (SIGKILL), and starts it again at the end. */
+/** Kills the process (SIGKILL), and starts it again when the fault ends. */
 interface Kill extends Lasting, AtNode {
   readonly kind: 'kill';
 }
 
-/** Stops the machine, which loses unsynced writes, and starts it again at the end. */
+/** Stops the machine, which loses unsynced writes, and starts it again when the fault ends. */
 interface PowerCut extends Lasting, AtNode {
   readonly kind: 'power-cut';
   /** How many bytes of the current log write reach the disk. */
@@ -78,7 +81,7 @@ interface PowerCut extends Lasting, AtNode {
   readonly stateBatches: number;
 }
 
-/** Shuts the process down cleanly, and starts it again at the end. */
+/** Shuts the process down cleanly, and starts it again when the fault ends. */
 interface Restart extends Lasting, AtNode {
   readonly kind: 'restart';
 }
@@ -94,8 +97,8 @@ interface Cut {
 }
 
 /**
- * Separates groups of nodes. Nodes that are in none of the groups form another one. A node may be in
- * several groups, and connects them.
+ * Separates groups of nodes. Nodes that are not listed form one more group. A node that is in several
+ * groups can reach all of them.
  */
 interface Split extends Lasting, Cut {
   readonly kind: 'partition';
@@ -152,14 +155,14 @@ export const clientWays = [
   'readonly',
 ] as const;
 
-/** What clients of the node experience. */
+/** A fault on the connections between a node and its clients. */
 export interface ClientFault extends Lasting, AtNode, OnStreams {
   readonly kind: 'clients';
   /**
-   * `refuse`: they cannot connect. `reset`: their connections break when they send something.
-   * `ignore`: the node never sees their requests. `slow`: it sees them late. `lose`: it executes them,
-   * but its responses get lost. `half-open`: one side of their connections is closed, and the other is
-   * not told. `readonly`: the open connections of the Redis gateway refuse writes.
+   * `refuse`: they cannot connect. `reset`: their connections break when they send something. `ignore`: the
+   * node never sees their requests. `slow`: it sees them late. `lose`: it executes them, but its responses
+   * get lost. `half-open`: one side of their connections is closed, without notifying the other.
+   * `readonly`: the open connections of the Redis gateway refuse writes.
    */
   readonly how: (typeof clientWays)[number];
   /** Only for `slow`, otherwise 0. */
@@ -173,30 +176,33 @@ export interface ClientFault extends Lasting, AtNode, OnStreams {
 export const lossesMax = 100_000;
 export const containingCharsMax = 4096;
 
-/** Loses the responses to some operations (losses.ts). Only running clusters play it. */
+/** Loses the responses to some operations (losses.ts). Only live clusters support this fault. */
 export interface LossRule {
   readonly kind: 'lose';
   /** Empty: all nodes and the gateway. */
   readonly nodes: readonly NodeId[];
-  /** A pattern. */
+  /** A glob pattern for the keys that the rule applies to. */
   readonly key: string;
   /** null: any write. */
   readonly operation: string | null;
   readonly times: number;
-  /** Loses the requests instead. */
+  /** If true, the request is lost instead of the response. */
   readonly before: boolean;
-  /** Names the file in which its operations are counted. */
+  /** The name of the file that counts the operations that the rule has matched. */
   readonly tally: string;
-  /** The requests are those that contain this text (streams/). `key` and `operation` then have no meaning. */
+  /**
+   * If set, the rule matches requests that contain this text (see streams/), and ignores `key` and
+   * `operation`.
+   */
   readonly containing?: string;
-  /** Only with `containing`: the requests are sent over these links, and not by clients. */
+  /** Only with `containing`: matches requests between nodes on these links, instead of client requests. */
   readonly links?: OnLinks;
 }
 
 /**
- * `wrong-value`: it answers clients with wrong values. `equivocate`: it tells some nodes something else than
- * the others. `silent`: it sends nothing. `replay`: it repeats old messages. `bad-signature`: other nodes
- * cannot verify its messages.
+ * `wrong-value`: it answers clients with wrong values. `equivocate`: it sends conflicting messages to
+ * different nodes. `silent`: it sends nothing. `replay`: it repeats old messages. `bad-signature`: other
+ * nodes cannot verify its messages.
  */
 export const corruptions = [
   'wrong-value',
@@ -213,13 +219,13 @@ export interface Corrupt extends Lasting, AtNode {
   readonly how: Corruption;
 }
 
-/** Shifts the wall clock of the node by `ms` until the end. */
+/** Shifts the wall clock of the node by `ms` until the fault ends. */
 interface Skew extends Lasting, AtNode {
   readonly kind: 'skew';
   readonly ms: number;
 }
 
-/** Shifts the wall clock of the node by `ms` for good. */
+/** Shifts the wall clock of the node by `ms` permanently. */
 interface ClockJump extends Instant, AtNode {
   readonly kind: 'clock-jump';
   readonly ms: number;
@@ -231,12 +237,12 @@ interface DiskSlow extends Lasting, AtNode {
   readonly delayMs: number;
 }
 
-/** Lets writes fail with `disk-full`, which stops the node. It starts again at the end. */
+/** Makes writes fail with `disk-full`, which stops the node. The node restarts when the fault ends. */
 interface DiskFull extends Lasting, AtNode {
   readonly kind: 'disk-full';
 }
 
-/** Lets writes fail with `disk-failed`, which stops the node. It starts again at the end. */
+/** Makes writes fail with `disk-failed`, which stops the node. The node restarts when the fault ends. */
 interface DiskFailing extends Lasting, AtNode {
   readonly kind: 'disk-failing';
 }
@@ -245,7 +251,7 @@ interface DiskFailing extends Lasting, AtNode {
 interface BitFlip extends Lasting, AtNode {
   readonly kind: 'bit-flip';
   readonly where: 'log' | 'state';
-  /** The block or row, and its bit, modulo the number of them. */
+  /** Which block or row is damaged, and which bit in it. Both are taken modulo the number that exist. */
   readonly block: number;
   readonly bit: number;
 }
@@ -285,7 +291,7 @@ export interface Join extends Instant, AtNode {
 /** Removes a node after moving its data. */
 export interface Leave extends Instant, AtNode {
   readonly kind: 'leave';
-  /** Even if the remaining nodes are fewer than the replication factor. */
+  /** Removes the node even if fewer nodes remain than the replication factor. */
   readonly force: boolean;
 }
 
@@ -340,7 +346,7 @@ export type MembershipFault = Join | Leave | Replace | Configure | Revive;
 
 export type FaultKind = Fault['kind'];
 
-/** A fault without its times. */
+/** A fault without its start time and duration. */
 type EffectOf<Some extends Fault> = Some extends Fault ? Omit<Some, 'at' | 'for'> : never;
 export type Effect = EffectOf<Fault> | LossRule;
 
@@ -349,7 +355,7 @@ export function effectOf(fault: Fault): Effect {
   return effect as Effect;
 }
 
-/** Only a proxy can play these. */
+/** True for faults that act on a TCP byte stream, which only a proxy can inject. */
 export function isStreamEffect(effect: Effect): boolean {
   return 'stream' in effect || 'containing' in effect;
 }
@@ -359,13 +365,13 @@ export function durationOf(fault: Fault): number {
   return 'for' in fault ? fault.for : 0;
 }
 
-/** These contain another message, whose kind counts. */
+/** Messages that wrap another message. Faults match the kind of the inner message. */
 type Envelope = Extract<PeerMessage, { message: unknown }>;
 type Inner = RaftMessage | MembershipMessage | TransactionMessage | PbftMessage;
 /** The kinds of messages between nodes, by the names that `dsys drop --kind` uses. */
 export type MessageKind = Exclude<PeerMessage, Envelope>['kind'] | Inner['kind'];
 
-/** A record, so that the compiler finds missing kinds. */
+/** A record instead of a list, so that the compiler reports a missing kind. */
 const known: Readonly<Record<MessageKind, true>> = {
   append: true,
   appended: true,

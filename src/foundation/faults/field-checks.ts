@@ -4,7 +4,7 @@ import type { NodeId } from '../../core/model/ids.ts';
 import { streamDirections } from './fault.ts';
 
 export interface FieldContext {
-  /** null: any name is valid. */
+  /** The names of the nodes that a fault may refer to, or null to accept any name. */
   readonly members: readonly NodeId[] | null;
 }
 

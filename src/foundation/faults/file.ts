@@ -13,12 +13,12 @@ export interface ActiveFault {
   readonly id: string;
   /** Milliseconds since the epoch. */
   readonly since: number;
-  /** null: until someone ends it. */
+  /** When the fault ends, or null if it lasts until someone ends it. */
   readonly expires: number | null;
   readonly effect: LiveEffect;
 }
 
-/** What a node has read. */
+/** The content of faults-seen.json: the version of faults.json that a node has read. */
 export interface SeenFaults {
   readonly pid: number;
   /** The digest of the file's text. */
@@ -50,7 +50,10 @@ export function digestOf(text: string | null): string {
   return `${text.length}-${checksum(new TextEncoder().encode(text)).toString(16)}`;
 }
 
-/** In the directory of the cluster. It has a line for each operation that the rule has matched. */
+/**
+ * The file, relative to the cluster's directory, that has one line for each operation that the rule has
+ * matched.
+ */
 export function tallyFileOf({ tally }: LossRule): string {
   return `lost.operations/${tally}`;
 }

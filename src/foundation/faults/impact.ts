@@ -1,14 +1,14 @@
-// What an active fault prevents, in words for the user and as a measure for decisions: whether a cluster can
-// be ready while it lasts, and whether it can be the cause of an error.
+// Describes the impact of an active fault for the user, and rates it: whether a cluster can become ready
+// while the fault lasts, and whether the fault can be the cause of an error.
 
 import { offsetOf, timeOf } from './description.ts';
 import { type Corruption, isStreamEffect, type OnLinks } from './fault.ts';
 import { type LiveEffect } from './kinds.ts';
 
 const forever = Number.POSITIVE_INFINITY;
-/** From this delay on, a round trip takes most of the shortest election timeout. */
+/** With this delay or more, a round trip takes most of the shortest election timeout. */
 export const harmfulDelayMs = 100;
-/** From this delay on, elections and requests with the default timeout fail. */
+/** With this delay or more, elections and requests with the default timeout fail. */
 const severeDelayMs = 1000;
 const severeLoss = 0.5;
 

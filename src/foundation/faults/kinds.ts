@@ -44,7 +44,7 @@ export type FaultPlace =
   | 'proxy'
   /** `dsys test --faults`, live or simulated. */
   | 'test'
-  /** Only `dsys test --simulate`, and only if it is named. */
+  /** Only `dsys test --simulate` injects it, and only if the user asks for it by name. */
   | 'simulated-test'
   /** `dsys sim` generates it. */
   | 'sim'
@@ -53,8 +53,8 @@ export type FaultPlace =
 
 export interface FaultRow {
   /**
-   * The word for users, if it differs from the key. Files, JSON and traces keep the key, so it cannot
-   * change.
+   * The name that users see, if it differs from the row's key. The key cannot change, because files, JSON
+   * output and traces contain it.
    */
   readonly name?: string;
   /** Words that earlier releases accepted from users. */
@@ -65,7 +65,7 @@ export interface FaultRow {
   readonly places: readonly FaultPlace[];
   /** The schema of the fault in a plan of `dsys sim`. */
   readonly fields?: Fields;
-  /** The fields that faults.json has in addition, or with other values. */
+  /** The fields that the fault has only in faults.json, or that accept other values there. */
   readonly liveFields?: Fields;
 }
 
@@ -341,8 +341,9 @@ function kindsWhere(accepts: (row: FaultRow) => boolean): readonly string[] {
 }
 
 /**
- * A seed picks faults by their position in a list. `order` keeps the positions that a list had in earlier
- * releases; the kinds that it does not name follow in the order of the table.
+ * Lists the kinds of faults that can be injected in `place`. A seed picks faults by their position in this
+ * list, so `order` preserves the positions of earlier releases. All other kinds follow in the order of the
+ * table.
  */
 export function kindsIn<Place extends FaultPlace>(
   place: Place,
@@ -360,8 +361,8 @@ export function namesIn<Place extends FaultPlace>(
 }
 
 /**
- * The word for users. For example, a `partition` is a `split`, because a partition is also a share of the
- * keys.
+ * The name that users see. For example, `partition` is shown as `split`, because a partition is also a
+ * share of the keys.
  */
 export function faultName(kind: string): string {
   return rows.get(kind)?.name ?? kind;

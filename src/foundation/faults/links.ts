@@ -7,11 +7,11 @@ import type { NetworkEffect } from './kinds.ts';
 export interface LinkState {
   /** All frames get lost. */
   readonly isCut: boolean;
-  /** They get lost because the connection is broken, which both nodes notice. */
+  /** The frames are lost because the connection is broken, which both nodes notice. */
   readonly isBroken: boolean;
   readonly delayMs: number;
   readonly jitterMs: number;
-  /** Shares of frames, from 0 to 1. */
+  /** The fractions of frames that are lost, duplicated and reordered, from 0 to 1. */
   readonly loss: number;
   readonly dup: number;
   readonly reorder: number;

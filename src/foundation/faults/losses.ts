@@ -1,5 +1,5 @@
-// Decides which operations the rules of `dsys clients lose --key …` hit. Nodes, the Redis gateway and the
-// proxy of etcd each describe their requests in the same terms, and share one count per rule.
+// Decides which operations are affected by the rules of `dsys clients lose --key …`. Nodes, the Redis
+// gateway and the etcd proxy all describe their requests in the same way, and share one counter per rule.
 
 import type { ClusterId } from '../../core/model/ids.ts';
 import type { Operation, Reply, Request } from '../../core/model/operation.ts';
@@ -9,32 +9,35 @@ import { bytesOf, type Pattern, patternOf } from '../wire/key-pattern.ts';
 import type { LossRule } from './fault.ts';
 import type { NetworkEffect } from './kinds.ts';
 
-/** As the client library calls them. */
+/** The operations that a rule can match, by their names in the client library. */
 export const lossOperations = ['put', 'get', 'del', 'incr', 'transaction'];
 
-/** The name of the gateway as a client of the nodes. Rules apply to its clients, not to itself. */
+/**
+ * The client name that the Redis gateway uses with the nodes. Rules apply to the gateway's clients, not to
+ * its own requests.
+ */
 export const gatewayClient = 'redis';
 
 /** What a request does with one key. */
 export interface Access {
-  /** All names by which a rule can mean it. */
+  /** All operation names that a rule can use to match this access. */
   readonly operations: readonly string[];
   /** One character per byte. */
   readonly key: string;
 }
 
 export interface Attempt {
-  /** The node that was asked, or the gateway. */
+  /** The node that received the request, or the gateway. */
   readonly node: string;
   readonly accesses: readonly Access[];
-  /** The same when a client repeats the operation, so that the repetition is lost, too. */
+  /** Stays the same when a client retries the operation, so that the retry is lost too. */
   readonly identity?: string;
 }
 
 /** Counts an operation, and says whether it is among the first `times` of the rule. */
 export type LossCounter = (identity: string | undefined) => boolean;
 
-/** Rules for a text are played on streams (streams/rules.ts). */
+/** True for rules that match by key. Rules that match by text are handled in streams/rules.ts. */
 export function isKeyRule(effect: NetworkEffect): effect is LossRule {
   return effect.kind === 'lose' && effect.containing === undefined;
 }
@@ -60,7 +63,9 @@ export class Losses {
     this.#rules = new Map(rules.map((rule) => [rule, this.#rules.get(rule) ?? start(rule)]));
   }
 
-  /** Ask for a response only if the operation has succeeded. */
+  /**
+   * True if a rule drops this request or response. Call it for a response only if the operation succeeded.
+   */
   loses(what: 'request' | 'answer', { node, accesses, identity }: Attempt): boolean {
     return [...this.#rules].some(([{ nodes, before, operation }, { pattern, tally }]) => {
       const isMeant = ({ operations, key }: Access): boolean =>
@@ -72,15 +77,15 @@ export class Losses {
   }
 }
 
-/** A node answers every request, so this is only reached if it is very busy. */
+/** Limits the tracked requests. A node responds to every request, so only a very busy node reaches this. */
 const openMax = 1 << 16;
 
-/** Takes single requests and replies out of the frames between a node and its clients. */
+/** Removes individual requests and replies from the frames between a node and its clients. */
 export class LossyFrames {
   readonly #losses: Losses;
   readonly #node: string;
   readonly #cluster: { readonly clusterId: ClusterId };
-  /** By connection and id of the request. */
+  /** The requests that await a reply, by connection and request id. */
   readonly #open = new Map<string, Attempt>();
 
   constructor(losses: Losses, node: string, clusterId: ClusterId) {

@@ -1,5 +1,5 @@
-// Says that faults do not have the effect that they promise. This file imports nothing, because the type
-// is part of `dsys/testing`.
+// Warnings that a fault does not have its intended effect. This file imports nothing, because the type is
+// part of `dsys/testing`.
 
 export interface FaultWarning {
   /**

@@ -1,8 +1,8 @@
-// clock.json: how far the time of a cluster is ahead of that of the machine (`dsys advance`).
+// clock.json: how far the clock of a cluster is ahead of the machine's clock (`dsys advance`).
 //
-// Nobody is told of a jump. It is announced for a moment in the near future, and every process that wants
-// to know the time has looked at the file since then. So all of them jump together, including those that
-// were paused.
+// Processes are not notified of a jump. Instead, it is scheduled for a moment in the near future, and a
+// process that needs the time rereads the file if its copy is too old. So all processes jump together,
+// including those that were paused.
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,13 +10,13 @@ import { readTextIfAny, writeFileWhole } from '../atomic-files.ts';
 import { formatJsonFile, parseJsonFile } from '../wire/json-file.ts';
 
 interface Jump {
-  /** When it happens, by the clock of the machine. */
+  /** The time of the jump, by the machine's clock. */
   readonly atMs: number;
   readonly beforeMs: number;
   readonly aheadMs: number;
 }
 
-/** What a process has read is good for so long. */
+/** How long a process may use what it has read before it reads the file again. */
 const freshMs = 50;
 export const noticeMs = 2 * freshMs;
 const never: Jump = { atMs: 0, beforeMs: 0, aheadMs: 0 };
@@ -24,7 +24,7 @@ const never: Jump = { atMs: 0, beforeMs: 0, aheadMs: 0 };
 /** `root`: the directory of the cluster. */
 export const clockFile = (root: string): string => join(root, 'clock.json');
 
-/** The latest one. Throws `config-invalid`. */
+/** Reads the most recent jump. Throws `config-invalid`. */
 export function readJump(root: string): Jump {
   const path = clockFile(root);
   // Most clusters have no such file, and this is the cheapest way to find that out.
@@ -49,14 +49,14 @@ export function followJumps(root: string, machineMs: () => number): () => number
     try {
       return readJump(root);
     } catch {
-      // The next command that needs the file reports it.
+      // Keep the last known jump. The next command that needs the file reports the error.
       return jump;
     }
   };
   return () => {
     const nowMs = machineMs();
     if (Math.abs(nowMs - readAtMs) >= freshMs) [jump, readAtMs] = [readIfPossible(), nowMs];
-    // A jump that is further away has happened before the clock of the machine was set back.
+    // A jump that seems further in the future has already happened: the machine's clock was set back since.
     const isComing = nowMs < jump.atMs && jump.atMs - nowMs <= noticeMs;
     aheadMs = Math.max(aheadMs, isComing ? jump.beforeMs : jump.aheadMs);
     return aheadMs;

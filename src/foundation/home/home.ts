@@ -17,7 +17,7 @@ export interface ClusterPaths {
   readonly clusterFile: string;
   readonly keys: string;
   readonly events: string;
-  /** What a lesson has said on this cluster. */
+  /** The file with the texts that a lesson has shown on this cluster. */
   readonly passages: string;
   readonly faults: string;
   /** Recorded runs of workloads. */
@@ -36,12 +36,12 @@ export interface NodePaths {
   readonly log: string;
   readonly pid: string;
   readonly exit: string;
-  /** Of a server of the user: its exit status, as a shell reports it. */
+  /** Only for a user's server: the file with its exit status, as a shell reports it. */
   readonly exitStatus: string;
   readonly lastAction: string;
   readonly faultsSeen: string;
   readonly powerCut: string;
-  /** The port at which the node serves its metrics, as text. */
+  /** The file that contains the port at which the node serves its metrics. */
   readonly metricsPort: string;
 }
 
@@ -51,7 +51,7 @@ const snapshots = 'snapshots';
 /** No cluster can have these names. */
 const reserved = [usedFile, snapshots];
 
-/** May not exist yet. */
+/** The path of DSYS_HOME. The directory may not exist yet. */
 export function homeDirectory(): string {
   return resolve(process.env.DSYS_HOME || join(homedir(), '.dsys'));
 }
@@ -159,17 +159,20 @@ async function choiceOf(name: string | undefined, home?: string): Promise<Choice
   return used === null ? null : { name: used, by: null };
 }
 
-/** Set for the commands of `dsys serve`, whose caller is not the user of the terminal. */
+/**
+ * Set for commands that `dsys serve` runs. They keep the default cluster, because their caller is not the
+ * user at the terminal.
+ */
 export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';
 
-/** Makes this the default cluster. Returns the one that was it before, if that was another one. */
+/** Makes this the default cluster. Returns the previous default, or null if there was no other. */
 export function useCluster(name: string): string | null {
   const before = defaultBefore(name) ?? name;
   writeFileWhole(join(homeDirectory(), usedFile), `${name}\n`);
   return before === name ? null : before;
 }
 
-/** What the default was before this cluster existed. The only cluster is the default without being chosen. */
+/** The default cluster before `name` was created. A single cluster is the default without being selected. */
 export function defaultBefore(name: string): string | null {
   const [only = null, ...more] = clusterNames().filter((other) => other !== name);
   return usedCluster() ?? (more.length === 0 ? only : null);
@@ -187,7 +190,7 @@ export async function hasCluster(): Promise<boolean> {
   return selected === null ? names.length === 1 : names.includes(selected);
 }
 
-/** What selects another cluster than this one for later commands, or null. */
+/** If later commands would use a different cluster than `name`, describes which and why. Otherwise null. */
 export async function selectedInstead(name: string): Promise<string | null> {
   const choice = await choiceOf(undefined);
   return choice === null || choice.name === name ? null : `${choice.name} (${choice.by})`;
@@ -239,7 +242,7 @@ export function assertClusterName(name: string): string {
   });
 }
 
-/** Empty only if the directory does not exist; other errors are thrown. */
+/** Lists a directory. Returns an empty list if it does not exist, and throws for other errors. */
 function entriesOf(directory: string): string[] {
   try {
     return readdirSync(directory);
@@ -254,7 +257,7 @@ function entriesOf(directory: string): string[] {
   }
 }
 
-/** True also for a file that this user cannot access. */
+/** True if the file exists, even if this user cannot access it. */
 function isThere(path: string): boolean {
   try {
     statSync(path);

@@ -53,7 +53,10 @@ const unitMs: Readonly<Record<string, number>> = {
 /** Within the range of Node's timers. */
 const durationMsMax = 24 * 3_600_000;
 
-/** `250ms`, `2s`, `1.5m`, `1h` or `1d`; a number without a unit means seconds. 0: it is no duration. */
+/**
+ * Parses `250ms`, `2s`, `1.5m`, `1h` or `1d`; a number without a unit means seconds. Returns 0 for invalid
+ * text.
+ */
 export function millisecondsIn(text: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d|)$/.exec(text.trim());
   return match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
@@ -113,7 +116,7 @@ export function parseConflicts(text: string): ConflictRules {
   return rules as ConflictRules;
 }
 
-/** `a,b,c` */
+/** Parses a comma-separated list such as `a,b,c`. */
 export function parseZones(text: string): readonly string[] {
   return text.split(',').map((zone) => parseZone(zone.trim()));
 }
@@ -151,8 +154,8 @@ export type ClusterConfig = {
 export const serversName = 'servers';
 
 /**
- * Reads and creates dsys.yaml, which holds the flags of `dsys up` for a project. Reads `path`, or
- * ./dsys.yaml if it exists. Throws if an explicit `path` does not exist.
+ * Reads the dsys.yaml at `path`, or ./dsys.yaml if it exists. The file holds the flags of `dsys up` for a
+ * project. Throws if an explicit `path` does not exist.
  */
 export async function readConfigFile(path?: string): Promise<ClusterConfig | null> {
   const file = resolve(path ?? 'dsys.yaml');
@@ -236,7 +239,7 @@ export function createConfigFile(): string {
   }
 }
 
-/** Two projects should not share a cluster by accident. */
+/** Derives a cluster name from the directory, so that two projects do not share a cluster by accident. */
 function nameOf(directory: string): string {
   const name = basename(directory)
     .normalize('NFKD')

@@ -1,6 +1,6 @@
-// Parses YAML with the line of every value. The only file that imports `yaml`, which is loaded when it is
-// needed. Names and versions often look like numbers, so a number has the text that was typed: 1.10 is
-// not 1.1. Anchors, and `<<` to include one, work as in Docker Compose.
+// Parses YAML and records the line of every value. This is the only file that imports `yaml`, which it
+// loads lazily. Names and versions often look like numbers, so numbers keep the text that was typed: 1.10
+// does not become 1.1. Anchors and `<<` merges work as in Docker Compose.
 
 import type { Document } from 'yaml';
 import { didYouMean } from '../did-you-mean.ts';
@@ -23,7 +23,7 @@ interface YamlFile {
 }
 
 export interface YamlOptions {
-  /** For errors that have no better one. */
+  /** The default hint, for errors that have no more specific one. */
   readonly hint?: string;
   /** Keys whose values are only shown to people, so they may contain any character. */
   readonly proseKeys?: readonly string[];
@@ -85,8 +85,8 @@ export async function parseYaml(
 }
 
 /**
- * Returns the file with other texts in its values and comments, and with everything else as it was.
- * `change` gets the key to which a value belongs, or null for a comment.
+ * Replaces texts in the values and comments of a YAML file, and leaves everything else unchanged. `change`
+ * gets the key to which a value belongs, or null for a comment.
  */
 export async function replaceYamlTexts(
   text: string,
@@ -112,7 +112,7 @@ export async function replaceYamlTexts(
   return result + inComments(text.slice(copied));
 }
 
-/** An alias without its anchor is only noticed here. */
+/** Converts the document to plain values. Only this step detects an alias without an anchor. */
 function resolvedValue(document: Document, file: string, hint: string): unknown {
   try {
     return document.toJS();
@@ -145,7 +145,10 @@ function strayInYaml({ name }: StrayCharacter, file: string, line: number): Dsys
   });
 }
 
-/** Keeps a number or truth value only if it is written in its usual form. */
+/**
+ * Keeps a number or boolean only if it was written in its canonical form. Otherwise returns the source
+ * text.
+ */
 function asTyped(value: unknown, source: string | undefined): unknown {
   const isText = typeof value !== 'number' && typeof value !== 'boolean';
   return isText || source === undefined || String(value) === source ? value : source;
@@ -158,7 +161,7 @@ export function isExtension(name: string): boolean {
 
 interface Source extends Omit<YamlFile, 'value'> {
   readonly file: string;
-  /** For errors that have no better one. */
+  /** The default hint, for errors that have no more specific one. */
   readonly hint: string;
 }
 
@@ -171,9 +174,12 @@ export async function readYaml(
   return new YamlValue({ ...source, file, hint: options.hint }, value, []);
 }
 
-/** A value at its place in a file. If it is not what is asked for, `config-invalid` names its line. */
+/**
+ * A value and its position in a file. If it has the wrong type, the methods throw `config-invalid` with its
+ * line.
+ */
 export class YamlValue {
-  /** undefined: it is missing. */
+  /** undefined if the file does not have this value. */
   readonly value: unknown;
   readonly #source: Source;
   readonly #path: Path;
@@ -201,7 +207,7 @@ export class YamlValue {
     return new YamlValue(this.#source, value, [...this.#path, key]);
   }
 
-  /** null: the key is missing, or has no value. */
+  /** Like `at`, but returns null if the key is missing or has no value. */
   maybe(key: string): YamlValue | null {
     const found = this.at(key);
     return found.value === undefined || found.value === null ? null : found;
@@ -217,7 +223,7 @@ export class YamlValue {
     for (const key of this.keys(expected)) if (!isExtension(key)) this.at(key).oneOf(known, key);
   }
 
-  /** At least one. */
+  /** The items of a list, which must not be empty. */
   items(expected: string): readonly YamlValue[] {
     const { value } = this;
     if (!Array.isArray(value) || value.length === 0) return this.#unexpected(expected);
@@ -228,14 +234,17 @@ export class YamlValue {
     return Array.isArray(this.value) ? this.value.map((_, index) => this.at(index)) : [this];
   }
 
-  /** Numbers and truth values are texts in other words. */
+  /** The value as text. Numbers, booleans and null are converted. */
   text(): string {
     const { value } = this;
     const isText = value === null || ['string', 'number', 'boolean'].includes(typeof value);
     return isText ? String(value) : this.#unexpected('a text');
   }
 
-  /** `word`: by default this value; may also be its key, or a part of it. */
+  /**
+   * Checks that `word` is one of `known`. It defaults to this value; callers may pass its key or a part of
+   * it.
+   */
   oneOf<const Word extends string>(known: readonly Word[], word = this.text()): Word {
     const found = known.find((each) => each === word);
     if (found !== undefined) return found;

@@ -1,5 +1,5 @@
-// Checks arguments that may come from JavaScript without types. A wrong type is refused by name. An
-// unknown option only causes a warning, because programs may share one object between calls.
+// Checks arguments that may come from untyped JavaScript. A wrong type causes an error that names the
+// argument. An unknown option only causes a warning, because programs may share one object between calls.
 
 import { inspect } from 'node:util';
 import { didYouMean } from '../did-you-mean.ts';
@@ -44,7 +44,9 @@ export function oneOf(words: readonly string[]): Check {
   return (value, name) => expectAmong(name, value as string, words);
 }
 
-/** For an object of options, which may be left out. So may each option, also with null. */
+/**
+ * Creates a check for an options object. The object may be omitted, and each option may be omitted or null.
+ */
 export function optionsOf<Options>(checks: OptionChecks<Options>): Check {
   const known = new Map<string, Check>(Object.entries(checks));
   return optional((options, name, owner) => {
@@ -60,7 +62,7 @@ export function optionsOf<Options>(checks: OptionChecks<Options>): Check {
 }
 
 const warned = new Set<string>();
-/** A program that passes data as options would otherwise fill the set. */
+/** Limits the remembered warnings, which would grow without bound if a program passed data as options. */
 const warningsMax = 100;
 
 function warnOfUnknown(owner: string, option: string, known: readonly string[]): void {

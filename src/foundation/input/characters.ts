@@ -1,6 +1,6 @@
 // Finds the characters that web pages and word processors add to text: spaces that are not U+0020,
-// characters without width, and curly quotes. Outside of quotes they change the meaning of a file
-// without changing how it looks, so readers refuse them by name.
+// characters without width, and curly quotes. Outside of quotes they change the meaning of a file without
+// changing how it looks, so parsers reject them with an error that names the character.
 
 export interface StrayCharacter {
   /** Position in the text that was searched. */
@@ -26,7 +26,7 @@ const names: readonly (readonly [RegExp, string])[] = [
 
 const invisible = /(?![ \t\n\r])[\p{Z}\p{Cc}\p{Cf}]/gu;
 const curlyQuote = /[\u2018-\u201F]/;
-/** Scripts other than Latin, and emoji, are written with some invisible characters. */
+/** Matches emoji and scripts other than Latin, in which some invisible characters are legitimate. */
 const otherScript = /(?!\p{Script=Latin})[\p{L}\p{M}\p{So}\p{Sk}\u3001-\u303F]/u;
 /** Joiners, and the tags of flag emoji. These may also end a word. */
 const joiner = /\u200C|\u200D|[\u{E0020}-\u{E007F}]/u;
@@ -44,12 +44,15 @@ export function findInvisible(text: string): StrayCharacter | null {
   return null;
 }
 
-/** For a key, symbol or value without quotes. If it begins with a curly quote, it was meant to have them. */
+/**
+ * Checks an unquoted key, symbol or value. A curly quote at its start was probably meant as a straight
+ * quote.
+ */
 export function findStrayInWord(word: string): StrayCharacter | null {
   return curlyQuote.test(word.charAt(0)) ? strayAt(word, 0) : findInvisible(word);
 }
 
-/** For JSON, or a line that a parser has refused. What is between double quotes is data. */
+/** Checks JSON, or a line that a parser has rejected. Text in double quotes is data, and is skipped. */
 export function findStrayInSyntax(text: string): StrayCharacter | null {
   const syntax = text.replace(/"[^"\\\n]*(?:\\.[^"\\\n]*)*"/g, ({ length }) => '"'.repeat(length));
   const found = [syntax.search(invisible), syntax.search(curlyQuote)].filter((at) => at >= 0);

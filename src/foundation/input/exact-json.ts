@@ -1,14 +1,14 @@
 // Parses JSON without rounding integers. Ids and timestamps often have 64 bits, and JSON.parse would
 // make different ones equal.
 
-/** Spelled out, because V8 then skips ahead in the text. With `{16}` it tries every position. */
+/** Repeats `\d` 16 times, which lets V8 skip ahead in the text. With `\d{16}` it would try every position. */
 const manyDigits = new RegExp('\\d'.repeat(16));
 const stringOrLongInteger =
   /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\w.+-])-?[1-9]\d{15,}(?:\.0+)?(?![\d.eE])/g;
 /** Some programs write every number with a decimal point. */
 const zeroFraction = /\.0*$/;
 
-/** An integer beyond 2^53 becomes what `represent` makes of its digits. Throws like JSON.parse. */
+/** Like JSON.parse, but converts integers beyond 2^53 by passing their digits to `represent`. */
 export function parseExactJson(
   text: string,
   represent: (digits: string) => unknown = numberOrDigits,
@@ -22,7 +22,7 @@ export function parseExactJson(
   return JSON.parse(exact);
 }
 
-/** The number, or the digits of an integer that would be printed differently as a number. */
+/** Converts the text to a number. An integer whose digits would change in the conversion stays a string. */
 export function numberOrDigits(written: string): number | string {
   const value = Number(written);
   if (Number.isSafeInteger(value)) return value;
@@ -30,7 +30,7 @@ export function numberOrDigits(written: string): number | string {
   return String(value) === digits || !/^-?\d+$/.test(digits) ? value : digits;
 }
 
-/** True for what `numberOrDigits` makes of an integer beyond 2^53. Arithmetic would round it. */
+/** True for an integer beyond 2^53, as `numberOrDigits` returns it. Arithmetic would round such a value. */
 export function isLargeInteger(value: unknown): value is number | string {
   if (typeof value === 'number') return Number.isInteger(value) && !Number.isSafeInteger(value);
   return typeof value === 'string' && /^-?\d+$/.test(value) && !Number.isSafeInteger(Number(value));

@@ -1,6 +1,6 @@
 // Removes what editors and web pages put around the content of a file. Every line keeps its number.
 
-/** Without a byte order mark and a Markdown fence, and with LF as the only line end. */
+/** Removes a byte order mark and Markdown code fences, and converts all line endings to LF. */
 export function plainText(given: string): string {
   const text = withLineFeeds(given.replace(/^\uFEFF/, ''));
   const [, indent, fence] = /^(?:[ \t]*\n)*([ \t]*)(```|~~~)/.exec(text) ?? [];

@@ -1,5 +1,5 @@
-// Decodes the text files that users give to dsys. UTF-8 and UTF-16 are read, with or without a byte
-// order mark. Anything else is refused with its line: no character is ever replaced by U+FFFD,
+// Decodes the text files that users give to dsys. UTF-8 and UTF-16 are read, with or without a byte order
+// mark. Anything else is rejected with the number of the line. No character is ever replaced by U+FFFD,
 // which would make different words equal.
 
 import { isUtf8 } from 'node:buffer';
@@ -8,7 +8,9 @@ import { DsysError } from '../errors.ts';
 import { findStrayInSyntax, strayHint } from './characters.ts';
 import { lineAt, plainText, withLineFeeds } from './plain-text.ts';
 
-/** Returns the `plainText`. `file` is only used in errors. Throws `invalid-argument`. */
+/**
+ * Decodes a file and cleans it with `plainText`. `file` is only used in errors. Throws `invalid-argument`.
+ */
 export function decodeText(content: Uint8Array, file: string): string {
   const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
   const encoding = encodingOf(bytes);
@@ -18,7 +20,10 @@ export function decodeText(content: Uint8Array, file: string): string {
   return plainText(bytes.toString());
 }
 
-/** Without a byte order mark, the zero bytes of the first character tell, as in YAML 1.2, section 5.2. */
+/**
+ * Detects the encoding from the byte order mark, or else from the zero bytes of the first character (as in
+ * YAML 1.2, section 5.2).
+ */
 function encodingOf(bytes: Buffer): 'UTF-8' | 'UTF-16LE' | 'UTF-16BE' | 'UTF-32' {
   const start = bytes.toString('hex', 0, 4);
   if (/^(0000|(fffe|..00)0000)/.test(start)) return 'UTF-32';
@@ -52,7 +57,10 @@ function unreadable(file: string, line: number, why: string): DsysError {
   });
 }
 
-/** Throws `invalid-argument` for a stray character, which JSON.parse would report without its name. */
+/**
+ * Throws `invalid-argument` for an invisible character or curly quote. The error of JSON.parse would not
+ * name it.
+ */
 export function refuseStrayInJson(text: string, file: string): void {
   const stray = findStrayInSyntax(text);
   if (stray === null) return;
@@ -66,12 +74,12 @@ export function refuseStrayInJson(text: string, file: string): void {
   });
 }
 
-/** Small enough to be collected with the young objects. */
+/** Small enough for V8 to allocate each piece in the young generation, where it is cheap to collect. */
 const pieceBytes = 64 << 10;
 
 /**
- * A long file of JSON lines in UTF-8, in pieces of whole lines, which can be read several times. null
- * for all other files, pipes and paths that cannot be read: these go through `decodeText`.
+ * Reads a long UTF-8 file of JSON lines in pieces of whole lines. The result can be iterated several times.
+ * Returns null for all other files, pipes and unreadable paths, which go through `decodeText`.
  */
 export function jsonLinePieces(path: string): Iterable<string> | null {
   return isLongJson(path) ? { [Symbol.iterator]: () => textPieces(path) } : null;
@@ -97,7 +105,9 @@ function* textPieces(path: string): Generator<string> {
   }
 }
 
-/** Reads the first pieces again, so that valid files need no counting. */
+/**
+ * Counts the lines in the first `count` pieces by reading them again, so that valid files need no counting.
+ */
 function linesInPieces(path: string, count: number): number {
   let lines = 0;
   let left = count;
@@ -108,7 +118,7 @@ function linesInPieces(path: string, count: number): number {
   return lines;
 }
 
-/** Each piece ends with a line feed, or with the file. The next one overwrites it. */
+/** Yields pieces that end at a line feed or at the end of the file. They all reuse one buffer. */
 function* bytePieces(path: string): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {

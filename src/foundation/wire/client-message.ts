@@ -82,7 +82,7 @@ import {
   word,
 } from './schema.ts';
 
-/** Unlike a key it may be empty. */
+/** Unlike a key, a prefix may be empty. */
 const keyPrefix = text(limits.keyBytesMax);
 
 const writesWith = (
@@ -102,7 +102,7 @@ const writesWith = (
   delete: [2, { key, ifVersion: nullable(index), context: nullable(context) }],
   increment: [3, { key, delta: integer }],
 });
-/** Inside a log entry, which is copied as a whole. */
+/** A write inside a log entry. Its value needs no copy of its own, because the whole entry is copied. */
 export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
 
 export const operation = union<Operation>({

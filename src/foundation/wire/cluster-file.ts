@@ -53,7 +53,7 @@ export interface ClusterFile {
   readonly clientPublicKey: string;
   /** Invariant: at least one member; names are unique. */
   readonly members: readonly Member[];
-  /** The initial state of every node, which never changes. Older files do not have it. */
+  /** The initial configuration that every node starts from. It never changes. Absent in older files. */
   readonly birth: InitialConfiguration;
   /** Only if the nodes are etcd servers. */
   readonly etcd?: EtcdFacts;
@@ -64,11 +64,11 @@ export interface ClusterFile {
 }
 
 export interface EtcdFacts {
-  /** With options for TLS and the login. */
+  /** The address of etcd, including the options for TLS and the login. */
   readonly url: string;
-  /** The servers were started by somebody else. */
+  /** True if dsys did not start the servers, but only connects to them. */
   readonly isAttached: boolean;
-  /** What the servers call their cluster, in hexadecimal. Absent in older files, and before it is known. */
+  /** The cluster id that etcd reports, in hexadecimal. Absent in older files, and until it is known. */
   readonly id?: string;
   /** More addresses of the members, `HOST:PORT`. */
   readonly others?: Readonly<Record<string, readonly string[]>>;
@@ -121,7 +121,7 @@ export function withoutMember(
   return { ...file, members, removed: removed.slice(-removedMax) };
 }
 
-/** Peer, client, bulk. */
+/** Each node has a peer port, a client port and a bulk port. */
 export const portsPerNode = 3;
 
 /** Where a node serves its metrics, or null if no port is reserved for it. */

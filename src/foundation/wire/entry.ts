@@ -51,7 +51,7 @@ import {
 
 // The commands in log entries. New versions must be able to read old logs.
 
-/** Inside a log entry, which is copied as a whole. */
+/** A part inside a log entry. Its values need no copies of their own, because the whole entry is copied. */
 const loggedPart = part(value);
 
 export const command = union<Command>({
@@ -100,7 +100,7 @@ export const payload = union<Payload>({
 });
 const payloads = codecOf(payload);
 const entryIndex = whole<LogIndex>(1);
-/** Flow control adds up the sizes, so one wrong size could stop a group. */
+/** The size is bounded because flow control adds up the sizes, so one wrong size could stall a group. */
 const entrySize = whole(0, limits.frameBytesMax);
 const entryBytes = bytes(limits.frameBytesMax);
 
@@ -170,7 +170,9 @@ export const sentEntry: Leaf<Entry> = {
   read: (field, name) => decodeEntry(entryBytes.read(field, name)),
 };
 
-/** An entry in the write-ahead log. It is old when it is read, so its bytes are not remembered. */
+/**
+ * An entry in the write-ahead log. Entries read from there are old, so their encoded bytes are not cached.
+ */
 export const storedEntry: Leaf<Entry> = {
   ...sentEntry,
   read: (field, name) => entryAt(place(entryBytes.read(field, name))),
@@ -211,5 +213,3 @@ export function decodeDrop(bytes: Uint8Array): GroupDrop {
   const { group, life, hardState } = record;
   return { group, life, hardState };
 }
-
-// Schemas of transactions and locks, which messages, commands and rows contain.

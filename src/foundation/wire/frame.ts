@@ -23,9 +23,10 @@ import { peerMessage } from './peer-message.ts';
 import { RecentTexts } from './recent-texts.ts';
 import { storageId as anyStorageId, count, list, listMax, node, struct } from './schema.ts';
 
-// The checksum of frames and files: CRC-32 (IEEE 802.3).
-
-/** `before` is the checksum of the preceding bytes, if they were checked in a call of their own. */
+/**
+ * The checksum of frames and files: CRC-32 (IEEE 802.3). To continue a checksum, pass that of the preceding
+ * bytes as `before`.
+ */
 export function checksum(bytes: Uint8Array, before = 0): number {
   return crc32(bytes, before);
 }
@@ -39,9 +40,12 @@ export function checksum(bytes: Uint8Array, before = 0): number {
 // The checksum covers everything from byte 8. Magic, checksum and protocol version keep their places
 // in all protocol versions, so that a node can always name the version that it does not speak.
 
-/** Nodes of different protocol versions cannot talk to each other. Feature levels avoid a new one. */
+/**
+ * Nodes with different protocol versions cannot talk to each other. Prefer a new feature level to a new
+ * version.
+ */
 export const protocolVersion = 1;
-/** These numbers are never changed or used again. */
+/** These numbers must never be changed or reused. */
 export const frameKinds = { peer: 1, requests: 2, replies: 3, removal: 4 } as const;
 /** The size of the part that all kinds share. */
 const sharedHeaderBytes = 32;
@@ -61,7 +65,7 @@ interface Dropped {
 
 interface Expected {
   readonly clusterId: ClusterId;
-  /** A frame of any other kind is dropped as malformed. */
+  /** The frame kinds to accept. A frame of any other kind is dropped as malformed. */
   readonly kinds: readonly number[];
 }
 
@@ -153,18 +157,18 @@ function writeUuid(target: Buffer, uuid: string, offset: number): void {
   target.set(bytes, offset);
 }
 
-/** In lower case. */
+/** Decodes 16 bytes to a lowercase UUID, and caches recent results. */
 const uuids = new RecentTexts((bytes) => {
   const hex = bytes.toString('hex');
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 });
 
-// Frames between nodes: the sender, then any number of messages. If one message is malformed, the
-// whole frame is dropped: to skip a message would change the order of the others.
+// Frames between nodes: the sender, then any number of messages. If one message is malformed, the whole
+// frame is dropped: skipping a message would change the order of the others.
 //
 //   32 storage id, 16 bytes │ 48 incarnation u32 │ 52 bytes received f64 │ 60 name length u8 │ 61 name
 //
-// A removal notice is a frame of its own kind, because its receiver is no member any more.
+// A removal notice is a frame of its own kind, because its receiver is no longer a member.
 
 const nameAt = 61;
 const names = new RecentTexts((bytes) => bytes.toString('latin1'));
@@ -273,7 +277,10 @@ const replyLists = codecOf(list(reply, listMax));
 interface RequestFrame {
   readonly kind: 'frame';
   readonly requests: readonly Request[];
-  /** In replies of at least `limits.countedReplyBytes`, since the client's previous frame. */
+  /**
+   * The bytes of large replies (`limits.countedReplyBytes` or more) that the client has read since its
+   * previous frame.
+   */
   readonly bytesRead: number;
   /** Replies to malformed requests. The other requests in the frame are not affected. */
   readonly refusals: readonly Reply[];

@@ -15,7 +15,7 @@ import { type Advice, advice, DsysError, dsys, maskPasswords } from '../errors.t
 import { checksum } from './frame.ts';
 import { isNodeName, isUuid, isZ85Key } from './schema.ts';
 
-/** A field of a file, with what an error about it has to say. */
+/** A field of a JSON file, with the name and source that error messages need. */
 export class JsonField {
   readonly #value: unknown;
   /** For example `members[1].zone`. */
@@ -138,7 +138,7 @@ export function assertIntact(root: JsonField): void {
   root.fail(`the file is damaged or was edited: its checksum is ${found}, expected ${written}`);
 }
 
-/** White space does not count. */
+/** Computes the checksum of the parsed value, so white space in the file does not affect it. */
 function checksumOf(value: object): string {
   const bytes = new TextEncoder().encode(JSON.stringify(value));
   return checksum(bytes).toString(16).padStart(8, '0');
@@ -173,7 +173,10 @@ export interface IdentityFile {
   readonly stops: number;
 }
 
-/** Has the directory missed starts or stops of its node, of which there is a record elsewhere? */
+/**
+ * True if the data directory is an old copy: it has seen fewer starts or stops than were recorded
+ * elsewhere.
+ */
 export function isOldCopy(
   found: Pick<IdentityFile, 'incarnation' | 'stops'>,
   last: Pick<IdentityFile, 'incarnation' | 'stops'>,
@@ -181,7 +184,7 @@ export function isOldCopy(
   return found.incarnation < last.incarnation || found.stops < last.stops;
 }
 
-/** Frames have four bytes for it. */
+/** The frame header stores the incarnation in four bytes. */
 const incarnationMax = 0xffff_fffe;
 
 /** Throws `config-invalid`. */

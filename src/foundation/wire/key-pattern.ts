@@ -8,12 +8,12 @@ export function bytesOf(text: string): string {
 
 export interface Pattern {
   readonly source: string;
-  /** All matching keys start with this text in the store. */
+  /** The literal start of the pattern, which all matching keys begin with. */
   readonly prefix: string;
   readonly matches: (text: string) => boolean;
 }
 
-/** Contains 1 for each byte that may stand at a place. */
+/** The bytes that match at one position of a pattern: 1 for a match, otherwise 0. */
 type ByteSet = Uint8Array;
 /** `*`: any number of bytes. */
 const anything: ByteSet = new Uint8Array(0);
@@ -29,13 +29,13 @@ export function patternOf(source: string): Pattern {
   const bytes = Uint8Array.from(fixed, (place) => place.indexOf(1));
   return {
     source,
-    // `stream` leaves out a character whose last bytes are not fixed.
+    // `stream` omits the last character if the prefix contains only some of its bytes.
     prefix: new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes, { stream: true }),
     matches: (text) => fits(text, places),
   };
 }
 
-/** A `*` first stands for nothing, then for one more byte each time that the rest does not fit. */
+/** Matches by backtracking: a `*` first matches nothing, then one more byte each time that the rest fails. */
 function fits(text: string, places: readonly ByteSet[]): boolean {
   let at = 0;
   let next = 0;
@@ -74,7 +74,10 @@ function placesIn(source: Uint8Array): readonly ByteSet[] {
   return places;
 }
 
-/** `from`: after the `[`. A bracket that is not closed ends with the pattern. */
+/**
+ * Parses a bracket expression that starts at `from`, after the `[`. Without `]`, it runs to the end of the
+ * pattern.
+ */
 function bracketAt(source: Uint8Array, from: number): { place: ByteSet; end: number } {
   const isNegated = source[from] === caret;
   const members: number[] = [];
@@ -90,7 +93,7 @@ function bracketAt(source: Uint8Array, from: number): { place: ByteSet; end: num
   return { place: isNegated ? place.map((isMember) => 1 - isMember) : place, end: at };
 }
 
-/** In either order. */
+/** All numbers from `a` to `b`, whichever of the two is smaller. */
 function between(a: number, b: number): number[] {
   const first = Math.min(a, b);
   return Array.from({ length: Math.abs(a - b) + 1 }, (_, at) => first + at);

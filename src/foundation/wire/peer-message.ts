@@ -53,8 +53,10 @@ import {
   signedVote,
 } from './statement.ts';
 
-// What the nodes of a PBFT cluster sign.
-/** 32 bits count the starts, and 20 bits the refutations. A refutation adds one, which must fit. */
+/**
+ * The upper 32 bits count a node's starts, and the lower 20 bits its refutations. The limit leaves room for
+ * one more refutation.
+ */
 const memberIncarnation = whole<MemberIncarnation>(0, 2 ** 52 - 1);
 
 const rumour = struct<Rumour>({
@@ -64,7 +66,7 @@ const rumour = struct<Rumour>({
   by: node,
 });
 
-/** The fields of every membership message. */
+/** The fields that every membership message has. */
 const news: Fields<Pick<MembershipMessage, 'incarnation' | 'rumours'>> = {
   incarnation: memberIncarnation,
   rumours: list(rumour, membersMax),

@@ -1,6 +1,5 @@
-// Remembers the texts that short byte strings were decoded to. Every frame names its cluster and its
-// sender, which are nearly always the same. A new string for each would also have to be hashed again
-// by every map that it is looked up in.
+// Caches the strings that short byte sequences decode to. Every frame names its cluster and its sender,
+// which rarely change. Reusing the string also saves hashing it again for every map lookup.
 
 const textsMax = 256;
 

@@ -51,7 +51,10 @@ export interface Codec<Value> {
 
 export type Schema<Value> = AnySchema & Typed<Value>;
 export interface Typed<Value> {
-  /** Never set. Without it, the schemas of two kinds of ids would be the same type. */
+  /**
+   * Exists only for the compiler and is never set. Without it, the schemas of different id types would be
+   * interchangeable.
+   */
   readonly type?: (value: Value) => Value;
 }
 
@@ -75,7 +78,7 @@ interface Refined {
   readonly expected: string;
 }
 
-/** The schema of a single value, which has functions of its own. */
+/** The schema of a single value, with hand-written `write` and `read` functions. */
 export interface Leaf<Value> extends AnyLeaf, Typed<Value> {
   readonly write: (value: NoInfer<Value>, head?: unknown[]) => unknown;
   readonly read: (field: unknown, name: string, from?: number) => NoInfer<Value>;
@@ -103,7 +106,7 @@ export type Fields<Value> = {
 type Optional<Value> = Schema<Value | undefined> & { readonly is: 'optional' };
 export type AnyFields = { readonly [name: string]: AnySchema | AnyFields };
 
-/** The number of each kind, and its fields. A number is never changed or used again. */
+/** The number and the fields of each kind. A number must never be changed or reused. */
 export type Kinds<Value extends { readonly kind: string }> = {
   readonly [Name in Value['kind']]: readonly [
     number,
@@ -133,7 +136,7 @@ export function whole<Value extends number = number>(
   };
 }
 
-/** A measured number, from 0. */
+/** A finite, non-negative number, such as a measurement. */
 export const real: Leaf<number> = {
   is: 'leaf',
   range: { of: 'real' },
@@ -165,7 +168,7 @@ export function text<Value extends string = string>(max: number, min = 0): Leaf<
       const value = Buffer.isBuffer(field) ? field.toString('utf8') : field;
       if (typeof value !== 'string') return malformed(name, 'text', value);
       if (value.length < min) return malformed(name, `at least ${min} byte`, value);
-      // No character takes more than 3 bytes for each code unit, so short texts need no count.
+      // A UTF-16 code unit takes at most 3 bytes in UTF-8, so the bytes of short texts need not be counted.
       if (value.length * 3 > max && utf8Length(value) > max) {
         return malformed(name, `at most ${max} bytes of UTF-8`, value);
       }
@@ -199,7 +202,7 @@ export function bytes(max: number): Leaf<Uint8Array> {
   };
 }
 
-/** One of a few words, encoded as a number that is never changed or used again. */
+/** An enumeration. Each word is encoded as a number, which must never be changed or reused. */
 export function word<Word extends string>(numbers: Readonly<Record<Word, number>>): Leaf<Word> {
   const words: Word[] = [];
   for (const [each, number] of Object.entries<number>(numbers)) words[number] = each as Word;
@@ -217,7 +220,7 @@ export function list<Item>(item: Schema<Item>, max: number): Schema<readonly Ite
   return { is: 'list', item, max };
 }
 
-/** A missing field is null, too. */
+/** A value that may be null. A missing field is also read as null. */
 export function nullable<Value>(schema: Schema<Value>): Schema<Value | null> {
   return { is: 'nullable', schema };
 }
@@ -227,12 +230,12 @@ export function withDefault<Value>(schema: Schema<Value>, missing: Value): Schem
   return { is: 'default', schema, missing };
 }
 
-/** A property that may be absent. Only the last field can be optional. */
+/** A property that may be absent. Only the fields at the end of a struct can be optional. */
 export function optional<Value>(schema: Schema<Value>): Optional<Value> {
   return { is: 'optional', schema };
 }
 
-/** A value that is encoded as a list, whose items follow the other fields. Only for the last one. */
+/** A list whose items are appended to the other fields instead of being nested. It must be the last field. */
 export function rest<Value>(schema: Leaf<Value>): Schema<Value> {
   return { is: 'rest', schema };
 }
@@ -265,9 +268,9 @@ export const membersMax = 1024;
 export const groupsMax = 65_536;
 /** For lists that are limited only by the size of a frame. */
 export const listMax = 1 << 20;
-/** A frame header has two bytes for it. */
+/** The frame header stores the feature level in two bytes. */
 export const featureLevelMax = 0xffff;
-/** Twice as many as origins. Much more than any stored vector has. */
+/** A vector has two fields for each origin. This limit is far above the size of any stored vector. */
 const vectorFieldsMax = 2048;
 /** Room for a stored vector, and for the writes that its node has not merged yet. */
 const contextOriginsMax = 2 * limits.vectorOriginsCut;
@@ -322,7 +325,7 @@ export const timestamp = struct<Timestamp>({ wallMs: count, logical: count });
 
 export const session = struct<SessionRef>({
   clientId,
-  // A session stores the next number as well.
+  // One less than the maximum, because a session also stores the next number.
   seq: whole(0, Number.MAX_SAFE_INTEGER - 1),
   firstUnanswered: count,
   issuedAt: timestamp,
@@ -405,7 +408,7 @@ const tentativeWriteWith = (value: Schema<Uint8Array>): Schema<TentativeWrite> =
     follows: optional(count),
   });
 export const tentativeWrite = tentativeWriteWith(copiedValue);
-/** Inside a log entry, which is copied as a whole. */
+/** A write inside a log entry. Its value needs no copy of its own, because the whole entry is copied. */
 export const loggedTentativeWrite = tentativeWriteWith(value);
 
 // Schemas of transactions and locks, which messages, commands and rows contain.
@@ -414,12 +417,12 @@ export const lockName = text(limits.lockNameBytesMax, 1);
 
 export const lockValue = text(limits.lockValueBytesMax);
 
-/** Names a client for people. */
+/** A human-readable name of a client. */
 export const clientName = text(256);
 
 export const fence = struct<Fence>({ name: lockName, token: index });
 
-/** `value`: as for the writes of a single key. */
+/** One partition's part of a transaction. `value` is the schema of the written values. */
 export const part = (value: Schema<Uint8Array>): Schema<Part> =>
   struct<Part>({
     reads: list(struct<TransactionRead>({ key, version: nullable(index) }), keysMax),

@@ -32,7 +32,10 @@ export interface SigningKey {
   readonly publicKey: Uint8Array;
 }
 
-/** The key that belongs to a secret. A node uses its CURVE key, so it needs no second file. */
+/**
+ * Derives a signing key from a secret. A node uses its CURVE key as the secret, so it needs no second key
+ * file.
+ */
 export function signingKeyOf(secret: string): SigningKey {
   const seed = createHash('sha256').update(`signing key of dsys\0${secret}`).digest();
   const der = Buffer.concat([privateHead, seed]);
@@ -41,7 +44,10 @@ export function signingKeyOf(secret: string): SigningKey {
   return { privateKey, publicKey: spki.subarray(publicHead.length) };
 }
 
-/** The cluster is part of what is signed, so a request cannot be repeated in another one. */
+/**
+ * The bytes that a client signs. They include the cluster id, so a request cannot be replayed in another
+ * cluster.
+ */
 function requestBytes(clusterId: ClusterId, { seal: _, ...signed }: Request): Buffer {
   return pack([clusterId, requests.write(signed)]);
 }
@@ -59,14 +65,14 @@ export interface SealOptions {
   /** The public key of every member, in hexadecimal digits. */
   readonly members: Readonly<Record<NodeId, string>>;
   readonly key: SigningKey;
-  /** The simulator remembers results, because all its nodes check the same signatures. */
+  /** Lets the simulator cache results, because all its nodes check the same signatures. */
   readonly verify?: Verify;
 }
 
-/** Does the signature fit the bytes and the public key, which is in hexadecimal digits? */
+/** Checks a signature of `bytes`. The public key is given in hexadecimal. */
 export type Verify = (publicKey: string, bytes: Uint8Array, signature: Uint8Array) => boolean;
 
-/** Public keys that were used lately. */
+/** The size of the cache of parsed public keys. */
 const keysMax = 1024;
 
 export function newVerify(): Verify {
@@ -83,7 +89,10 @@ export function newVerify(): Verify {
   };
 }
 
-/** Requests that were checked lately: each arrives from its client and from the primary. */
+/**
+ * The size of the cache of verified requests. Each request arrives twice: from its client and from the
+ * primary.
+ */
 const authenticMax = 16_384;
 
 export class Seals {
@@ -143,7 +152,7 @@ const bucketCount = 1024;
 
 interface Bucket {
   readonly rows: Map<string, Buffer>;
-  /** null: a row has changed since it was computed. */
+  /** The cached digest of the rows, or null if a row has changed since it was computed. */
   digest: Buffer | null;
 }
 
@@ -171,10 +180,10 @@ export class StateDigest {
     return this.#buckets.reduce((sum, { rows }) => sum + rows.size, 0);
   }
 
-  /** Of all rows, and of the number of commands that led to them. */
+  /** The digest of all rows and of the number of applied commands. */
   value(applied: LogIndex): Digest {
     const digests = this.#buckets.map((bucket) => {
-      // Nodes may have added the rows in different orders.
+      // Sort the rows, because nodes may have added them in different orders.
       bucket.digest ??= sha256(Buffer.concat([...bucket.rows.values()].sort(Buffer.compare)));
       return bucket.digest;
     });

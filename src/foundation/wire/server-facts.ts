@@ -22,27 +22,27 @@ export interface ServerFacts {
 }
 
 export interface AdapterFile {
-  /** Absolute. */
+  /** The absolute path of the adapter's file. */
   readonly path: string;
   /** Where `dsys run` was started. Its packages are available to the adapter. */
   readonly project: string;
 }
 
-/** Nodes that run the same program. They are called like the service, with a number. */
+/** A group of nodes that run the same program. Each node is named after the service, followed by a number. */
 export interface Service {
   readonly name: string;
   readonly count: number;
-  /** Their names. Clients use the first one. */
+  /** The names of each node's ports. Clients use the first one. */
   readonly ports: readonly string[];
-  /** It has a port only in case it reads DSYS_PORT, so nobody expects it to listen. */
+  /** True if the service gets a port only in case it reads DSYS_PORT, and is not expected to listen on it. */
   readonly isPortOptional?: boolean | undefined;
-  /** Contents by their paths in the directory of the node. They are written before `init`. */
+  /** The contents of files to write before `init`, by their paths in the node's directory. */
   readonly files: Texts;
   /** Runs once for each node, before its first start. */
   readonly init: readonly CommandLine[];
-  /** Empty if it has `upstreams`. */
+  /** The command that starts a node. Empty if the service has `upstreams`. */
   readonly command: CommandLine;
-  /** `HOST:PORT` of each node, if others have started the servers. */
+  /** The `HOST:PORT` of each node, if the servers were started outside of dsys. */
   readonly upstreams?: readonly string[] | undefined;
   readonly env: Texts;
   /** A node is ready when it listens, and a GET of this path or this command succeeds. */
@@ -51,9 +51,11 @@ export interface Service {
   /** The services that must be ready before this one starts. */
   readonly dependsOn: readonly string[];
   readonly stopSignal?: string | undefined;
-  /** Its UDP sockets carry no data, so faults need not reach them. */
+  /**
+   * True if the service's UDP sockets carry no data, so it does not matter that faults do not affect them.
+   */
   readonly ignoresUdp?: boolean | undefined;
-  /** Of each node. */
+  /** The URL of each node. */
   readonly url?: string | undefined;
 }
 

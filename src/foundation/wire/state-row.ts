@@ -52,10 +52,9 @@ import {
 } from './schema.ts';
 import { digest, signedCheckpoint, signedVote } from './statement.ts';
 
-// The state of the control group, in snapshots and in answers to clients.
 const sessionResult = union<SessionResult>({
   written: [1, { version, number: nullable(integer) }],
-  // The numbers that these reasons have in replies.
+  // These reasons have the same numbers as in replies.
   refused: [
     2,
     {
@@ -69,7 +68,7 @@ const sessionResult = union<SessionResult>({
 });
 
 export const stateRow = union<StateRow>({
-  // A single list without nested ones: a node reads a hundred thousand of these when it starts.
+  // Encoded as one flat list for speed: a node reads a hundred thousand of these rows when it starts.
   item: [
     1,
     {
@@ -217,7 +216,10 @@ export function itemKeySpan(memory: Buffer, at: number): Span {
   }
 }
 
-/** MessagePack encodes the length of a list in its first byte, or in two more if it is over 15. */
+/**
+ * Returns the offset of the key in an item row. The header of a MessagePack list takes one byte, or three
+ * if the list has more than 15 items.
+ */
 function keyHead(memory: Buffer, at: number): number {
   const first = memory[at] ?? 0;
   const kind = first === 0xdc ? at + 3 : at + 1;

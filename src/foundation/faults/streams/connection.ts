@@ -18,13 +18,13 @@ export type ConnectionRules = Readonly<Record<Direction, readonly StreamRule[]>>
 
 export const noRules: ConnectionRules = { requests: [], responses: [] };
 
-/** The side that is connected to. It knows nothing of the connection until `open`. */
+/** The side that accepts the connection. It does not see the connection until `open` is called. */
 export interface Callee extends Endpoint {
   open(): void;
 }
 
 interface HalfOpen {
-  /** What the remaining side sends. */
+  /** The direction in which the side that is still open sends. */
   readonly direction: Direction;
   readonly rule: StreamRule;
   hasSent: boolean;
@@ -73,7 +73,7 @@ export class FaultyConnection {
     }
   }
 
-  /** What the sender of this direction has done. */
+  /** Takes bytes, an end or a reset from the sender of this direction. */
   push(direction: Direction, piece: Piece): void {
     const isLast = typeof piece === 'string';
     // Across a real cut, a connection that is not open yet would never have been established.
@@ -84,7 +84,7 @@ export class FaultyConnection {
     } else this.#streams[direction].push(piece);
   }
 
-  /** The receiver of this direction takes bytes again. */
+  /** Called when the receiver of this direction can accept bytes again. */
   onDrain(direction: Direction): void {
     this.#streams[direction].deliver();
   }
@@ -104,7 +104,8 @@ export class FaultyConnection {
       onMatchedRequest: () => this.#streams[back].loseNext(),
       onLostResponse: () => {
         this.#senders[back].reset();
-        // The lost bytes may answer an earlier request. A reset could then overtake the matched one.
+        // End the stream instead of resetting it. The lost bytes may be the response to an earlier request,
+        // and a reset could then overtake the matched request.
         this.#streams[back].finish();
       },
     });
@@ -124,7 +125,9 @@ export class FaultyConnection {
     return null;
   }
 
-  /** As in TCP, the remaining side learns of the end only when its bytes reach the other machine. */
+  /**
+   * As in TCP, the side that is still open notices the failure only when its bytes reach the other machine.
+   */
   #resetIfNoticed({ hasSent, hasEnded }: HalfOpen): void {
     if (hasSent && hasEnded) this.reset();
   }

@@ -12,13 +12,13 @@ import type { StreamRule } from './stream.ts';
 /** Who is connected to whom. */
 export interface Parties {
   readonly callee: NodeId;
-  /** The caller is one of these nodes. Empty: it is no node. */
+  /** The caller is one of these nodes. Empty if the caller is not a node. */
   readonly callers: readonly NodeId[];
-  /** True for callers outside all nodes, and for nodes of another service than the callee. */
+  /** True if the caller is not a node, or is a node of a different service than the callee. */
   readonly isClient: boolean;
 }
 
-/** The same object for as long as the connection exists. */
+/** Identifies a connection. Pass the same object for as long as the connection exists. */
 interface Connection {
   readonly number: number;
 }
@@ -53,7 +53,10 @@ export class StreamRules {
     return this.#active.filter(({ counts }) => counts.matches > 0).map(({ effect }) => effect);
   }
 
-  /** Faults that continue keep their counts. Afterwards, ask again for the rules of all connections. */
+  /**
+   * Replaces the active faults; those that continue keep their counts. The caller must then fetch the rules
+   * of all connections again.
+   */
   change(effects: readonly NetworkEffect[]): void {
     this.#active = effects.map(
       (effect) => this.#active.find((each) => each.effect === effect) ?? this.#start(effect),
@@ -65,7 +68,7 @@ export class StreamRules {
     return this.#connections++;
   }
 
-  /** False if `rulesOf` would return no rule. Chooses nothing, so the parties can be a guess. */
+  /** False if `rulesOf` would return no rule. It has no side effects, so `parties` may be a guess. */
   mayAffect(connection: Connection, parties: Parties): boolean {
     return this.#active.some(
       (active) =>
@@ -84,7 +87,7 @@ export class StreamRules {
     return rules;
   }
 
-  /** Once for each connection and fault. */
+  /** Decides whether a fault affects a connection. The decision is made once and then remembered. */
   #choose(active: Active, connection: Connection): boolean {
     const known = active.chosen.get(connection);
     if (known !== undefined) return known;
@@ -130,7 +133,7 @@ function mayChoose({ effect, counts, firstNew }: Active, { number }: Connection)
   return choice?.kind !== 'open' || number < firstNew;
 }
 
-/** Those in which the fault acts on a connection between these parties. */
+/** The directions in which the fault affects a connection between these parties. */
 export function directionsOf(effect: NetworkEffect, parties: Parties): readonly Direction[] {
   const { callee, callers, isClient } = parties;
   if (effect.kind === 'clients')
@@ -176,7 +179,7 @@ function ruleOf(effect: Exclude<NetworkEffect, LossRule>): StreamRule {
     case 'clients':
       return clientRuleOf(effect);
     default:
-      // TCP hides the faults of single messages.
+      // Faults of individual messages have no effect here, because TCP hides them.
       return {};
   }
 }

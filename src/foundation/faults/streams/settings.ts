@@ -1,5 +1,5 @@
-// Checks the settings of stream faults as commands, tests and scenarios give them, and makes faults of
-// them. Errors name the settings as flags.
+// Validates the settings of stream faults that come from commands, tests and scenarios, and creates the
+// faults. Errors refer to the settings by their flag names.
 
 import { randomUUID } from 'node:crypto';
 import type { NodeId } from '../../../core/model/ids.ts';
@@ -56,12 +56,12 @@ const settingsOfClients: Readonly<Record<ClientFault['how'], readonly Setting[]>
 
 const delayMsDefault = 100;
 
-/** The delay of a `slow` fault that was given none. */
+/** The delay of a `slow` fault for which the user gave no delay. */
 export function defaultDelayMs({ bandwidth, slice }: StreamSettings): number {
   return (bandwidth ?? slice) === undefined ? delayMsDefault : 0;
 }
 
-/** The field `stream` of a fault of clients, if it needs one. */
+/** Builds the `stream` field of a `clients` fault, if the settings require one. */
 export function clientStream(
   how: ClientFault['how'],
   settings: StreamSettings,
@@ -88,7 +88,10 @@ export function slowLinks(
   return { kind: 'slow', ...links, delayMs, jitterMs, ...fieldOf(stream) };
 }
 
-/** `shareDefault`: if neither a share nor another way to fail is given. */
+/**
+ * Builds a `flaky` fault. `shareDefault` applies if the settings give neither a share nor another way to
+ * fail.
+ */
 export function flakyLinks(
   links: OnLinks,
   settings: StreamSettings & SearchSettings & { readonly share?: number | undefined },
@@ -110,7 +113,10 @@ export function flakyLinks(
   return { kind: 'flaky', ...links, share: lost, ...fieldOf(stream) };
 }
 
-/** Loses the response to a request of a client that contains a text. `nodes`: empty for all. */
+/**
+ * Builds a rule that loses the response to client requests that contain a text. Empty `nodes` means all
+ * nodes.
+ */
 export function searchRule(
   nodes: readonly NodeId[],
   settings: StreamSettings & SearchSettings,
@@ -127,7 +133,7 @@ export function searchRule(
   return { kind: 'lose', nodes, key: '*', operation: null, times, before, tally, containing };
 }
 
-/** The same rule for what nodes send over these links. */
+/** Makes the rule apply to requests between nodes on these links, instead of client requests. */
 export function onLinks(rule: LossRule, links: OnLinks): LossRule {
   return { ...rule, nodes: [...new Set([...links.from, ...links.to])], links };
 }
@@ -147,7 +153,7 @@ export function expectNoSearch({ containing, times, before }: SearchSettings): v
     throw usage(`${before ? '--before' : '--times'} needs --containing`, 'add --containing TEXT');
 }
 
-/** `owner`: the flag that rules them out. */
+/** Throws if any stream setting is given. `owner` is the flag that cannot be combined with them. */
 export function expectNoStream(owner: string, settings: StreamSettings): void {
   optionsOf(owner, settings, []);
 }
@@ -198,7 +204,7 @@ const unitBytes: Readonly<Record<string, number>> = {
 function bytesOf(given: string | number, setting: 'bandwidth' | 'slice' | 'afterBytes'): number {
   const per = setting === 'bandwidth' ? '/s' : '';
   const size = String(given).replace(new RegExp(`${per}$`), '');
-  // A small b means bits, so it is refused instead of being off by a factor of eight.
+  // A lowercase b means bits, so reject it rather than be off by a factor of eight.
   const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?((?:[kKMG]i?)?B|)$/.exec(size) ?? [];
   const bytes = Math.floor(Number(amount) * (unitBytes[unit.toLowerCase()] ?? Number.NaN) + 1e-6);
   if (Number.isSafeInteger(bytes) && bytes >= (setting === 'afterBytes' ? 0 : 1)) return bytes;

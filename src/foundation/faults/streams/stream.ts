@@ -7,13 +7,16 @@ import type { Clock } from '../../ports.ts';
 
 /** One side of a connection. It never calls back from within a call, and ignores all calls after `reset`. */
 export interface Endpoint {
-  /** True while it takes no more bytes. When that ends, the host calls `deliver` of the stream. */
+  /**
+   * True while this side cannot accept more bytes. When it can again, the host calls the stream's
+   * `deliver`.
+   */
   readonly isFull: boolean;
   write(bytes: Buffer): void;
   /** No more bytes follow (FIN). */
   end(): void;
   reset(): void;
-  /** Whether the host may push what this side sends. False at first. */
+  /** Pauses or resumes reading what this side sends. Reading is paused at first. */
   setReading(isReading: boolean): void;
 }
 
@@ -28,7 +31,7 @@ export interface StreamRule {
   readonly isCut?: boolean;
   /** Both sides are reset at once. */
   readonly isBroken?: boolean;
-  /** The receiver is reset, and the sender is not told. */
+  /** The receiver is reset without notifying the sender. */
   readonly isHalfOpen?: boolean;
   readonly delayMs?: number;
   readonly jitterMs?: number;
@@ -36,30 +39,32 @@ export interface StreamRule {
   readonly loss?: number;
   readonly bytesPerSecond?: number | undefined;
   readonly sliceBytes?: number | undefined;
-  /** So many bytes pass. The next one resets the connection, or is discarded with all that follow. */
+  /** After this many bytes, the next byte resets the connection, or all further bytes are discarded. */
   readonly limit?: { readonly bytes: number; readonly action: 'reset' | 'discard' };
   readonly search?: TextSearch;
   /** Called whenever the rule has had an effect. */
   readonly onMatch?: () => void;
 }
 
-/** Loses the response to the bytes that contain `text`, or with `before` these bytes. */
+/** Loses the response to a request that contains `text`. With `before`, loses the request itself. */
 interface TextSearch {
   readonly text: Buffer;
   readonly before: boolean;
-  /** Counts a match. False: the fault has had all its matches, so this one passes. */
+  /** Counts a match. Returns false if the fault has used up its matches, so this request is not affected. */
   readonly claim: () => boolean;
 }
 
-/** What a stream asks of its connection. */
+/** The events that a stream reports to its connection. */
 interface StreamEvents {
   onReset(): void;
-  /** The request whose response must be lost is the next thing that the receiver gets. */
+  /** Called just before the receiver gets the request whose response must be lost. */
   onMatchedRequest(): void;
   onLostResponse(): void;
 }
 
-/** The end of a connection travels like its bytes: after them, and not across a cut. */
+/**
+ * An end or a reset is queued like data: it arrives after the earlier bytes, and does not cross a cut link.
+ */
 export type Piece = Buffer | 'end' | 'reset';
 
 interface Held {
@@ -69,19 +74,22 @@ interface Held {
 }
 
 interface Progress {
-  /** Since the rule began. */
+  /** The number of bytes since the rule became active. */
   bytes: number;
-  /** The last bytes, in which a text may begin. */
+  /** The most recent bytes, kept to find a text that spans two chunks. */
   tail: Buffer;
 }
 
-/** Beyond these the stream stops reading, and the sender has to wait. */
+/** When it holds more than this, the stream stops reading and the sender has to wait. */
 const heldBytesMax = 256 << 10;
 const heldPiecesMax = 1024;
 /** The shortest retransmission timeout of Linux. It doubles with every loss in a row. */
 const retransmitMs = 200;
 const lossesMax = 4;
-/** A limited bandwidth passes the bytes of this time at once, and makes up for timers that are so late. */
+/**
+ * With limited bandwidth, this many milliseconds' worth of bytes may pass at once. That makes up for timers
+ * that fire late.
+ */
 const burstMs = 20;
 /** Without a pause, the receiver would read several slices as one. */
 const slicePauseMs = 1;
@@ -100,7 +108,7 @@ export class FaultyStream {
   #gap: StreamRule | null = null;
   #losesNext = false;
   #isClosed = false;
-  /** When the last piece had passed, by the bandwidth and by the pause between slices. */
+  /** The times until which the bandwidth limit and the pause between slices hold back the next piece. */
   #sentUntilMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | null = null;
@@ -114,7 +122,8 @@ export class FaultyStream {
 
   apply(rules: readonly StreamRule[]): void {
     const timing = timingOf(rules);
-    // Otherwise a long delay would block the connection even after the fault.
+    // Shorten the delay of held pieces, or a long delay would block the connection after its fault has
+    // ended.
     if (timing.delayMs < this.#timing.delayMs)
       for (const held of this.#held) held.delayMs = Math.min(held.delayMs, timing.delayMs);
     this.#timing = timing;
@@ -124,7 +133,7 @@ export class FaultyStream {
     else this.deliver();
   }
 
-  /** What the sender has done. The stream keeps the buffer, so it must not be reused. */
+  /** Takes bytes, an end or a reset from the sender. The stream keeps the buffer, so do not reuse it. */
   push(piece: Piece): void {
     if (this.#isClosed) return;
     if (typeof piece === 'string') this.#hold(piece);
@@ -139,7 +148,7 @@ export class FaultyStream {
     this.deliver();
   }
 
-  /** Passes on what is due, as far as the receiver takes it. */
+  /** Delivers the pieces that are due, until the receiver is full. */
   deliver(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
@@ -190,7 +199,7 @@ export class FaultyStream {
     else if (limited !== null) this.#gap = limited.rule;
   }
 
-  /** The limit that so many more bytes exceed first, and how many bytes it still lets pass. */
+  /** Finds the first limit that `length` more bytes would exceed, and how many bytes it still allows. */
   #firstLimit(length: number): { readonly rule: StreamRule; readonly room: number } | null {
     let first: { readonly rule: StreamRule; readonly room: number } | null = null;
     for (const [rule, progress] of this.#rules) {
@@ -216,7 +225,7 @@ export class FaultyStream {
     return match;
   }
 
-  /** How often in a row a chunk is lost. */
+  /** Randomly decides how many times in a row a chunk is lost. */
   #generateLosses(): number {
     const { loss } = this.#timing;
     let losses = 0;
@@ -269,7 +278,7 @@ export class FaultyStream {
   }
 }
 
-/** Delays add up, losses are independent, and the lowest limit counts. */
+/** Combines several rules: delays add up, losses are independent, and the lowest limit wins. */
 function timingOf(rules: readonly StreamRule[]) {
   const sum = (name: 'delayMs' | 'jitterMs') =>
     rules.reduce((total, rule) => total + (rule[name] ?? 0), 0);
