@@ -10,7 +10,7 @@ import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 
 export interface KeyPair {
-  /** Z85, 40 characters. */
+  /** Both keys are encoded in Z85 and have 40 characters. */
   readonly publicKey: string;
   readonly secretKey: string;
 }
@@ -36,11 +36,11 @@ export interface ConnectOptions {
   readonly keys?: KeyPair;
   readonly clusterId?: string;
   /**
-   * How the nodes at `addresses` agree. Default `raft`. For `pbft`, give the addresses of all nodes: how many
-   * of them may lie depends on their number.
+   * The consensus protocol of the nodes at `addresses`. Default `raft`. For `pbft`, give the addresses of
+   * all nodes, because their number determines how many may lie.
    */
   readonly consensus?: 'raft' | 'pbft';
-  /** Put before the random part of the client id, to recognize this client. */
+  /** A prefix for the random client id, which makes this client easy to recognize. */
   readonly name?: string;
 }
 
@@ -49,7 +49,7 @@ export interface ReadOptions {
   readonly consistency?: Consistency;
   /** For the whole operation, including retries. Default 1000 for reads, 2000 for writes. */
   readonly timeoutMs?: number;
-  /** Ask only this node, which forwards the request if necessary. */
+  /** Sends the request only to this node, which forwards it if necessary. */
   readonly via?: string;
   /** A lock that the caller holds. Fails with `fenced` if another client has held it since. */
   readonly fence?: Fence;
@@ -57,7 +57,7 @@ export interface ReadOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Any `Lock` is one. */
+/** A lock's name and fencing token. Any `Lock` can be passed as a `Fence`. */
 export interface Fence {
   readonly name: string;
   readonly token: number;
@@ -89,7 +89,7 @@ export interface WriteResult {
   readonly version: Version;
   /** Replicas that had the write when it was acknowledged. */
   readonly acks: readonly string[];
-  /** Node that answered. */
+  /** The node that responded. */
   readonly via: string;
 }
 
@@ -104,7 +104,7 @@ export interface ReadResult {
   readonly text: string | null;
   /** Version of the value, or of its deletion; null if the key never had a value. */
   readonly version: Version | null;
-  /** Absent: the value does not expire. */
+  /** When the value expires. Absent if it has no TTL. */
   readonly expiresAt?: Date;
   readonly via: string;
   /**
@@ -122,13 +122,13 @@ export interface Entry extends Pick<ReadResult, 'siblings' | 'expiresAt'> {
 }
 
 export interface TransactionOptions extends Pick<ReadOptions, 'fence' | 'signal'> {
-  /** For all attempts together. Default 5000. */
+  /** The timeout for all attempts together. Default 5000. */
   readonly timeoutMs?: number;
-  /** How often the callback may run. Default: until the time is over. */
+  /** The maximum number of times that the callback runs. By default, it is retried until the timeout. */
   readonly attempts?: number;
 }
 
-/** The keys as one transaction sees them. Nothing is written before the callback has ended. */
+/** Reads and writes keys within a transaction. Writes are buffered until the callback has returned. */
 export interface Transaction {
   /** Identifies the transaction, as in `Change.txn`. null until it is committed. */
   readonly id: string | null;
@@ -140,7 +140,7 @@ export interface Transaction {
 }
 
 export interface TransactionPutOptions {
-  /** The value is deleted after this time; `keep`: at the same time as the previous value. */
+  /** The value is deleted after this time. `keep` preserves the expiry time of the previous value. */
   readonly ttlMs?: number | 'keep';
 }
 
@@ -150,7 +150,7 @@ export interface TransactionValue {
   readonly text: string | null;
   /** null for a value that this transaction has written, and for a missing key. */
   readonly version: Version | null;
-  /** Absent: the value does not expire. */
+  /** When the value expires. Absent if it has no TTL. */
   readonly expiresAt?: Date;
 }
 
@@ -163,12 +163,12 @@ export type BatchOperation =
 
 export interface BatchResult {
   readonly id: string;
-  /** Of each `get`, in their order, before the writes of the batch. */
+  /** The result of each `get`, in order. The values are those from before the writes of the batch. */
   readonly values: readonly (TransactionValue & { readonly key: string })[];
 }
 
 export interface LockOptions extends Pick<ReadOptions, 'signal'> {
-  /** How long the lock survives if this client stops answering. Default 10,000. */
+  /** How long the lock survives if this client stops renewing it. Default 10,000. */
   readonly ttlMs?: number;
   /** How long to wait for the lock; 0: not at all. Default: without limit. */
   readonly waitMs?: number;
@@ -177,7 +177,7 @@ export interface LockOptions extends Pick<ReadOptions, 'signal'> {
 /** A lock that this client holds. It is renewed until it is released. */
 export interface Lock extends Fence, AsyncDisposable {
   readonly lease: number;
-  /** This client, as others see it. */
+  /** The name under which other clients see this holder. */
   readonly holder: string;
   /**
    * Aborted when the lock may have been lost. Another client gets it only later, and writes with
@@ -188,7 +188,7 @@ export interface Lock extends Fence, AsyncDisposable {
   release(): Promise<void>;
 }
 
-/** The lock of an election, whose holder shows its value to everybody. */
+/** The lock that the winner of an election holds. All observers can see its value. */
 export interface Office extends Lock {
   readonly value: string;
   /** Lets the next candidate win. The same as `release`. */
@@ -198,7 +198,7 @@ export interface Office extends Lock {
 export interface Holder {
   readonly value: string;
   readonly token: number;
-  /** When it was elected, by the clock of the node. */
+  /** When the holder got the lock, by the clock of the node. */
   readonly since: Date;
 }
 
@@ -208,7 +208,7 @@ export interface LockInfo {
   readonly holder: { readonly client: string; readonly value: string } | null;
   readonly token: number | null;
   readonly ageMs: number | null;
-  /** Clients that wait for it. */
+  /** The number of clients that are waiting for the lock. */
   readonly waiting: number;
 }
 
@@ -222,7 +222,7 @@ export interface WatchOptions extends Pick<ReadOptions, 'signal'> {
 
 export interface Change {
   readonly key: string;
-  /** null: the key was deleted, or its time was over. */
+  /** null if the key was deleted or has expired. */
   readonly value: Uint8Array | null;
   readonly text: string | null;
   readonly version: Version;
@@ -250,7 +250,7 @@ export interface Conflict {
   readonly key: string;
   readonly winner: ConflictingWrite;
   readonly loser: ConflictingWrite;
-  /** The winner has been overwritten since, and its value is no longer known. */
+  /** True if the winning write has been overwritten since, so its value is no longer known. */
   readonly isOverwritten: boolean;
 }
 
@@ -283,7 +283,7 @@ export interface ControlState {
   readonly row: ControlRow;
   /** Locks that are held, sorted by name. */
   readonly locks: readonly LockInfo[];
-  /** Node that answered. */
+  /** The node that responded. */
   readonly from: string;
 }
 
@@ -318,21 +318,22 @@ export interface Db extends AsyncDisposable {
   /** All partitions, in key order. Pages are read at different times. */
   scan(options?: ScanOptions): AsyncIterable<Entry>;
   /**
-   * Runs the callback, then writes what it has put at one moment, in which everything that it has
-   * read was still true. Runs it again when another client got in the way, so it must not have
-   * other effects.
+   * Runs the callback and commits its writes atomically, provided that nothing it has read has changed.
+   * After a conflict with another client, the callback runs again, so it must not have side effects.
    */
   transaction<Result>(
     callback: (tx: Transaction) => Promise<Result> | Result,
     options?: TransactionOptions,
   ): Promise<Result>;
-  /** Checks, reads and writes of any keys, at one moment and in one request. */
+  /** Checks, reads and writes several keys atomically, in one request. */
   batch(operations: readonly BatchOperation[], options?: TransactionOptions): Promise<BatchResult>;
   /** Waits for the lock and keeps it until it is released. */
   lock(name: string, options?: LockOptions): Promise<Lock>;
   /** Waits until this client is elected. */
   elect(name: string, value: string, options?: LockOptions): Promise<Office>;
-  /** The holder of a lock or office, now and after each change. null: there is none. */
+  /**
+   * Yields the current holder of a lock or election, and then every change. null means that there is none.
+   */
   observe(name: string, options?: Pick<ReadOptions, 'signal'>): AsyncIterable<Holder | null>;
   /**
    * Every change of a key or prefix, without gaps. Changes of one partition come in order.
@@ -340,15 +341,15 @@ export interface Db extends AsyncDisposable {
   watch(options?: WatchOptions): Changes;
   /** The latest conflicts between writes, oldest first within each partition. */
   conflicts(options?: ConflictOptions): Promise<Conflict[]>;
-  /** Asks every node. */
+  /** Asks every node for its status. */
   status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[]>;
   /** State hashes of every replica of every node. */
   hashes(options?: QueryOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
-  /** What every node holds of the key, without asking any other. null: the node has no replica of it. */
+  /** Returns each node's local state of the key, or null for a node that has no replica of it. */
   replicas(key: string, options?: ReplicasOptions): Promise<NodeAnswer<ReplicaState | null>[]>;
   /** What every node has recorded about itself since this time on the machine's monotonic clock. */
   records(since: number, options?: QueryOptions): Promise<NodeAnswer<Records>[]>;
-  /** As one of the nodes knows it. */
+  /** Returns the members and the replicas of each partition, as one node knows them. */
   topology(options?: QueryOptions): Promise<Topology>;
   /** Members, settings and placement, from the node that has applied the most. */
   control(options?: QueryOptions): Promise<ControlState>;
@@ -362,6 +363,6 @@ export interface Db extends AsyncDisposable {
   configure(options: ConfigureOptions): Promise<{ readonly index: number }>;
   /** Merges a write that a removed node still had. Used by `dsys start`; repeating it is safe. */
   handIn(write: TentativeWrite, options?: AdministerOptions): Promise<void>;
-  /** Rejects all open operations. Afterwards the client no longer keeps the process alive. */
+  /** Rejects all pending operations. Afterwards the client no longer keeps the process alive. */
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
-// What the kinds of clusters cannot do, as data. The library and the commands ask here before anything is
-// sent or changed, and the response "no" is the error `unsupported`. A cluster of dsys nodes with Raft can do
-// everything that needs no proxy.
+// Lists what each kind of cluster does not support. The library and the commands check this before they
+// send or change anything, and fail with `unsupported`. A Raft cluster of dsys nodes supports everything
+// that needs no proxy.
 
 import type { Consistency, Operation } from '../../core/model/operation.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -8,8 +8,8 @@ import { faultTable, findKind, kindsIn } from '../../foundation/faults/kinds.ts'
 import { type CallRequest, isWrite } from './dispatch/call.ts';
 
 /**
- * `attached`: servers of etcd that others have started. They can do what etcd can. `servers`: a program of
- * the user, of which dsys knows only the processes and the connections.
+ * `attached`: etcd servers that dsys did not start; they have the capabilities of etcd. `servers`: a user's
+ * program, of which dsys knows only the processes and the connections.
  */
 export type ClusterKind = 'raft' | 'pbft' | 'etcd' | 'attached' | 'servers';
 
@@ -21,7 +21,7 @@ const names: Readonly<Record<ClusterKind, string>> = {
   servers: 'a cluster of your own servers',
 };
 
-/** What is missing, in words that follow `does not support`, and what works instead. */
+/** The text that follows "does not support" in the error, optionally with a hint about what works instead. */
 type Missing = string | readonly [what: string, instead: Advice];
 
 const quorum = 'use quorum, which is the default';
@@ -116,7 +116,7 @@ const missing = {
 
 export type Capability = keyof typeof missing;
 
-/** All other capabilities need a store. */
+/** The capabilities of a user's own servers. All others require a key-value store. */
 const ofServers: readonly Capability[] = ['processes', 'network faults', 'stream faults'];
 
 function missingIn(kind: ClusterKind, capability: Capability): Missing | undefined {
@@ -148,7 +148,7 @@ export function unsupported(kind: ClusterKind, what: string, instead: Advice): D
   });
 }
 
-/** `fault`: as commands, workloads or scenarios call it. */
+/** The capability that a fault needs. `fault` is its name in commands, workloads or scenarios. */
 export function capabilityFor(fault: string): Capability {
   const kind = kindsIn('proxy').find((each) => each === findKind(fault));
   if (kind === undefined) return 'inner faults';

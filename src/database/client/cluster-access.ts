@@ -22,19 +22,19 @@ export interface ClusterAccess {
   readonly clusterId: ClusterId;
   readonly nodes: readonly NodeAddress[];
   readonly keys: KeyPair;
-  /** null: a node must be asked. */
+  /** The number of partitions, or null if the client must ask a node for it. */
   readonly partitions: number | null;
   /** The nodes that cluster.json lists now; empty when it cannot be read. */
   readonly readNodes: () => readonly NodeAddress[];
   /** The active faults and the members now, for the hints of errors. */
   readonly readFacts?: () => ClusterFacts;
-  /** `nodes` are all nodes of a PBFT cluster. */
+  /** True for a PBFT cluster. `nodes` then lists all of its nodes. */
   readonly pbft?: boolean;
   /** Set if it is an etcd cluster. */
   readonly etcd?: EtcdFacts;
-  /** The directory for the calls of this client. It exists while they are to be recorded. */
+  /** The directory in which this client records its calls. It exists only while recording is on. */
   readonly recording?: string;
-  /** How far the time of the cluster has jumped. */
+  /** How far `dsys advance` has moved the cluster's clock ahead. */
   readonly aheadMs?: () => number;
 }
 
@@ -88,7 +88,7 @@ function addressesIn({ members }: ClusterFile): readonly NodeAddress[] {
   }));
 }
 
-/** Empty if the file is gone, damaged, or of another cluster. */
+/** The nodes in cluster.json. Empty if the file is missing, damaged, or belongs to another cluster. */
 function nodesIn(paths: ClusterPaths, id: ClusterId): readonly NodeAddress[] {
   try {
     const cluster = readClusterFile(paths);
@@ -99,7 +99,7 @@ function nodesIn(paths: ClusterPaths, id: ClusterId): readonly NodeAddress[] {
   }
 }
 
-/** Thousands of operations may fail at the same moment, and share one reading of the files. */
+/** Caches the facts until the next microtask, because thousands of operations may fail at the same moment. */
 function factsReader(paths: ClusterPaths, id: ClusterId): () => ClusterFacts {
   let facts: ClusterFacts | null = null;
   return () => {

@@ -97,7 +97,7 @@ export interface DatabaseOptions {
   readonly engine: Engine;
   readonly platform: ClientPlatform;
   readonly routing: RoutingTable;
-  /** Tells this client apart from all others. */
+  /** The unique id of this client. */
   readonly id: string;
   readonly scanEntriesMax: number;
 }
@@ -344,7 +344,10 @@ export class Database implements Db {
     return conflicts;
   }
 
-  /** Asks all members. Those that joined since the members were last learned are asked later. */
+  /**
+   * Queries all members. Nodes that joined since the client last fetched the members are queried
+   * afterwards.
+   */
   async #askAll<What>(
     query: NodeQuery,
     options: QueryOptions,
@@ -370,7 +373,7 @@ export class Database implements Db {
   }
 }
 
-/** What only few keys have. */
+/** The optional fields of a read result, which most keys do not have. */
 function extrasOf(
   stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
 ): Pick<ReadResult, 'siblings' | 'expiresAt'> {
@@ -391,7 +394,7 @@ function queryCall(operation: NodeQuery, via: NodeId | null, timeoutMs: number):
   return { operation, consistency: 'one', group: null, via, timeoutMs };
 }
 
-/** No node answered: the reason of the first one. */
+/** The error to report when no node responded: that of the first node. */
 function firstError(answers: readonly NodeAnswer<unknown>[]): DsysError {
   for (const answer of answers) if (!answer.ok) return answer.error;
   return new DsysError({ code: 'not-running', message: 'the cluster has no known node' });

@@ -33,7 +33,7 @@ function clusterIn(url: string): Pick<ConnectOptions, 'cluster'> {
   throw invalid(`${shown} is not an address: use dsys://NAME or etcd://HOST:PORT`);
 }
 
-/** Tells the recorded clients of this process apart. */
+/** Numbers the clients of this process, to distinguish them in a recording. */
 let opened = 0;
 
 export async function openClient(options: ConnectOptions): Promise<Db> {

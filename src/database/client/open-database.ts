@@ -13,9 +13,9 @@ import { type ClientPlatform, withJumps } from './platform/platform.ts';
 export interface ClusterDatabaseOptions {
   readonly access: ClusterAccess;
   readonly platform: ClientPlatform;
-  /** Put before the random part of the client id. */
+  /** A prefix for the random client id. */
   readonly name?: string | undefined;
-  /** As the nodes have them. */
+  /** These limits must match those of the nodes. */
   readonly bounds?: Pick<Bounds, 'sessionResultsMax' | 'scanEntriesMax'>;
 }
 
@@ -40,7 +40,7 @@ export function openDatabase({
   return new Database({ engine, platform, routing, id, scanEntriesMax: bounds.scanEntriesMax });
 }
 
-/** The nodes are those that the access names, whatever one of them says. */
+/** Opens a PBFT cluster. Only the nodes in `access` count as members, because a node may lie about them. */
 function openVoting({
   access,
   platform,

@@ -25,7 +25,7 @@ export interface KeyAccess {
   readonly read?: string | null;
   /** null: a delete. */
   readonly write?: string | null;
-  /** Of an increment, whose result is `write`. */
+  /** The amount of an increment. `write` is then its result. */
   readonly delta?: number;
   readonly ifVersion?: number | undefined;
   /** The log index of the value that was read or written. */
@@ -48,7 +48,7 @@ export interface RecordedCall {
   readonly return: number | null;
   /** `unknown`: it may act at any later time. `conflict`: `ifVersion` did not match. */
   readonly outcome: 'ok' | 'failed' | 'conflict' | 'unknown';
-  /** As the caller has given them. */
+  /** `via` and `consistency` are the options that the caller passed. */
   readonly via?: string | undefined;
   readonly consistency?: ReadOptions['consistency'];
   /** The node that has responded. */
@@ -57,21 +57,21 @@ export interface RecordedCall {
   readonly byMs?: number;
 }
 
-/** Of the directory of a recording. */
+/** The files in the directory of a recording. */
 export const recordingFiles = {
   calls: 'calls.jsonl',
-  /** Removed by a client that cannot write: the recording has a gap. */
+  /** A client that fails to write removes this file, to show that the recording has a gap. */
   start: 'start.json',
 } as const;
 
-/** Kept, because tests may replace it (see real-time.ts). */
+/** Captured here, because fake timers may replace it (see real-time.ts). */
 const machineTime = process.hrtime.bigint;
 
 export type Write = (call: RecordedCall) => void;
 
 /**
- * Appends to the recording in this directory. Calls that begin or end together share one write. It happens
- * before their requests are sent, and before their callers go on.
+ * Returns a function that appends to the recording in this directory. Calls that begin or end together
+ * share one write, which happens before their requests are sent and before their callers continue.
  */
 export function recordTo(directory: string): Write {
   const lines: string[] = [];
@@ -79,7 +79,7 @@ export function recordTo(directory: string): Write {
     try {
       appendFileSync(join(directory, recordingFiles.calls), lines.splice(0).join(''));
     } catch (cause) {
-      // The program must not notice. Without the directory, the recording has ended.
+      // Never fail the program, but mark the gap. If the directory is gone, the recording has simply ended.
       if ((cause as NodeJS.ErrnoException).code !== 'ENOENT')
         rmSync(join(directory, recordingFiles.start), { force: true });
     }
@@ -93,11 +93,11 @@ interface RecorderOptions {
   /** The name of this client in the recording. */
   readonly client: string;
   readonly write: Write;
-  /** Asked before each line. Default: always. */
+  /** Whether recording is on; checked before each line. Default: always on. */
   readonly isOn?: () => boolean;
 }
 
-/** These are followed even while nothing is recorded, because a recording may start before they end. */
+/** These methods are tracked even while recording is off, because it may start before they return. */
 const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
 
 export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {
@@ -118,7 +118,7 @@ export function recordedDb(db: Db, { client, write, isOn = () => true }: Recorde
 /** How long a client may take to notice that a recording has started or ended. */
 export const noticeMsMax = 2;
 
-/** Asking the file system takes a tenth of the time of a call, so calls share a recent answer. */
+/** Caches the result briefly, because checking the file system takes a tenth of the time of a call. */
 export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => boolean {
   let answer = false;
   let askedMs = Number.NEGATIVE_INFINITY;
@@ -129,7 +129,7 @@ export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => bo
   };
 }
 
-/** Threads and copies of this module count on their own. */
+/** Keeps ids unique, because each thread and each copy of this module has its own counter. */
 const idPrefix = nowMicros().toString(36);
 let lastId = 0;
 
@@ -149,7 +149,7 @@ export class CallRecord {
     this.#given = given;
   }
 
-  /** The request is about to be sent, and cannot take effect earlier. */
+  /** Called just before the request is sent, which is the earliest time at which it can take effect. */
   send(accesses: () => readonly KeyAccess[]): this {
     this.#accesses = accesses;
     this.#call = nowMicros();
@@ -157,7 +157,7 @@ export class CallRecord {
     return this;
   }
 
-  /** Records a result of its own, for a call that returns one after the other. */
+  /** Records one result of a call that yields several, such as a scan. */
   addResult(accesses: readonly KeyAccess[]): void {
     if (this.#isOn()) this.#record(++lastId, nowMicros(), 'ok', accesses);
   }
@@ -166,7 +166,7 @@ export class CallRecord {
     if (this.#isOn()) this.#record(this.#number, nowMicros(), outcome, accesses());
   }
 
-  /** `accessesOf`: what the call has done, once its result is known. */
+  /** Runs the call and records its outcome. `accessesOf` derives the accessed keys from the result. */
   async observe<Result>(
     work: () => Promise<Result>,
     accessesOf?: (result: Result) => readonly KeyAccess[],
@@ -211,7 +211,7 @@ type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
 function recordedMethods(db: Db, begin: Begin): Partial<Db> {
   const write = (key: string, value: unknown, options: PutOptions | undefined) => {
     const { ifVersion, ttlMs } = options ?? {};
-    // The caller may reuse a buffer, so the value is looked at only once.
+    // Convert the value only once, because the caller may reuse its buffer.
     let access: KeyAccess | undefined;
     const accessOf = () => (access ??= { key, write: recordedValue(value), ifVersion, ttlMs });
     return (work: () => ReturnType<Db['put']>) =>
@@ -293,7 +293,7 @@ function recordedTransaction<Result>(
       const own = new RecordedAttempt(tx);
       attempt = own;
       const result = await callback(own);
-      // After a timeout, the callback goes on although nothing will be committed.
+      // After a timeout, the callback keeps running, but nothing is committed, so nothing is recorded.
       if (own.writesAny && !isOver) {
         const { accesses } = own;
         record.send(() => accesses);
@@ -347,7 +347,7 @@ class RecordedAttempt implements Transaction {
   };
 
   readonly incr: Transaction['incr'] = async (key, delta) => {
-    // Both share one request, so the error of the read is also that of the increment.
+    // Record the read too. It shares a request with the increment, which reports any error.
     this.get(key).catch(() => undefined);
     const sum = await this.#tx.incr(key, delta);
     this.#noteWrite(key, String(sum), 'keep');
@@ -376,7 +376,10 @@ function readOf(key: string, { value, version, expiresAt, siblings }: Found): Ke
 const textBytesMax = 200;
 const shownBytes = 40;
 
-/** Short text as it is. Other values by their beginning, length and hash, so that all bytes count. */
+/**
+ * Returns short text unchanged. Other values become their start, length and hash, so that they stay
+ * distinguishable.
+ */
 function recordedValue(value: unknown): string | null {
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   if (!(bytes instanceof Uint8Array)) return null;
@@ -387,7 +390,7 @@ function recordedValue(value: unknown): string | null {
   return `${start}… (${bytes.length} bytes, hash ${hash})`;
 }
 
-/** The same for all processes of the machine. */
+/** Reads the monotonic clock, which is the same for all processes of the machine. */
 export function nowMicros(): number {
   return Math.floor(Number(machineTime() / 1000n));
 }

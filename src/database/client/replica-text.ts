@@ -26,7 +26,7 @@ function withText<Part extends Excerpt>(part: Part): Omit<Part, 'value'> & TextV
 function decode(value: Uint8Array, isTruncated: boolean): Pick<TextValue, 'value' | 'encoding'> {
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
   try {
-    // As a stream, it holds back a character of which the end is missing.
+    // In stream mode, the decoder omits a last character that the truncation has cut in half.
     return { value: decoder.decode(value, { stream: isTruncated }) };
   } catch {
     return { value: Buffer.from(value).toString('base64'), encoding: 'base64' };

@@ -7,7 +7,7 @@ import { DsysError, withoutPassword } from '../../foundation/errors.ts';
 export interface EtcdAddress {
   /** `host:port` */
   readonly servers: readonly string[];
-  /** null: without encryption. Absent parts: those of the system. */
+  /** null for an unencrypted connection. The system's defaults apply to absent fields. */
   readonly tls: { readonly ca?: Buffer; readonly cert?: Buffer; readonly key?: Buffer } | null;
   readonly login: { readonly name: string; readonly password: string } | null;
 }
@@ -41,14 +41,19 @@ export function parseEtcdUrl(url: string): EtcdAddress {
   };
 }
 
-/** What follows a colon and is no port may be a password without its host. */
+/**
+ * Adds the default port to a host. The error masks text after a colon that is not a port, because it may be
+ * a password.
+ */
 function serverOf(host: string): string {
   if (!/^(\[[0-9a-f:]+\]|[\w.-]+)(:\d{1,5})?$/i.test(host))
     throw invalid(`${JSON.stringify(host.replace(/:(?![\d:]*\]|\d*$).*/s, ':***'))} is not a host`);
   return /:\d+$/.test(host.replace(/^\[.*\]/, '')) ? host : `${host}:${defaultPort}`;
 }
 
-/** The password may also come from the environment, where other users do not see it. */
+/**
+ * Parses `user:password`. The password may also come from the environment, where other users cannot see it.
+ */
 function loginOf(text: string): EtcdAddress['login'] {
   const [, name = '', password] = /^([^:]*)(?::(.*))?$/.exec(text) ?? [];
   return {
@@ -65,7 +70,7 @@ function decoded(text: string): string {
   }
 }
 
-/** The same address for commands in other directories. */
+/** Makes the certificate paths in the address absolute, so that it works from other directories. */
 export function withAbsolutePaths(url: string): string {
   const option = new RegExp(`([?&](?:${files.join('|')})=)([^&]+)`, 'g');
   return url.replace(

@@ -74,7 +74,7 @@ class EtcdEngine implements Engine {
     });
   }
 
-  /** The members are known from the beginning, but not always the cluster. */
+  /** The members are always known, so this only fetches the cluster id if it is missing. */
   async refreshNodes(timeoutMs: number): Promise<void> {
     if (this.clusterId !== null) return;
     const query = { consistency: 'one', group: null, via: null, timeoutMs } as const;

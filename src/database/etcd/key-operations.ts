@@ -29,7 +29,7 @@ type Of<Kind> = Extract<ReadOperation | WriteOperation, { readonly kind: Kind }>
 
 interface Found {
   readonly found: KeyValue | undefined;
-  /** The version if there is none. */
+  /** The version to report if the key does not exist. */
   readonly missing: Version;
   readonly via: NodeId;
 }
@@ -64,7 +64,7 @@ export class KeyOperations {
     return { kind: 'written', version, acks: [], number: null, via };
   }
 
-  /** Reads and writes until nobody else came in between. */
+  /** Increments with compare-and-swap, and retries if another client changed the key in between. */
   async increment(call: EtcdCall, { key, delta }: Of<'increment'>): Promise<Success> {
     for (;;) {
       const { found } = await this.#read(call, key);
@@ -108,7 +108,7 @@ export class KeyOperations {
     return { kind: 'scanned', entries, next: more && last ? keyText(last.key) : null };
   }
 
-  /** Takes fewer keys if their values are too large for one answer. */
+  /** Reads one page of a scan, with fewer keys if their values are too large for one response. */
   async #page(
     call: EtcdCall,
     range: Pick<RangeRequest, 'key' | 'rangeEnd'>,
@@ -136,7 +136,8 @@ export class KeyOperations {
         else if (ttlMs === 0) transaction.put(key, value);
         else if (ttlMs !== null) await transaction.putFor(ttlMs, key, value);
         else {
-          // The TTL stays, if nobody changes it meanwhile.
+          // Keep the key's lease, and thus its TTL, on the condition that nobody changes the key in the
+          // meantime.
           const { found } = await this.#read(call, key);
           const isExpected = part.reads.some((read) => read.key === key && read.version !== null);
           if (!isExpected) transaction.expect(key, logIndex(Number(found?.modRevision ?? 0n)));
@@ -147,7 +148,7 @@ export class KeyOperations {
     const done = await transaction.commit();
     if (done.why !== null)
       return { kind: 'transacted', txn: '', outcome: 'aborted', why: done.why, values: [] };
-    // An error from here on must not say that nothing was changed.
+    // The transaction has committed, so a later error must not claim that nothing was changed.
     call.unresolved += 1;
     const read = parts.flatMap(({ part }) => part.reads.filter(({ version }) => version === null));
     const values = read.map(async ({ key }): Promise<ReadValue> => {
@@ -186,7 +187,7 @@ export class KeyOperations {
     const stored = { value, version: versionOf(found) };
     if (lease === 0n) return stored;
     const request = LeaseTimeToLiveRequest.create({ ID: lease });
-    // Only the leader knows it, and reads at `one` also work without a leader.
+    // Only the leader knows the remaining TTL, but reads at `one` must also work without a leader.
     const isOptional = call.consistency === 'one';
     const method = LeaseService.leaseTimeToLive;
     try {
@@ -200,7 +201,7 @@ export class KeyOperations {
   }
 }
 
-/** Those before the first key that is not text. Throws if there are none. */
+/** Cuts a page before the first key that is not text. Throws if that is the very first key. */
 function textKeysOf({ kvs, more }: RangeResponse): Pick<RangeResponse, 'kvs' | 'more'> {
   const end = kvs.findIndex(({ key }) => textOf(key) === null);
   if (end < 0) return { kvs, more };
@@ -208,7 +209,7 @@ function textKeysOf({ kvs, more }: RangeResponse): Pick<RangeResponse, 'kvs' | '
   return { kvs: kvs.slice(0, end), more: true };
 }
 
-/** NaN: the value is something else, or too large to be exact. */
+/** The value as an integer: 0 if it is missing, and NaN if it is not a safe integer. */
 function numberIn(found: KeyValue | undefined): number {
   if (found === undefined) return 0;
   const text = textOf(found.value) ?? '';

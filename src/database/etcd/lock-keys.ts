@@ -1,5 +1,5 @@
 // Locks and elections. A lock is a key that only exists while the lease of its holder does; the revision of
-// its creation is the token. Fences compare it (transaction.ts).
+// its creation is the token. Fences compare it (txn.ts).
 
 import { type LogIndex, logIndex } from '../../core/model/ids.ts';
 import type { LockHolder, LockOperation, LockStatus } from '../../core/model/operation.ts';
@@ -24,7 +24,7 @@ type Of<Kind> = Extract<LockOperation, { readonly kind: Kind }>;
 export class Locks {
   readonly #servers: Servers;
   readonly #watches: EtcdWatches;
-  /** The clients that began the leases of this process. */
+  /** The name of the client that created each lease of this process. */
   readonly #clients = new Map<LogIndex, string>();
 
   constructor(servers: Servers, watches: EtcdWatches) {
@@ -76,7 +76,7 @@ export class Locks {
       const done = await new EtcdTransaction(this.#servers, call)
         .expect(lockKey(name), logIndex(0))
         .put(lockKey(name), bytesOf(JSON.stringify({ client, value, since })), BigInt(lease))
-        // The lease tells whether an earlier attempt has succeeded.
+        // Safe to repeat: the holder's lease shows whether an earlier attempt has succeeded.
         .commit({ isRepeatable: true });
       if (done.why === null) return { lease, token: done.version.index, value, since };
       const { holder, revision } = await this.#read(call, name);
@@ -89,7 +89,7 @@ export class Locks {
     }
   }
 
-  /** Answers when the holder has another token than `after`, or when the time is almost over. */
+  /** Returns when the holder's token differs from `after`, or shortly before the call times out. */
   async #observe(call: EtcdCall, { name, after }: Of<'observe'>): Promise<LockHolder | null> {
     const { holder, revision } = await this.#read(call, name);
     if (after === null || (holder?.token ?? 0) !== after) return holder;

@@ -1,4 +1,4 @@
-// The members of an etcd cluster: how dsys calls them, and the addresses at which they may be reached.
+// The members of an etcd cluster: their names in dsys, and the addresses at which they may be reached.
 
 import { logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -20,9 +20,9 @@ import { lockRange } from './values.ts';
 
 /** How long the first response may take. */
 const contactMs = 5000;
-/** How much longer than the first response those of other addresses may take. */
+/** How long to wait for the other addresses after the first one has responded. */
 const othersMs = 250;
-/** The same for published addresses, when the result will be stored. */
+/** How long to wait for the addresses that members advertise, if the result will be stored. */
 const publishedMs = 1000;
 const isLocal = { isLocal: true };
 const askMembers = [ClusterService.memberList, MemberListRequest.create()] as const;
@@ -31,13 +31,15 @@ const askStatus = [MaintenanceService.status, StatusRequest.create()] as const;
 export interface EtcdCluster {
   /** In hexadecimal. */
   readonly clusterId: string | null;
-  /** Those that serve clients and vote. */
+  /** The members that serve clients and vote. */
   readonly members: readonly EtcdMember[];
 }
 
 type Access = Pick<EtcdAddress, 'tls' | 'login'>;
 
-/** By id: their names, or their ids if names are missing, unusual or not unique. */
+/**
+ * Maps member ids to node names. A member whose name is missing, invalid or not unique is named by its id.
+ */
 export function namesOf(members: readonly Member[]): ReadonlyMap<bigint, NodeId> {
   const isUnique = (name: string) => members.filter((each) => each.name === name).length === 1;
   return new Map(
@@ -90,7 +92,7 @@ export async function findMembers(
       const [server = '', ...others] = new Set([...known, ...untried, ...published]);
       return { node: names.get(member.ID) ?? '', server, others, isReached: known.length > 0 };
     });
-    // New clients begin with the first one.
+    // Put reachable members first, because new clients begin with the first one.
     const sorted = found.sort((a, b) => Number(b.isReached) - Number(a.isReached));
     return { clusterId, members: sorted.map(({ isReached, ...member }) => member) };
   } finally {
@@ -98,7 +100,10 @@ export async function findMembers(
   }
 }
 
-/** Old servers name their members to everybody, but a client without a user could do nothing else. */
+/**
+ * Throws if the cluster requires a login. Old servers list their members without one, but would refuse
+ * everything else.
+ */
 async function expectNoUsers(servers: Servers): Promise<void> {
   const request = RangeRequest.fromPartial({ ...lockRange, countOnly: true, serializable: true });
   await servers
@@ -108,13 +113,16 @@ async function expectNoUsers(servers: Servers): Promise<void> {
     });
 }
 
-/** For questions to single addresses. */
+/** Treats each address as a member of its own, so that it can be queried individually. */
 function serversAt(access: Access, servers: readonly string[], clusterId: string | null = null) {
   const members = [...new Set(servers)].map((server) => ({ node: server, server }));
   return new Servers(access, members, clusterId);
 }
 
-/** The ids of the members behind the addresses; without those that do not answer in time. */
+/**
+ * Maps each address to the id of the member that responds there. Omits addresses that do not respond in
+ * time.
+ */
 async function whoAnswers(servers: Servers, timeoutMs: number): Promise<Map<string, bigint>> {
   const asked = servers.nodes.map(async (node) => {
     const how = { isLocal: true, isOptional: true };

@@ -23,7 +23,7 @@ export interface Method<Request, Response> {
 
 interface CallLimits {
   readonly timeoutMs: number;
-  /** From a login. */
+  /** The authentication token from a login. */
   readonly token: string | null;
   /** The server refuses the call at once if it knows no leader. */
   readonly needsLeader: boolean;
@@ -46,7 +46,7 @@ export class RpcError extends Error {
 
 export interface Stream<Request> {
   send(request: Request): void;
-  /** The server is told to wait. */
+  /** Stops reading, which makes the server wait. */
   pause(): void;
   resume(): void;
   close(): void;
@@ -54,10 +54,10 @@ export interface Stream<Request> {
 
 const mebibyte = 1 << 20;
 const options = {
-  // A server that was restarted is used again soon.
+  // Short backoffs, so that a restarted server is used again soon.
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1000,
-  // A stream would not notice that its server is paused. etcd refuses pings that are closer.
+  // Without pings, a stream would not notice a paused server. etcd rejects more frequent pings.
   'grpc.keepalive_time_ms': 6000,
   'grpc.keepalive_timeout_ms': 3000,
   'grpc.max_receive_message_length': 64 * mebibyte,
@@ -74,17 +74,21 @@ export class RpcConnection {
   constructor(server: string, tls: EtcdAddress['tls']) {
     this.server = server;
     const host = server.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
-    // Node warns if the name in a TLS greeting is an address. The certificate is checked all the same.
+    // Node.js warns if the TLS server name is an IP address, so send a dummy name. The certificate is still
+    // checked.
     const name = tls !== null && isIP(host) ? { 'grpc.ssl_target_name_override': 'etcd' } : {};
     this.#client = new Client(server, credentialsOf(tls, host), { ...options, ...name });
   }
 
-  /** It is known who answers here. Ends with the connection, because the next one may lead elsewhere. */
+  /**
+   * True once the server's cluster is verified. Reset on disconnect, because the next connection may reach
+   * another server.
+   */
   get isRecognized(): boolean {
     return this.#isRecognized;
   }
 
-  /** Has no effect if the connection has ended. */
+  /** Marks the server as verified. Has no effect if the connection has ended. */
   recognize(): void {
     const channel = this.#client.getChannel();
     const { READY } = connectivityState;
@@ -108,7 +112,7 @@ export class RpcConnection {
         responseDeserialize,
         request,
         metadataOf(limits),
-        // gRPC compares it with this clock, which a test may have replaced.
+        // gRPC compares the deadline with `Date.now()`, so use that even if a test has replaced it.
         { deadline: Date.now() + limits.timeoutMs },
         (error, response) => {
           if (error === null && response !== undefined) resolve(response);
@@ -164,7 +168,7 @@ export class RpcConnection {
       try {
         events.onResponse(response);
       } catch (error) {
-        // Nobody could catch it here, so it would end the process.
+        // Report the error through `onEnd`. Thrown from this listener, it would crash the process.
         end(error);
         call.cancel();
       }
@@ -226,7 +230,7 @@ const refusalCodes: readonly status[] = [
 
 function rpcError({ code, details }: ServiceError): RpcError {
   const [, reason] = /^etcdserver: (.*)/s.exec(details) ?? [];
-  // The request had been accepted, and may still be executed.
+  // With these errors, the request was accepted and may still be executed.
   const isOpen = /timed out|stopped|leader changed|request cancell?ed/.test(reason ?? '');
   if (reason !== undefined) return new RpcError(isOpen ? 'lost' : 'refused', reason);
   if (/^(No connection established|Name resolution failed)/.test(details)) {
@@ -241,7 +245,7 @@ function rpcError({ code, details }: ServiceError): RpcError {
   return new RpcError(refusalCodes.includes(code) ? 'refused' : 'lost', details);
 }
 
-/** Without the time, and without the places in the source of OpenSSL. */
+/** Strips the timestamp and OpenSSL's source locations from an error message. */
 function reasonIn(text: string): string {
   const [, reason] = /^[0-9A-F]+:error:(?:[^:]*:){3}([^:]*):/.exec(text) ?? [];
   return (reason ?? text).replace(/\s*\([-\d]+T[.:\d]+Z\)$/, '').trim();

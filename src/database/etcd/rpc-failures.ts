@@ -1,4 +1,4 @@
-// What the caller is told when a request to an etcd server fails.
+// Converts failed requests to an etcd server into errors for the caller.
 
 import type { Refusal } from '../../core/model/operation.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
@@ -8,7 +8,10 @@ import type { RpcError } from './rpc-connection.ts';
 
 const freeSpace = 'compact and defragment it, then clear the alarm: etcdctl alarm disarm';
 
-/** What etcd says, and what it means. Everything else is a refusal that no retry changes. */
+/**
+ * Maps the messages of etcd to error codes and hints. Any other message is a refusal that is not worth
+ * retrying.
+ */
 const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   [/not enabled/, 'unauthorized', 'leave out the user and password: this cluster has no users'],
   [/^Received message larger/, 'invalid-argument', 'read fewer keys at once'],
@@ -109,7 +112,7 @@ export function hasReason(error: unknown, reason: RegExp): boolean {
   return error instanceof DsysError && reason.test(String(error.details.reason));
 }
 
-/** Users with few permissions get this instead of what they may not read. */
+/** Returns an error handler that yields `instead` if the user lacks the permission. */
 export function withoutPermission<Value>(instead: Value): (error: unknown) => Value {
   return (error) => {
     if (hasReason(error, /^permission denied/)) return instead;
@@ -117,7 +120,7 @@ export function withoutPermission<Value>(instead: Value): (error: unknown) => Va
   };
 }
 
-/** The errors that both engines share, so that programs can handle them in the same way. */
+/** Creates the same errors as for dsys nodes, so that programs can handle both engines alike. */
 export function refusal(
   call: Call,
   reason: Refusal['reason'],

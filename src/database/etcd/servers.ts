@@ -25,11 +25,11 @@ import {
 import { type Method, RpcConnection, RpcError, type Stream } from './rpc-connection.ts';
 import { failureOf, isFull } from './rpc-failures.ts';
 
-/** A silent server may be paused, so another one is asked then. Doubles with each attempt. */
+/** How long to wait for a server, which may be paused, before trying another. Doubles with each attempt. */
 const attemptTimeoutMs = 500;
-/** Between two rounds to all servers. */
+/** The pause after all servers have been tried once. */
 const retryMs = 50;
-/** How long all servers may refuse connections. */
+/** How long to keep trying while all servers refuse connections. */
 const failoverMs = 1500;
 
 export interface EtcdMember {
@@ -40,9 +40,9 @@ export interface EtcdMember {
   readonly others?: readonly string[];
 }
 
-/** An operation of the library. Its requests may go on when it has ended. */
+/** An operation of the library. Its requests may still be running after it has ended. */
 export interface EtcdCall extends Call {
-  /** The caller was told that nothing has happened, so nothing may be changed any more. */
+  /** True once the caller may have been told that nothing happened. No write may be sent after that. */
   hasEnded: boolean;
   /** The newest revision that was known before the last write was sent. */
   revisionBefore: LogIndex;
@@ -59,7 +59,7 @@ interface SendOptions {
   readonly isOptional?: boolean;
 }
 
-/** Answers say which cluster they come from. */
+/** A response whose header identifies the cluster that it comes from. */
 interface Signed {
   readonly header?: ResponseHeader | undefined;
 }
@@ -69,7 +69,7 @@ interface Server {
   readonly node: NodeId;
   readonly connection: RpcConnection;
   readonly greeting: SharedWork<void>;
-  /** Of etcd; empty before the first response. */
+  /** The server's etcd version; empty before the first response. */
   version: string;
 }
 
@@ -79,10 +79,10 @@ export class Servers {
   /** The server that is asked first. Changes when it fails. */
   #turn = 0;
   #clusterId: string | null;
-  /** The newest that a server has reported. */
+  /** The newest revision that any server has reported. */
   #revision = logIndex(0);
 
-  /** `members`: at least one. `clusterId`: null: that of the first response. */
+  /** `members` must not be empty. If `clusterId` is null, it is taken from the first response. */
   constructor(
     { tls, login }: Pick<EtcdAddress, 'tls' | 'login'>,
     members: readonly EtcdMember[],
@@ -119,7 +119,7 @@ export class Servers {
     });
   }
 
-  /** Opens a stream to the server that is asked first. `version`: of this server. */
+  /** Opens a stream to the preferred server, and also returns that server's version. */
   async open<Request, Response extends Signed>(
     call: EtcdCall,
     method: Method<Request, Response>,
@@ -154,7 +154,8 @@ export class Servers {
       } catch (error) {
         const isOver = !this.#mayRepeat(error, call, how);
         const failure = this.#failureOf(error, call, server);
-        // What one server has said explains more than the silence of another.
+        // Prefer an earlier refusal as the error, because it explains more than the silence of another
+        // server.
         const isOneOf = (...kinds: RpcError['kind'][]) =>
           error instanceof RpcError && kinds.includes(error.kind);
         if (isOver) throw isOneOf('unreachable', 'silent') ? (said ?? failure) : failure;
@@ -166,7 +167,7 @@ export class Servers {
     }
   }
 
-  /** Those that may answer this call. */
+  /** The servers that this call may be sent to. */
   #candidates({ via }: Call): readonly Server[] {
     if (via === null) return this.#servers;
     const named = this.#servers.filter(({ node }) => node === via);
@@ -199,7 +200,7 @@ export class Servers {
   ): Promise<Response> {
     const { call, method, request, how } = attempt;
     const { connection } = server;
-    // The password and the token are only for servers of this cluster.
+    // Verify the server first if the request writes or logs in: credentials must not go to another cluster.
     const isHarmless = readOnly.includes(method.path) && !this.#login.hasUser;
     const token = isHarmless ? null : await this.#greet(server, call);
     const timeoutMs = how.isWrite ? leftMsOf(call) : this.#timeoutFor(call);
@@ -249,7 +250,8 @@ export class Servers {
     try {
       const response = await askStatus(null).catch(async (error: unknown) => {
         if (!isDenied(error) && !(isAboutToken(error) && this.#login.hasUser)) throw error;
-        // Newer servers want a login for this, but name their cluster even when they refuse a watch.
+        // Newer servers require a login for the status, but name their cluster even when they refuse a
+        // watch.
         this.#expectOwn(await connection.exchange(WatchService.watch, anyWatch, limits(null)));
         const token = await this.#login.tokenFrom(connection, timeoutMs);
         return askStatus(token).catch((cause: unknown) => {
@@ -301,7 +303,7 @@ export class Servers {
     }
   }
 
-  /** What the caller is told. The next requests go to another server, unless this one is healthy. */
+  /** Converts an error for the caller. Unless the server is healthy, later requests go to another one. */
   #failureOf(error: unknown, call: EtcdCall, server: Server): unknown {
     if (!(error instanceof RpcError)) return error;
     const { kind, message } = error;
@@ -318,7 +320,7 @@ export class Servers {
   }
 }
 
-/** These change nothing, so it is enough when their response shows the cluster. */
+/** These methods change nothing, so it is enough to verify the cluster in their response. */
 const readOnly: readonly string[] = [
   KVService.range,
   ClusterService.memberList,
@@ -331,7 +333,10 @@ const anyWatch = WatchRequest.fromPartial({
   requestUnion: { $case: 'createRequest', value: { key: Buffer.of(0) } },
 });
 
-/** Some releases tell their status only to root. They have all that this one has. */
+/**
+ * Some etcd releases show their status only to root. They have all features of this version, so it is
+ * assumed.
+ */
 const firstVersionWithRootStatus = '3.4.42';
 
 function isDenied(error: unknown): boolean {
@@ -353,13 +358,13 @@ function hasNoEffect(error: unknown): boolean {
   return !isFull(error.message);
 }
 
-/** The token has expired, or users have changed since the login. */
+/** True if the token has expired, or if the users have changed since the login. */
 function isAboutToken(error: unknown): boolean {
   const stale = /auth token|revision of auth store|user name is empty/;
   return error instanceof RpcError && error.kind === 'refused' && stale.test(error.message);
 }
 
-/** Learners serve only a few requests. */
+/** True if the request was refused because the server is a learner, which serves only a few requests. */
 function isForVoters({ message }: RpcError): boolean {
   return /not supported for learner/.test(message);
 }
@@ -375,7 +380,7 @@ export function expectSupported(version: string): void {
   });
 }
 
-/** etcd makes passwords expensive to check, and a busy machine needs longer still. */
+/** The timeout of a login. It is long because etcd checks passwords slowly on purpose. */
 const loginMs = 5000;
 
 /**
@@ -409,7 +414,10 @@ class Login {
     return login.join(() => this.#logIn(connection, credentials), timeoutMs);
   }
 
-  /** The next request logs in again. Does nothing if that has already happened. */
+  /**
+   * Discards a stale token, so that the next request logs in again. Does nothing if it was already
+   * replaced.
+   */
   forget(token: string | null): void {
     if (token === this.#token) this.#token = null;
   }
@@ -430,7 +438,10 @@ class Login {
   }
 }
 
-/** What comes before a request has got no response, so the request itself was not sent. */
+/**
+ * For errors of a preparatory step, such as a login: if its response was lost, the request itself was never
+ * sent.
+ */
 function notSent(error: unknown): unknown {
   const isLost = error instanceof RpcError && error.kind === 'lost';
   return isLost ? new RpcError('silent', error.message) : error;
@@ -440,7 +451,7 @@ function notSent(error: unknown): unknown {
 class SharedWork<Value> {
   #running: Promise<Value> | null = null;
 
-  /** Begins the work unless it is under way. It goes on if the caller has no more time. */
+  /** Starts the work, or joins it if it is running. The work continues even if this caller times out. */
   async join(begin: () => Promise<Value>, timeoutMs: number): Promise<Value> {
     this.#running ??= begin().finally(() => {
       this.#running = null;

@@ -41,14 +41,14 @@ import { lockRange, revisionIn, versionOf } from './values.ts';
 const groups = [controlGroup, groupId(1)];
 const isLocal = { isLocal: true };
 
-/** What only etcd servers tell. */
+/** The additional status fields of etcd servers. */
 export interface EtcdStatus extends NodeStatus {
-  /** This user may not count the keys. */
+  /** True if this user lacks the permission to count the keys. */
   readonly hidesKeys?: boolean;
 }
 
 export interface EtcdHash extends ReplicaHash {
-  /** The hash leaves out what was compacted, so it can only be compared with those that agree here. */
+  /** The hash excludes compacted revisions, so two hashes are comparable only if this field is equal. */
   readonly compactedTo: LogIndex;
 }
 
@@ -56,7 +56,7 @@ interface View {
   readonly node: NodeId;
   readonly members: readonly Member[];
   readonly group: Omit<GroupStatus, 'group' | 'keys'>;
-  /** This user may see only the members, so the group has no leader and no indexes. */
+  /** True if this user may only list the members. The group then has no leader and no indexes. */
   readonly isPartial: boolean;
 }
 
@@ -171,7 +171,7 @@ export class Statuses {
     };
   }
 
-  /** Without those that stand for locks. */
+  /** Counts the keys, except those that represent locks. */
   async #countKeys(call: EtcdCall): Promise<number> {
     const count = async (range: { readonly key: Buffer; readonly rangeEnd: Buffer }) => {
       const request = RangeRequest.fromPartial({ ...range, countOnly: true, serializable: true });
@@ -198,7 +198,10 @@ export class Statuses {
     };
   }
 
-  /** Only the members that this client knows: dsys changes none, so none may look as if it joined. */
+  /**
+   * Lists only the members that this client knows. dsys never changes etcd's members, so none may appear to
+   * be joining.
+   */
   #controlRow(members: readonly Member[]): ControlRow {
     const known = members.filter(({ node }) => this.#servers.nodes.includes(node));
     const nodes = known.map(({ node }) => node);

@@ -21,7 +21,10 @@ import { hasReason, notExecutedWhenFull } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 import { bytesOf, lockKey, versionAt, versionOf } from './values.ts';
 
-/** Something that must still be true: when the key was created, or last changed. 0: it does not exist. */
+/**
+ * A condition on the revision at which a key was created or last modified. Revision 0 means that it does
+ * not exist.
+ */
 interface Condition {
   readonly key: string;
   readonly target: 'createRevision' | 'modRevision';
@@ -48,7 +51,7 @@ export class EtcdTransaction {
   readonly #call: EtcdCall;
   readonly #conditions: Condition[] = [];
   readonly #requests: RequestOp['request'][] = [];
-  /** Of the values that expire. */
+  /** The leases of the written values that have a TTL. */
   readonly #leases: bigint[] = [];
   #isWrite = false;
 
@@ -58,14 +61,14 @@ export class EtcdTransaction {
     if (call.fence !== undefined) this.fence(call.fence);
   }
 
-  /** `version` 0: the key does not exist. */
+  /** Requires the key to have this version. 0 means that it must not exist. */
   expect(key: string, version: LogIndex): this {
     const cause = because('changed', key);
     this.#conditions.push({ key, target: 'modRevision', revision: version, cause });
     return this;
   }
 
-  /** The lock has this holder. */
+  /** Requires the lock to be held with this token. */
   fence({ name, token }: Fence): this {
     const cause = because('fenced', name);
     this.#conditions.push({ key: lockKey(name), target: 'createRevision', revision: token, cause });
@@ -105,7 +108,7 @@ export class EtcdTransaction {
         targetUnion: { $case: target, value: BigInt(revision) },
       })),
       success: this.#requests.map((each) => ({ request: each })),
-      // Shows which condition does not hold.
+      // On failure, read the keys of the conditions to find out which one does not hold.
       failure: this.#conditions.map(({ key }) => ({
         request: { $case: 'requestRange', value: { ...rangeOf(key), keysOnly: true } },
       })),
@@ -124,7 +127,10 @@ export class EtcdTransaction {
     return { why: null, version: versionAt(revision), via, values: found };
   }
 
-  /** A full database refuses writes, but it executes the one that fills it. One of the keys shows that. */
+  /**
+   * A full database refuses writes, but executes the one that fills it, with the same error. Reads a
+   * written key to tell the two cases apart.
+   */
   async #explain(error: unknown): Promise<never> {
     const written = this.#requests.find((each) => each?.$case === 'requestPut')?.value.key;
     if (written === undefined || !hasReason(error, /^database space exceeded/)) throw error;
@@ -164,7 +170,10 @@ function valuesIn({ responses }: TxnResponse): ReadonlyMap<string, KeyValue> {
   return new Map(found.map((each) => [each.key.toString(), each]));
 }
 
-/** etcd counts leases in seconds. The id is chosen here, because a number cannot hold all those of etcd. */
+/**
+ * Creates a lease, with its TTL rounded up to seconds. The id is chosen here, because etcd's own ids may
+ * not fit into a JavaScript number.
+ */
 export async function beginLease(servers: Servers, call: EtcdCall, ttlMs: number): Promise<number> {
   const id = randomInt(1, 2 ** 48 - 1);
   const request = LeaseGrantRequest.create({
@@ -172,7 +181,7 @@ export async function beginLease(servers: Servers, call: EtcdCall, ttlMs: number
     TTL: BigInt(Math.ceil(ttlMs / 1000)),
   });
   await servers.ask(call, [LeaseService.leaseGrant, request]).catch((error: unknown) => {
-    // The response to an earlier attempt was lost.
+    // If the lease exists, an earlier attempt created it and its response was lost.
     if (!hasReason(error, /lease already exists/)) throw error;
   });
   return id;
@@ -187,7 +196,7 @@ export async function endLease(servers: Servers, call: EtcdCall, lease: bigint):
   });
 }
 
-/** A lease ends by itself. */
+/** Ignores a failure to revoke a lease, because the lease expires by itself. */
 function ignoreFailure(error: unknown): void {
   if (!(error instanceof DsysError)) throw error;
 }

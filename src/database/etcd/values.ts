@@ -12,7 +12,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import { textOf } from '../client/dispatch/requests.ts';
 import type { KeyValue, ResponseHeader } from './rpc.ts';
 
-/** Keys below it are locks. Scans leave them out. */
+/** Keys with this prefix are locks. Scans skip them. */
 const lockPrefix = '_dsys/locks/';
 
 export const bytesOf = (text: string): Buffer => Buffer.from(text);
@@ -24,7 +24,7 @@ export function lockNameIn(key: Buffer): string | null {
   return textOf(key)?.slice(lockPrefix.length) ?? null;
 }
 
-/** dsys has only keys that are text. */
+/** Decodes a key. Throws if it is not text, because dsys supports only text keys. */
 export function keyText(key: Buffer): string {
   const text = textOf(key);
   if (text !== null) return text;
@@ -49,12 +49,14 @@ export function endOfPrefix(prefix: string): Buffer {
   return end;
 }
 
-/** What a read knows of a key that is missing: how new its response is. */
+/** The version of a missing key. It has index 0, but still shows the revision of the response. */
 export function missingAt(header: ResponseHeader | undefined): Version {
   return { ...versionAt(header?.revision ?? 0n), index: logIndex(0) };
 }
 
-/** etcd counts its changes, and does not say when they were made. */
+/**
+ * Converts a revision to a version. etcd does not record when a change was made, so the timestamp is zero.
+ */
 export function versionAt(revision: bigint): Version {
   const index = logIndex(Number(revision));
   return {

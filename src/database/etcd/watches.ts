@@ -20,11 +20,11 @@ import { hasReason, refusal } from './rpc-failures.ts';
 import type { EtcdCall, Servers } from './servers.ts';
 import { bytesOf, endOfPrefix, isReserved, keyText, revisionIn, versionOf } from './values.ts';
 
-/** A stream that nobody has asked for so long is closed. */
+/** A stream is closed when nobody has read from it for this long. */
 const idleMsMax = 30_000;
-/** More changes stay with etcd until these are taken. */
+/** The stream is paused when more changes than this are buffered. */
 const bufferedMax = 4096;
-/** The response must arrive before the caller gives up. */
+/** Wait for only this share of the timeout, so that the response arrives before the caller gives up. */
 const responseShare = 0.8;
 /** How often an idle watch asks for its progress. */
 const progressMs = 10_000;
@@ -34,7 +34,7 @@ type Range = Pick<WatchOperation, 'what' | 'text'>;
 export class EtcdWatches {
   readonly #servers: Servers;
   readonly #open = new Set<Feed>();
-  /** Those that nobody is waiting for, by their range and position. */
+  /** The streams that nobody is waiting for, by their range and position. */
   readonly #idle = new Map<string, Feed>();
 
   constructor(servers: Servers) {
@@ -97,7 +97,7 @@ export class EtcdWatches {
 }
 
 class Feed {
-  /** Everything up to here was taken. */
+  /** All changes up to this revision have been taken from the feed. */
   position: LogIndex;
   failure: unknown = null;
   /** etcd says that this user may not watch these keys. */
@@ -118,7 +118,9 @@ class Feed {
     return this.#stream !== null;
   }
 
-  /** `isInParts`: large answers are divided, which costs etcd much time if they have many changes. */
+  /**
+   * With `isInParts`, etcd splits large responses into fragments, which is slow if they have many changes.
+   */
   async open(
     servers: Servers,
     call: EtcdCall,
@@ -199,7 +201,8 @@ class Feed {
     for (const change of this.#incomplete) this.#changes.push(change);
     this.#incomplete = [];
     if (this.#changes.length > bufferedMax) this.#stream?.pause();
-    // Now and then, etcd tells that nothing has happened. Older changes may be forgotten then.
+    // etcd periodically reports progress without changes. Advancing the position lets it compact older
+    // revisions.
     const isProgress = events.length === 0 && !created && !canceled;
     if (isProgress && this.#changes.length === 0) this.position = revisionIn(header);
     if (this.#changes.length > 0) this.#wake();

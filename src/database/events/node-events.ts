@@ -7,7 +7,10 @@ import type { ElectionDecision } from '../../core/raft/contract.ts';
 export interface Moment {
   /** Milliseconds, with decimals, on the clock of the timeline (see `TimelineHeader`). */
   readonly t: number;
-  /** Part of the state in which a recording began. It happened earlier, at an unknown time. */
+  /**
+   * Set if the event describes the state at the start of the recording. It happened earlier, at an unknown
+   * time.
+   */
   readonly isInitial?: true;
 }
 
@@ -67,11 +70,11 @@ export interface MessageEvent extends AtNode {
   readonly program?: {
     readonly sentAt: number;
     readonly isLost: boolean;
-    /** The beginning of its body, without type and ids. */
+    /** The start of the message's body, without its type and ids. */
     readonly fields: string;
-    /** The same for the request of a client and its response. */
+    /** A number that a client's request and its response share. */
     readonly request?: number;
-    /** Where it was sent. */
+    /** The place in the program that sent the message. */
     readonly stack?: Stack;
   };
 }
@@ -119,9 +122,9 @@ export interface OperationEvent extends Moment {
   readonly index: number | null;
   /** Text that was written or read, if the source knows it. */
   readonly value?: string | null;
-  /** As a checker prints it, without its key: `cas 1 to 2`. */
+  /** The operation as a checker prints it, without its key: `cas 1 to 2`. */
   readonly text?: string;
-  /** The same with its JSON, if `text` is only a summary. */
+  /** The operation including its JSON, if `text` is only a summary. */
   readonly fullText?: string;
 }
 
@@ -173,7 +176,7 @@ export type NodeRecord =
   | NoteEvent
   | SkippedEvent;
 
-/** Microseconds are exact enough, and shorter. */
+/** Rounds to microseconds, which is precise enough and shorter to print. */
 export function rounded(ms: number): number {
   return Math.round(ms * 1000) / 1000;
 }

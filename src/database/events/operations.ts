@@ -6,13 +6,16 @@ import type { Operation, Reply, Request, Result } from '../../core/model/operati
 import type { Part } from '../../core/model/transaction.ts';
 import { type OperationEvent, type RateEvent, rounded } from './node-events.ts';
 
-/** Since the start of the node. */
+/** Statistics of the requests since the node started. */
 export interface Activity {
   /** By operation, such as `put`. */
   readonly requests: ReadonlyMap<string, number>;
   /** By result: `ok` or the reason of the refusal. */
   readonly results: ReadonlyMap<string, number>;
-  /** Durations of one in `timedShare` requests. Watches do not count, because they wait for changes. */
+  /**
+   * The durations of a sample of requests, one in `timedShare`. Watches are excluded, because they wait for
+   * changes.
+   */
   readonly durations: Durations;
 }
 
@@ -27,7 +30,7 @@ export const timedShare = 16;
 export const durationBoundsMs = [0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000];
 
 const ratePeriodMs = 200;
-/** Queries of commands and clients, which are no operations of users. */
+/** Queries that commands and clients make for themselves. They do not count as operations of users. */
 const queries: readonly string[] = [
   'status',
   'topology',
@@ -36,14 +39,14 @@ const queries: readonly string[] = [
   'records',
   'replica',
 ];
-/** The client tries again at another node, so the operation has not failed. */
+/** After these refusals the client tries another node, so they do not count as failures. */
 const redirects: readonly string[] = ['not-leader', 'unavailable', 'overloaded', 'stopping'];
 
 interface Open {
   readonly t: number;
   readonly connection: ConnectionId;
   readonly request: Request;
-  /** False: only its duration is measured. */
+  /** False if the request is only timed, and not recorded as an event. */
   readonly isRecorded: boolean;
 }
 
@@ -106,7 +109,7 @@ export class Operations implements Activity {
     const sorted = tookMs.sort((a, b) => a - b);
     const p50 = percentile(sorted, 0.5);
     const p99 = percentile(sorted, 0.99);
-    // After a pause, the operations have ended in the latest period.
+    // Cap the period: after a pause, the operations all ended recently, not spread over the whole pause.
     const ms = rounded(Math.min(t - since, 5 * ratePeriodMs));
     this.#emit({ t, kind: 'rate', node: this.#node, ms, done, failed, p50, p99 });
   }
@@ -154,7 +157,10 @@ export function percentile(sorted: readonly number[], share: number): number | n
 
 const periodMs = 100;
 const eventsMax = 12;
-/** Sources that have recorded almost nothing in this period may go on up to this number of events. */
+/**
+ * In a busy period, sources that have recorded almost nothing may still record until the total reaches this
+ * limit.
+ */
 const othersMax = 36;
 const firstEvents = 4;
 
@@ -192,7 +198,7 @@ export class Quota {
     return wasBusy;
   }
 
-  /** True while there is much to record. */
+  /** True if the quota of the current period is used up. */
   get isBusy(): boolean {
     return this.#used >= eventsMax;
   }

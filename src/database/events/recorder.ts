@@ -54,7 +54,7 @@ interface RecorderOptions {
   readonly emit: (event: NodeRecord) => void;
 }
 
-/** What is known of a group since the last turn in which it changed. */
+/** The state of a group as it was last recorded. */
 interface Known {
   readonly role: RoleEvent['role'];
   readonly term: number;
@@ -69,12 +69,12 @@ export class Recorder {
   readonly #options: RecorderOptions;
   readonly #quota = new Quota();
   readonly activity: Operations;
-  /** How often a replica has got another leader. */
+  /** Counts the leader changes that the replicas of this node have seen. */
   leaderChanges = 0;
   readonly #known = new Map<GroupId, Known>();
   /** Groups that may have changed in this turn. */
   readonly #touched = new Set<GroupId>();
-  /** The latest term in each log. Its first entry tells which older entries were replaced. */
+  /** The latest term in each log. The first entry of a new term shows which older entries were replaced. */
   readonly #terms = new Map<GroupId, number>();
   /** The last batch of a PBFT cluster whose requests were recorded. */
   #batch = '';
@@ -85,7 +85,7 @@ export class Recorder {
     this.activity = new Operations({ ...options, quota: this.#quota });
   }
 
-  /** The node, as a host drives it, with everything recorded. */
+  /** Wraps a node so that its inputs and outputs are recorded. */
   around(node: DrivenNode & RecordedNode): DrivenNode {
     return {
       step: (input) => {
@@ -135,14 +135,15 @@ export class Recorder {
     const { node, now, emit } = this.#options;
     const t = now();
     for (const decision of ready.decisions) emit({ t, kind: 'election', node, decision });
-    // Changes in a busy period are noticed at its end.
+    // When a busy period ends, check all groups for the changes that were skipped.
     if (this.#quota.onTurn(t)) for (const group of this.#known.keys()) this.#touched.add(group);
     for (const record of ready.persist?.records ?? []) {
       if (record.kind !== 'entries') continue;
       if (!this.#quota.isBusy) this.#touched.add(record.group);
       this.#onEntries(t, record.group, record.entries);
     }
-    // A busy node looks only at groups that have elected a leader.
+    // To save time, a busy node skips the sent messages, and looks only at groups that have elected a
+    // leader.
     if (!this.#quota.isBusy) for (const { message } of ready.messages) this.#onSend(t, message);
     for (const event of ready.events) this.#onNodeEvent(t, event);
     for (const group of this.#touched) this.#compare(t, group, machine.replica(group));
@@ -168,7 +169,7 @@ export class Recorder {
     if (message.kind === 'pbft') this.#onBatch(t, message.message);
   }
 
-  /** Backups receive a batch from the primary, which sends it to each of them. */
+  /** Records the requests of a PBFT batch once, although the primary sends the batch to every backup. */
   #onBatch(t: number, message: PbftMessage): void {
     if (message.kind !== 'pre-prepare') return;
     const { view: term, sequence: index } = message.signed.statement;
@@ -238,12 +239,18 @@ export class Recorder {
 }
 
 const skippedPeriodMs = 1000;
-/** The only order of a PBFT cluster appears as partition 1, and its primary also leads the control group. */
+/**
+ * A PBFT cluster has a single log, which is shown as partition 1. Its primary is also shown as the control
+ * group's leader.
+ */
 const pbftOrder = groupId(1);
 const pbftGroups = [groupId(0), pbftOrder];
 const removed = 'was removed from the cluster';
 
-/** Most turns change nothing that is recorded. Conflicts come only with new entries. */
+/**
+ * A quick check that nothing recorded has changed, as in most turns. Conflicts only come with new entries,
+ * so they need no check.
+ */
 function isSame(
   { applied, role, term, leader }: Known,
   { raft, appliedIndex, executedBatch = appliedIndex }: RecordedReplica,
@@ -292,10 +299,7 @@ export function isRoutine(message: PeerMessage): boolean {
   }
 }
 
-/**
- * What is recorded of messages, log entries and requests. Values are left out: they may be large, and
- * secret.
- */
+/** Extracts what is recorded of a message. Values are omitted, because they may be large or secret. */
 function factsOfMessage(message: PeerMessage): MessageFacts {
   switch (message.kind) {
     case 'membership':
@@ -384,7 +388,7 @@ function factsOfCommand(command: Command): EntryFacts {
   }
 }
 
-/** What the order of a PBFT cluster contains. Only writes have a session. */
+/** Describes a request in a PBFT batch like a log entry. Only writes have a session. */
 function factsOfRequest({ operation, session }: Request): EntryFacts {
   const keys = keysOfOperation(operation);
   const used = session === null ? { keys: [], reads: keys } : { keys };
@@ -395,7 +399,7 @@ function nameOf({ txn }: { readonly txn: Parameters<typeof transactionName>[0] }
   return transactionName(txn);
 }
 
-/** What a node believes, by the events that it reports. */
+/** Maps the membership events of a node to what it believes about the peer. */
 export const beliefs: Readonly<Record<string, BeliefEvent['belief']>> = {
   'member-alive': 'alive',
   'member-suspected': 'suspect',
@@ -406,7 +410,7 @@ export const beliefs: Readonly<Record<string, BeliefEvent['belief']>> = {
 const frequentMax = 8192;
 const rareMax = 2048;
 const decisionsMax = 256;
-/** Of one answer. The oldest events are left out. */
+/** The maximum number of events in one response. The oldest ones are omitted. */
 const responseEventsMax = 4000;
 
 const frequentKinds: readonly NodeRecord['kind'][] = [
@@ -420,7 +424,7 @@ const frequentKinds: readonly NodeRecord['kind'][] = [
 export class RecentEvents {
   readonly #frequent = new Latest(frequentMax);
   readonly #rare = new Latest(rareMax);
-  /** These are rare too, until a node is cut off and asks for votes twice a second. */
+  /** Election decisions are kept separately, because a node that is cut off asks for votes twice a second. */
   readonly #decisions = new Latest(decisionsMax);
 
   /** `t` never decreases. */
@@ -439,7 +443,7 @@ export class RecentEvents {
   }
 }
 
-/** Between `max` and twice as many events. */
+/** A buffer that keeps the latest `max` events, and at most twice as many. */
 class Latest {
   readonly #max: number;
   #events: NodeRecord[] = [];

@@ -29,9 +29,9 @@ type Part = 'links' | 'clients' | 'slow disk' | 'full disk' | 'clock';
 
 export interface Symptom {
   readonly parts: readonly Part[];
-  /** The nodes that have not done their part. null: it can be any of them. */
+  /** The nodes that may have caused the error, or null if it can be any node. */
   readonly suspects: readonly string[] | null;
-  /** A server that has exited, possibly because it could not reach another one. */
+  /** The name of a server that has exited, possibly because it could not reach another one. */
   readonly exited?: unknown;
 }
 
@@ -75,7 +75,8 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
     case 'still-running':
       return 'timeoutMs' in details ? { parts: ['slow disk'], suspects: named } : null;
     case 'start-failed':
-      // A node of dsys says why it has exited. Of a server, only the log is known.
+      // A dsys node reports why it has exited, so no fault is blamed. For a user's server, only the log is
+      // known.
       if ('exit' in details || !('lastLines' in details)) return null;
       return { parts: ['links', 'clients'], suspects: null, exited: details.node };
     default:
@@ -83,7 +84,7 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
   }
 }
 
-/** null for anything but one or more names. */
+/** Converts an error detail to a list of node names, or null if it contains none. */
 function namesIn(detail: unknown): readonly string[] | null {
   const names = [detail].flat().filter((each) => typeof each === 'string');
   return names.length === 0 ? null : names;
@@ -114,7 +115,7 @@ function canCause(effect: LiveEffect, incident: Incident): boolean {
       return isAt('clock', effect.node) && Math.abs(effect.ms) >= skewMsMin(error);
     case 'disk-full': {
       const hasExited = ['disk-full', 'unknown'].includes(facts.nodes.get(effect.node) ?? '');
-      // A node that cannot write may still be on its way out.
+      // A node that cannot write may not have exited yet.
       const isAffected = hasExited || runs(effect.node, incident);
       return symptom.parts.includes('full disk') && isSuspect(effect.node, incident) && isAffected;
     }
@@ -135,7 +136,10 @@ function canCause(effect: LiveEffect, incident: Incident): boolean {
   }
 }
 
-/** Sessions expire after an hour, and a client's clock may be ahead by weeks. */
+/**
+ * The smallest clock skew that can cause this error. Sessions expire after an hour, but a client's clock
+ * may be weeks ahead.
+ */
 function skewMsMin({ code }: DsysError): number {
   return code === 'clock-ahead' ? limits.issuedAheadMsMax : 3_600_000;
 }
@@ -148,7 +152,10 @@ function runs(node: string, { symptom, facts }: Incident): boolean {
   return node === symptom.exited || ['running', 'unknown'].includes(facts.nodes.get(node) ?? '');
 }
 
-/** A link to a node that is down carries nothing anyway, so a fault on it explains nothing. */
+/**
+ * True if the fault affects a link between a suspect and another running node. Links to stopped nodes carry
+ * nothing anyway.
+ */
 function disturbsSuspect(effect: LiveEffect, incident: Incident): boolean {
   if (!isNetworkEffect(effect)) return false;
   const running = [...incident.facts.nodes.keys()].filter((node) => runs(node, incident));

@@ -1,5 +1,5 @@
-// The lies of a corrupt node. A lie has the length of the truth, so that flow control, which counts bytes,
-// stays right.
+// Forges the messages of a corrupt node. A forged value has the same length as the true one, so that flow
+// control, which counts bytes, stays correct.
 
 import type { PeerMessage } from '../../core/messages.ts';
 import type { Member } from '../../core/model/control-row.ts';
@@ -42,7 +42,7 @@ export interface Forge {
   spoil(message: PeerMessage): PeerMessage | null;
 }
 
-/** Raft trusts its leader: it sends log entries, and nothing is signed. */
+/** Forges the values in log entries. Raft followers trust their leader, so there are no signatures to fix. */
 export const raftForge: Forge = {
   lie(message) {
     if (message.kind !== 'group' || message.message.kind !== 'append') return message;
@@ -52,7 +52,10 @@ export const raftForge: Forge = {
   spoil: () => null,
 };
 
-/** A copy with a lie in place of each value. All bytes in replies and log entries are values of keys. */
+/**
+ * Returns a copy in which every byte array is falsified. In replies and log entries, these are all values
+ * of keys.
+ */
 function withLies<Data>(data: Data): Data {
   return changed(data) as Data;
 }
@@ -73,8 +76,8 @@ const ranges = [
 const rangeOf = (byte: number) => ranges.find(([first, last]) => first <= byte && byte <= last);
 
 /**
- * The first ASCII digit or letter becomes the next one: 100 is 200, and Alice is Blice. All corrupt nodes
- * tell the same lie.
+ * Falsifies a value by incrementing its first ASCII digit or letter: 100 becomes 200, and Alice becomes
+ * Blice. All corrupt nodes tell the same lie.
  */
 export function lieAbout(value: Uint8Array): Uint8Array {
   const lie = Buffer.from(value);
@@ -92,11 +95,11 @@ export function lieAbout(value: Uint8Array): Uint8Array {
 // How a corrupt node of a PBFT cluster lies to other nodes. Its signature is valid, so only the protocol can
 // expose it. Each lie tests a rule: a node that does not follow it ends in another state than the others.
 
-/** Places in the order for which the liar remembers what it has told. */
+/** The number of forged batches that the corrupt node remembers. */
 const toldMax = 1000;
 /** How far ahead of the truth the liar claims to be. */
 const exaggeration = 100;
-/** Every so many proposals the liar tells the truth. */
+/** One in this many proposals is sent unchanged. */
 const honestEvery = 5;
 
 type PrePrepare = Extract<PbftMessage, { readonly kind: 'pre-prepare' }>;
@@ -105,10 +108,10 @@ type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 export class PbftForge implements Forge {
   readonly #seals: Seals;
   readonly #self: NodeId;
-  /** The false batch at each place, so that later votes agree with it. */
+  /** The digest of the forged batch at each view and sequence number, so that later votes can match it. */
   readonly #told = new Map<string, Digest>();
   readonly #emptyState = new StateDigest().value(logIndex(0));
-  /** Counts false proofs, so that they have all kinds of faults. */
+  /** Counters for rotating through the different kinds of forgery. */
   #proofs = 0;
   #states = 0;
   #proposals = 0;
@@ -166,15 +169,15 @@ export class PbftForge implements Forge {
   }
 
   /**
-   * Each place gets one kind of lie, and all who are deceived hear the same. But a node that forgets its vote
-   * may later hear the truth.
+   * Forges a proposal. The sequence number selects the kind of lie, so all deceived nodes get the same one.
+   * Some proposals stay true, so a node that forgets its vote may later receive the true batch.
    */
   #prePrepare(message: PrePrepare): PrePrepare {
     this.#proposals += 1;
     if (this.#proposals % honestEvery === 0) return message;
     const { statement } = message.signed;
     const kind = statement.sequence % 4;
-    // The votes are for the true batch, but those who are deceived get another one.
+    // Keep the signed digest of the true batch, but send a different batch.
     if (kind === 0) return { ...message, batch: message.batch.slice(1) };
     const batch: Batch = kind === 1 ? message.batch.slice(1) : message.batch.map(withLie);
     const digest = this.#seals.digestOf(batch);
@@ -199,7 +202,10 @@ export class PbftForge implements Forge {
     return this.#signed({ ...statement, prepared: statement.view % 2 === 0 ? invented : [] });
   }
 
-  /** Wrong values, wrong rows before the true ones, or a false proof that the state is empty. */
+  /**
+   * Forges a state transfer: wrong values, wrong rows before the true ones, or a false proof that the state
+   * is empty.
+   */
   #state(message: StatePart): StatePart {
     const { statement, signatures } = message.proof;
     this.#states += 1;
@@ -211,7 +217,10 @@ export class PbftForge implements Forge {
     return { ...message, proof, applied: logIndex(0), rows: [] };
   }
 
-  /** With signatures that others have given to something else, or with its own one, once or several times. */
+  /**
+   * Forges a proof. It has the signatures that other nodes gave to a different statement, or this node's
+   * own signature, once or repeated.
+   */
   #proof<Made extends Statement>(statement: Made, signatures: Signed['signatures']): Signed<Made> {
     this.#proofs += 1;
     if (this.#proofs % 3 === 0) return { statement, signatures };
@@ -234,16 +243,16 @@ function farFrom(index: LogIndex): LogIndex {
   return logIndex(index + exaggeration);
 }
 
-/** The client has not signed this. */
+/** Changes a request, so that it no longer matches its client's signature. */
 function withLie(request: Request): Request {
   return { ...request, operation: withLies(request.operation) };
 }
 
-// Plays a corrupt node (a Byzantine fault; Lamport, Shostak and Pease 1982). The node itself follows the
-// protocol and does not know that its frames are changed on their way out. `silent` is a cut link (links.ts)
-// for other nodes, so only its replies to clients are handled here.
+// Makes a node corrupt (a Byzantine fault; Lamport, Shostak and Pease 1982). The node itself follows the
+// protocol and does not know that its frames are changed on their way out. `silent` is a cut link
+// (links.ts) for other nodes, so only its replies to clients are handled here.
 
-/** How often an old frame is sent again together with a new one. */
+/** The probability that an old frame is sent again together with a new one. */
 const replayShare = 1 / 3;
 const replayedMax = 100;
 /** Larger frames are not kept, which limits the memory to a few megabytes for each peer. */
@@ -315,7 +324,10 @@ export class ByzantineSender {
     );
   }
 
-  /** Unsigned messages are left out of a frame with signed ones: damaged, they would not arrive either. */
+  /**
+   * Breaks the signatures in a frame and drops its unsigned messages. A frame without signed messages gets
+   * a wrong checksum instead.
+   */
   #spoiled(frame: Uint8Array): Uint8Array {
     const decoded = decodePeerFrame(frame, this.#options);
     if (decoded.kind !== 'frame') return damaged(frame);

@@ -1,6 +1,6 @@
 // Corrects the hint of an error with what is known about the cluster. The code that fails sees only that a
-// node does not respond, and suggests starting it. Here the hint gets the faults that can be the cause, and
-// loses suggestions to start a node that runs or was removed.
+// node does not respond, and suggests starting it. This file adds the faults that can be the cause, and
+// removes suggestions to start a node that is running or was removed.
 
 import { type Advice, advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
@@ -9,13 +9,16 @@ import { type ClusterFacts, faultsBehind, type ProcessState, symptomOf } from '.
 
 const namedMax = 5;
 
-/** Returns `cause` itself if there is nothing to correct. `readFacts` is called only if there may be. */
+/**
+ * Returns the error with a corrected hint, or `cause` itself. Calls `readFacts` only for errors that a
+ * fault can cause.
+ */
 export function diagnose(cause: unknown, readFacts: () => ClusterFacts): unknown {
   if (!(cause instanceof DsysError) || 'faults' in cause.details) return cause;
   const symptom = symptomOf(cause);
   if (symptom === null) return cause;
   const facts = readFacts();
-  // Without members, cluster.json could not be read.
+  // An empty list of nodes means that cluster.json could not be read.
   if (facts.nodes.size === 0) return cause;
   const faults = faultsBehind(cause, facts);
   const isWrong = (command: Command) => isWrongStart(command, facts, faults.length > 0);
@@ -88,7 +91,10 @@ export function onCluster(command: Command, { name }: Pick<ClusterFacts, 'name'>
   return name === undefined ? command : { dsys: [...command.dsys, '--name', name] };
 }
 
-/** `isExplained`: a fault can be the cause, so a node of which nothing is known probably runs. */
+/**
+ * True if the command would start a node that is not down. If a fault explains the error (`isExplained`), a
+ * node in an unknown state is assumed to be running.
+ */
 function isWrongStart(
   { dsys: words }: Command,
   facts: ClusterFacts,
@@ -114,7 +120,7 @@ function contains(hint: Advice, isMeant: (command: Command) => boolean): boolean
   return isCommand(hint) ? isMeant(hint) : hint.some((piece) => contains(piece, isMeant));
 }
 
-/** A clause is one `advice` template. The text around it stays, such as an alternative to starting a node. */
+/** Replaces the `advice` template that contains a matching command. The text around it is kept. */
 function replaceClause(hint: Advice, isMeant: (command: Command) => boolean, by: Advice): Advice {
   if (typeof hint === 'string' || isCommand(hint)) return hint;
   if (hint.some((piece) => isCommand(piece) && isMeant(piece))) return by;

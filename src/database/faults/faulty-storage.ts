@@ -1,5 +1,5 @@
-// Plays disk faults between a node and its storage: writes take longer, or fail because the disk is
-// full, which stops the node.
+// Injects disk faults between a node and its storage: writes take longer, or fail because the disk is full,
+// which stops the node.
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { Effect } from '../../foundation/faults/fault.ts';
@@ -12,7 +12,7 @@ export class FaultyStorage implements Storage {
   readonly #timer: Pick<Clock, 'after'>;
   #delayMs = 0;
   #isFull = false;
-  /** The latest write that waits. Later ones begin after it. */
+  /** The most recent delayed write. Later writes wait for it, to keep their order. */
   #latest: Promise<unknown> | null = null;
 
   constructor(options: { readonly inner: Storage; readonly timer: Pick<Clock, 'after'> }) {
@@ -58,7 +58,10 @@ export class FaultyStorage implements Storage {
     return this.#inner.close();
   }
 
-  /** The data is not on the disk before the delay is over: a power failure loses it. */
+  /**
+   * Delays the start of a write, not just its completion, so that a power failure during the delay loses
+   * the data.
+   */
   #delayed(write: () => Promise<void>): Promise<void> {
     if (this.#delayMs === 0 && this.#latest === null) return write();
     const wait = new Promise<void>((resolve) => void this.#timer.after(this.#delayMs, resolve));

@@ -1,6 +1,6 @@
-// Plays network faults between a node and its transport. The node that sends delays, loses and
-// duplicates frames. Both ends enforce a cut, so it also holds for a node that does not know of it yet,
-// for example because it was paused. A corrupt node lies before anything else happens to its frames.
+// Injects network faults between a node and its transport. The node that sends delays, loses and duplicates
+// frames. Both ends enforce a cut, so it also holds for a node that does not know of it yet, for example
+// because it was paused. A corrupt node lies before anything else happens to its frames.
 //
 //   host ─► sendToPeer ─► lies? ─► cut? lost? ─► delay ─► transport ─► network
 //   host ◄─ onPeerFrame ◄─────────────────────────── cut? ◄─ transport ◄─ network
@@ -26,9 +26,9 @@ interface FaultyTransportOptions {
   readonly random: Random;
   /** The members when the node starts. */
   readonly members: readonly Pick<Member, 'node'>[];
-  /** How this node lies when it is corrupt. Default: as a node of Raft. */
+  /** How this node forges messages when it is corrupt. The default is for Raft. */
   readonly forge?: Forge;
-  /** Plays the rules that lose single operations. */
+  /** Applies the rules that lose individual operations. */
   readonly lossy?: LossyFrames;
 }
 
@@ -164,7 +164,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     }
   }
 
-  /** The link may have been cut while the frame was held back. */
+  /** Checks the link again, because it may have been cut while the frame was delayed. */
   #send(sent: SentFrame): void {
     if (!this.#linkTo(sent.peer).isCut) this.#options.inner.sendToPeer(sent);
   }
@@ -200,13 +200,13 @@ type ClientEffect = Extract<Effect, { kind: 'clients' }>;
 
 interface Active {
   readonly effect: ClientEffect;
-  /** Frames that the fault still affects. */
+  /** The number of frames that the fault will still affect. */
   left: number;
 }
 
 /**
- * Between clients and the node, which refuses or breaks their connections, ignores their requests, sees them
- * late, or loses its responses.
+ * Injects faults between a node and its clients: it refuses or breaks connections, ignores or delays
+ * requests, or loses responses.
  */
 class ClientFaults {
   readonly #self: NodeId;
@@ -233,7 +233,7 @@ class ClientFaults {
     return this.#active.some(({ effect }) => effect.how === 'lose');
   }
 
-  /** Faults that continue keep their count. */
+  /** Replaces the active faults. Those that continue keep their count of remaining frames. */
   change(effects: readonly NetworkEffect[]): void {
     const wanted = effects.filter(
       (effect): effect is ClientEffect => effect.kind === 'clients' && effect.node === this.#self,

@@ -136,7 +136,7 @@ function rowBytes({ members, removed, placement }: ControlRow): number {
 
 type Decoded = ReturnType<typeof decodePeerFrame>;
 
-/** Includes connections from earlier processes of the peers. */
+/** The maximum number of cached connections, including those from earlier processes of the peers. */
 const connectionsMax = 64;
 
 /**

@@ -53,7 +53,7 @@ export interface HostOptions {
   readonly trace: Trace;
   /** The physical clock of the node. */
   readonly wallMs: () => number;
-  /** How far the time of the whole cluster has jumped. Default: not at all. */
+  /** How far `dsys advance` has moved the cluster's clock ahead. Default 0. */
   readonly aheadMs?: () => number;
   readonly counters: { drop(reason: string, detail: string): void };
   readonly peers: Peers;
@@ -120,7 +120,7 @@ export class Host implements TransportEvents {
     const { node, trace } = this.#options;
     this.#guard(() => {
       const ready = node.takeReady();
-      // Messages come first: a commit waits longer for the write of a follower than for this one.
+      // Send before writing: a commit waits longer for a follower's write than for the local one.
       this.#send(ready);
       this.#persist(ready);
       for (const { connection, replies } of packReplies(ready.replies)) {
@@ -294,7 +294,10 @@ function count(sent: Sent[keyof Sent], { length }: Uint8Array): void {
   sent.bytes += length;
 }
 
-/** For clients that do not read their replies: refuses reads, and keeps the other results. */
+/**
+ * Replaces a read result with an `overloaded` refusal, for a client that is not reading its replies. Other
+ * results are kept.
+ */
 function withoutValues({ id, result }: Reply): Reply {
   if (!['read', 'scanned', 'replica'].includes(result.kind)) return { id, result };
   const message = 'the client has not read its previous replies yet';

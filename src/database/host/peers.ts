@@ -13,7 +13,10 @@ export type SenderState =
   | { readonly kind: 'up' }
   /** It can reach this node, but this node is not connected to it yet. */
   | { readonly kind: 'not-connected' }
-  /** It was removed from the cluster. `notify`: tell it now, it has no other way to learn this. */
+  /**
+   * The sender was removed from the cluster. If `notify` is set, send it a notice, which is its only way to
+   * find out.
+   */
   | { readonly kind: 'removed'; readonly detail: string; readonly notify: boolean }
   | { readonly kind: 'rejected'; readonly detail: string };
 
@@ -34,14 +37,14 @@ export class Peers {
   /** When each removed node was last notified. */
   #notifiedAt: ReadonlyMap<StorageId, number> = new Map();
   #now = 0;
-  /** Includes names that are not members yet. */
+  /** The connected nodes, including those that are not members yet. */
   readonly #connected = new Set<NodeId>();
 
   constructor(members: readonly Member[]) {
     this.setMembers(members, []);
   }
 
-  /** Members that keep their data directory keep their state. */
+  /** Replaces the members. A member whose storage id is unchanged keeps its state. */
   setMembers(members: readonly Member[], removed: readonly Member[]): void {
     this.#peers = new Map(members.map((member) => [member.node, this.#peerOf(member)]));
     const notifiedAt = ({ storageId }: Member) => this.#notifiedAt.get(storageId) ?? -notifyTicks;
@@ -88,7 +91,7 @@ export class Peers {
     const notifiedAt = this.#notifiedAt.get(storageId);
     const peer = this.#peers.get(sender);
     if (notifiedAt !== undefined) {
-      // If the name has a new member, a notice would go to that member.
+      // Do not notify if a new member has the same name, because the notice would go to that member.
       const notify = peer === undefined && this.#now - notifiedAt >= notifyTicks;
       if (notify) this.#notifiedAt = new Map(this.#notifiedAt).set(storageId, this.#now);
       return { kind: 'removed', detail: `${sender} with storage ${storageId} was removed`, notify };
@@ -105,7 +108,10 @@ export class Peers {
   }
 }
 
-/** Clients that disconnect without reading stay in the table until it is full. */
+/**
+ * Limits the table of clients. Those that disconnect without reading their replies stay in it until it is
+ * full.
+ */
 const clientsMax = 4096;
 
 /**

@@ -2,9 +2,7 @@
 
 import type { Clock } from '../../foundation/ports.ts';
 
-/**
- * All processes of a machine get the same time. (`performance.now()` would make the start slower.)
- */
+/** Uses a clock that all processes of a machine share. `performance.now()` would also slow down the start. */
 export function monotonicMs(): number {
   const [seconds, nanoseconds] = process.hrtime();
   return seconds * 1e3 + nanoseconds / 1e6;

@@ -138,7 +138,7 @@ interface CreatedNode {
   readonly forge?: Forge;
 }
 
-/** Nodes of a Raft cluster do not even load what PBFT needs. */
+/** Imports the PBFT code lazily, so that the nodes of a Raft cluster never load it. */
 async function createNode(keys: KeyFile, options: NodeOptions): Promise<CreatedNode> {
   if (options.bootstrap.pbft === undefined) return { node: new Node(options) };
   const { createPbftNode } = await import('./pbft-setup.ts');

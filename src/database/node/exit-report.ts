@@ -1,4 +1,4 @@
-// What a node tells about itself when it cannot be asked: its log, and why it has stopped.
+// The diagnostics that a node writes to files: its log, and the reason why it has stopped.
 
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,9 +20,8 @@ export interface ExitReport {
 }
 
 /**
- * exit.json tells why a node has stopped. Commands show it for a node that is not running.
- *
- * Errors other than DsysError are bugs in dsys.
+ * Builds the content of exit.json, which commands show to explain why a node is not running. Errors other
+ * than DsysError are bugs in dsys.
  */
 export function reportOf(error: unknown): ExitReport {
   const base = { at: new Date().toISOString(), pid: process.pid };
@@ -132,5 +131,5 @@ export class Counters {
   }
 }
 
-/** For each reason. */
+/** The maximum number of log lines per minute for each drop reason. */
 const linesPerMinute = 10;

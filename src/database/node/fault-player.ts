@@ -1,4 +1,4 @@
-// Plays the faults of the cluster on this node. It reads faults.json at the start, when a command sends
+// Applies the cluster's active faults to this node. It reads faults.json at the start, when a command sends
 // SIGUSR2, and about once a second. After each change it confirms in faults-seen.json what it has read.
 
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -29,15 +29,17 @@ export interface FaultPlayerOptions {
   readonly storage?: Pick<FaultyStorage, 'change'>;
   readonly transport: Pick<FaultyTransport, 'change'>;
   readonly log: (line: string) => void;
-  /** Called first when a command has sent a signal. */
+  /** Called when a command has sent a signal, before the file is read. */
   readonly onSignal?: () => void;
-  /** Calls back when the transport plays what it was given. Default: at once. */
+  /**
+   * Calls `confirm` once the transport has applied the new faults. By default, they are confirmed at once.
+   */
   readonly whenInEffect?: (confirm: () => void) => void;
 }
 
 export class FaultPlayer {
   readonly #options: FaultPlayerOptions;
-  /** The file as it was read last; undefined: not yet. */
+  /** The text of the file when it was last read, or undefined before the first read. */
   #text: string | null | undefined;
   #faults: readonly ActiveFault[] = [];
   #played: readonly ActiveFault[] = [];
@@ -85,7 +87,7 @@ export class FaultPlayer {
     whenInEffect(() => this.#confirm(text));
   }
 
-  /** A fault that continues keeps its identity, and thereby its state. */
+  /** Reuses the effect object of a fault that continues, because the fault's state is tied to that object. */
   #known(fault: ActiveFault): ActiveFault {
     const known = this.#faults.find(({ id, since }) => id === fault.id && since === fault.since);
     return known === undefined ? fault : { ...fault, effect: known.effect };
@@ -120,7 +122,10 @@ export class FaultPlayer {
     this.#played = active;
   }
 
-  /** Without this file, commands wait in vain, but the node works. */
+  /**
+   * Writes faults-seen.json. If that fails, commands wait in vain for the confirmation, but the node keeps
+   * working.
+   */
   #confirm(text: string | null): void {
     const path = join(this.#options.home, this.#options.self, 'faults-seen.json');
     const seen: SeenFaults = { pid: process.pid, digest: digestOf(text) };
@@ -138,7 +143,7 @@ function isDiskEffect(effect: LiveEffect): effect is DiskEffect {
 }
 
 function readTextIfAny(path: string): string | null {
-  // Usually there is no file, and an error is expensive.
+  // Check first, because the file usually does not exist and throwing an error is slow.
   if (!existsSync(path)) return null;
   try {
     return readFileSync(path, 'utf8');

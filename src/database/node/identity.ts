@@ -21,7 +21,7 @@ import {
 import { diskError, realFiles, syncDirectory } from '../storage/files.ts';
 import { createLog, hasLog } from '../storage/wal.ts';
 
-/** From cluster.json. */
+/** The identity that cluster.json gives this node. */
 export interface ExpectedIdentity {
   readonly clusterId: ClusterId;
   readonly node: NodeId;
@@ -108,7 +108,7 @@ async function checkAge(directory: string, found: IdentityFile): Promise<void> {
     if (isMissing(cause)) return null;
     throw diskError(cause);
   });
-  // Missing before the first start, or if only the directories of the nodes were copied.
+  // The record is missing before the first start, or if only the nodes' directories were copied.
   if (text === null) return;
   const last = parseStartRecord(text, path);
   if (!isOldCopy(found, last)) return;
@@ -135,7 +135,10 @@ function damageOf(cause: unknown): string {
   return `damaged file: ${cause instanceof Error ? cause.message : String(cause)}`;
 }
 
-/** The first start creates the log before it increments the incarnation. */
+/**
+ * Creates the log at the first start, before the incarnation is incremented. At later starts, it must
+ * exist.
+ */
 async function checkLog(directory: string, { incarnation: starts }: IdentityFile): Promise<void> {
   if (starts === 0) return createLog(realFiles, directory);
   if (await hasLog(realFiles, directory)) return;

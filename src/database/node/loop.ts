@@ -15,7 +15,7 @@ export interface LoopOptions extends Omit<HostOptions, 'onWork' | 'node' | 'wall
   readonly faults: Pick<FaultPlayer, 'read' | 'onTick' | 'onSignal'>;
 }
 
-/** After this time without a flush, the node has nothing to do but the work at hand. */
+/** A node that has not flushed for this long counts as idle. */
 const idleMs = 0.3;
 
 export class Loop {
@@ -53,7 +53,7 @@ export class Loop {
     return this.#host.sent;
   }
 
-  /** See Storage. */
+  /** How often the log was written and synced. */
   get logWrites(): number {
     return this.#options.storage.logWrites;
   }
@@ -126,7 +126,9 @@ export class Loop {
   }
 }
 
-/** Idle nodes wake up at multiples of the longest of these periods that is not too long. */
+/**
+ * Idle nodes wake up together, at multiples of the longest of these periods that fits their next deadline.
+ */
 const sharedTicks = [limits.aliveTicksLarge, limits.aliveTicks];
 
 /**

@@ -1,5 +1,6 @@
-// Counts the operations that a rule of `dsys clients lose` hits, across all processes of a cluster. Each
-// appends a line to one file and reads on. The order of the lines decides who was first, without a lock.
+// Counts the operations that a rule of `dsys clients lose` matches, across all processes of a cluster. Each
+// process appends a line to a shared file and reads the new lines. Their order shows who was first, without
+// a lock.
 
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs';
@@ -29,7 +30,7 @@ export function counterIn(home: string, rule: LossRule): LossCounter {
   };
 }
 
-/** The complete lines from this position on. */
+/** Appends a line to the file, and returns all complete lines from `position` on. */
 function appendAndRead(path: string, line: string, position: number): string[] {
   let file: number | undefined;
   try {
@@ -39,7 +40,8 @@ function appendAndRead(path: string, line: string, position: number): string[] {
     readSync(file, bytes, { position });
     return bytes.toString().split('\n').slice(0, -1);
   } catch {
-    // What cannot be counted is not lost, and the rule is reported as one that has never matched.
+    // If the operation cannot be counted, it is not dropped, and the rule is reported as never having
+    // matched.
     return [];
   } finally {
     if (file !== undefined) closeSync(file);

@@ -13,7 +13,10 @@ import { openNode } from './create-node.ts';
 import { cleanExit, type ExitReport, isRemoval, reportOf, writeReport } from './exit-report.ts';
 import { countStop } from './identity.ts';
 
-/** A transfer of all leaderships takes about as long as an election. After this time, just stop. */
+/**
+ * The time limit for transferring all leaderships before a shutdown. A transfer takes about as long as an
+ * election.
+ */
 const drainLimitMs = 2000;
 
 const { home, name, directory, unmerged } = readArguments();
@@ -69,7 +72,8 @@ async function run(): Promise<void> {
     }
   };
   const { loop, log, monitoring } = await openNode({ home, name, onFatal });
-  // After the recovery, because nothing that it loads is garbage.
+  // Tune the garbage collector only after the recovery, because everything that the recovery loads stays in
+  // use.
   limitGarbage();
   const onSignal = async (signal: string): Promise<void> => {
     if (stopping) return;
@@ -86,7 +90,7 @@ async function run(): Promise<void> {
   process.on('SIGUSR2', () => loop.onSignal());
   await loop.start();
   log.event({ kind: 'node-started', group: null, detail: { pid: process.pid } });
-  // Not needed for the start, so it is not even loaded before.
+  // Load the monitoring last, so that it does not delay the start.
   const { startMonitoring } = await import('./monitoring/http-listener.ts');
   await startMonitoring(monitoring);
 }

@@ -21,7 +21,7 @@ interface SegmentHeader {
   readonly size: number;
 }
 
-/** Magic, checksum, format and number keep their places in all formats. */
+/** A header as read from disk. Magic, checksum, format and number have the same offsets in all formats. */
 interface FoundHeader extends SegmentHeader {
   readonly format: number;
 }
@@ -107,7 +107,10 @@ export function recordsOf(body: Buffer): Buffer[] | null {
   return records;
 }
 
-/** Returns the position of the next intact block that matches. Values can contain other logs. */
+/**
+ * Returns the position of the next intact block that `isMatch` accepts. The check is needed because a
+ * stored value may itself contain blocks of another log.
+ */
 export function findBlock(
   file: Buffer,
   from: number,
@@ -203,7 +206,7 @@ export interface UndecodedItems {
  * remaining rows is different.
  */
 export class GroupDigest {
-  /** By key. Uses the same strings as the partition, which saves memory if there are many keys. */
+  /** The checksums of items, by key. The key strings are shared with the partition, which saves memory. */
   readonly #items = new Map<string, number>();
   /** All other rows, by row key. */
   readonly #others = new Map<string, number>();
@@ -219,7 +222,7 @@ export class GroupDigest {
     const [rows, key] = this.#placeOf(row);
     this.#subtract(rows, key);
     this.addWithoutKey(checksum);
-    // Does not replace the string of a known key.
+    // For a known key, the Map keeps its existing string.
     rows.set(key, checksum);
   }
 
@@ -242,7 +245,7 @@ export class GroupDigest {
     return rowKeys;
   }
 
-  /** The row must be one of the undecoded items. */
+  /** Counts a row in the digest without its key. The row must be one of the undecoded items. */
   addWithoutKey(checksum: number): void {
     this.#count += 1;
     this.#sum = (this.#sum + checksum) >>> 0;

@@ -9,7 +9,7 @@ import { decodeRow, itemKeySpan } from '../../foundation/wire/state-row.ts';
 import { crc32c, type DigestValue, type GroupDigest, type UndecodedItems } from './block.ts';
 import { storageFormat } from './format.ts';
 
-/** Flags of a row: the partition has taken it; the digest knows its key. */
+/** The flags of a row. `taken`: the partition has taken it. `inDigest`: the digest knows its key. */
 const taken = 1;
 const inDigest = 2;
 
@@ -103,8 +103,8 @@ export class EngineItems implements StoredItems, UndecodedItems {
 }
 
 /**
- * The encoded item rows of a group, where they were found, and without an object for each row. They are
- * sorted by key, which is the order in which the engine returns them, so a binary search finds a row.
+ * The encoded item rows of a group, kept in the buffers they were read into, without an object per row. The
+ * engine returns them sorted by key, so a binary search finds a row.
  */
 class ItemPack {
   readonly #memory: Buffer[] = [];
@@ -176,7 +176,7 @@ function compare(a: Span, b: Span): number {
   return a.end - a.start - (b.end - b.start);
 }
 
-/** Their positions are stored, so new kinds are only added at the end. */
+/** A kind is stored as its index in this list, so add new kinds only at the end. */
 const kinds = ['mark', 'point', 'row', 'item', 'tombstone', 'drop'] as const;
 
 const groupBytes = 4;
@@ -213,7 +213,7 @@ export function pointKey(group: GroupId): Buffer {
   return engineKey(group, '');
 }
 
-/** Different from all row keys, which start with a letter. */
+/** The key of a group's last drop. It cannot collide with a row key, because those start with a letter. */
 export function dropKey(group: GroupId): Buffer {
   return engineKey(group, '\0');
 }
@@ -275,7 +275,7 @@ export function groupOf({ memory, start }: Span): GroupId {
   return groupId(memory.readUInt32LE(start + 5));
 }
 
-/** Returns a slice. */
+/** The value without its header, as a slice of the same memory. */
 export function contentOf({ memory, start, end }: Span): Buffer {
   return memory.subarray(start + valueHeadBytes, end);
 }

@@ -108,7 +108,7 @@ export class StorageEngine {
     const tables = await Tables.check(options.location).catch((cause: unknown) => {
       throw engineError(options, cause);
     });
-    // The constructor starts to open the files, so the check must be complete.
+    // The constructor already starts to open the files, so it must come after the check of the tables.
     const level: Level = new ClassicLevel(options.location, { ...binary, ...tuning });
     try {
       await level.open();
@@ -152,7 +152,7 @@ export class StorageEngine {
     await this.#level.close();
   }
 
-  /** Comes first, because rows in another format would look damaged. */
+  /** Checks the storage format before any row is read, because rows in another format would look damaged. */
   async #checkFormat(): Promise<void> {
     const bytes = await this.#level.get(logMarkKey);
     const mark = bytes === undefined ? null : decodeValue(bytes);
@@ -309,7 +309,7 @@ class GroupBatch {
   }
 }
 
-/** Lets a start count tombstones without decoding them. */
+/** Tombstones have their own kind, so that a starting node can count them without decoding them. */
 function kindOf(row: StateRow): 'row' | 'item' | 'tombstone' {
   if (row.kind !== 'item') return 'row';
   return row.value === null ? 'tombstone' : 'item';
@@ -361,7 +361,7 @@ class EngineLoad {
     this.#digest = digest;
   }
 
-  /** The memory of an item must not change later. */
+  /** Adds one stored value. Items are not copied, so the caller must not reuse their memory. */
   add(value: Span): void {
     const kind = checkedKindOf(value);
     if (kind === null) throw this.#corrupt('a row has a wrong checksum');

@@ -88,7 +88,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Writes the head last, as a proof that the rest is complete. */
+/** Writes the head last, so that a file with a head is known to be complete. */
 async function createFile(path: string, head: Uint8Array, size: number): Promise<void> {
   const handle = await open(path, 'w');
   try {
@@ -115,7 +115,7 @@ class SyncedFile implements DurableFile {
   async write(bytes: Uint8Array, position: number): Promise<void> {
     const began = monotonicMs();
     if (syncsOnWrite && this.#isFast && bytes.length <= fewBytes) {
-      // The messages of this turn leave first.
+      // Yield once, so that this turn's messages are sent before the write blocks the thread.
       await null;
       writeAllSync(this.#handle, bytes, position);
     } else {
@@ -135,7 +135,7 @@ function writeAllSync({ fd }: FileHandle, bytes: Uint8Array, position: number): 
     done += writeSync(fd, bytes, done, bytes.length - done, position + done);
 }
 
-/** A single write may be incomplete. */
+/** Loops, because a single write may write only a part of the bytes. */
 async function writeAll(handle: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   for (let done = 0; done < bytes.length; ) {
     const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, position + done);
@@ -144,10 +144,8 @@ async function writeAll(handle: FileHandle, bytes: Uint8Array, position: number)
 }
 
 /**
- * The errors of disks and of the storage engine, as users see them.
- *
- * The first failed write of a storage. It is final: after a failed fsync the content of the disk is
- * unknown, so all later writes fail with the same error.
+ * Remembers the first failed write of a storage. After a failed fsync the content of the disk is unknown,
+ * so all later writes fail with the same error.
  */
 export class DiskFailure {
   #error: unknown = null;
@@ -156,7 +154,7 @@ export class DiskFailure {
     return this.#error;
   }
 
-  /** Returns the first error. Errors without a code are bugs, and stay as they are. */
+  /** Records a failure and returns the first one. Errors without a code are bugs, and are not converted. */
   latch(cause: unknown): unknown {
     this.#error ??= codesOf(cause).length === 0 ? cause : diskError(cause);
     return this.#error;
@@ -182,7 +180,7 @@ export function diskError(cause: unknown): DsysError {
   });
 }
 
-/** `directory` is that of the node, whose name is the last part. */
+/** Creates the `storage-corrupt` error. The last part of `directory` is the node's name. */
 export function corrupt(directory: string, message: string, cause?: unknown): DsysError {
   return new DsysError({
     code: 'storage-corrupt',
@@ -271,7 +269,7 @@ function requestPath(directory: string): string {
   return join(directory, 'power-cut.json');
 }
 
-/** The unused rest of a log file contains zeros. */
+/** Overwrites the file with zeros from `end` on, which is how the unused part of a log file looks. */
 function eraseFrom({ path, end }: LogEnd): void {
   const file = openSync(path, 'r+');
   const { size } = statSync(path);

@@ -20,7 +20,7 @@ import { Segment, segmentPattern, spareName } from './wal.ts';
 
 export interface LogScanOptions {
   readonly files: Files;
-  /** wal/ */
+  /** The path of the wal/ directory. */
   readonly directory: string;
   readonly onWarning: (text: string) => void;
   /** Called for each segment, before its records. */

@@ -56,7 +56,7 @@ class FileStorage implements Storage {
   readonly #checkpoint = new LogCheckpoint();
   #engine: StorageEngine | null = null;
   #wal: Wal | null = null;
-  /** Set while a snapshot or a drop is being written. Later batches must wait for it. */
+  /** Set while a snapshot or a drop is being written. Later batches must wait for this promise. */
   #gate: Promise<void> | null = null;
 
   constructor(options: FileStorageOptions & { readonly files: Files }) {

@@ -96,14 +96,17 @@ function compareKeys(a: Key, b: Key): number {
   return a.length - b.length;
 }
 
-/** Stands before the first entry until `next` is called. */
+/** Iterates over the entries of a table. It is positioned before the first entry until `next` is called. */
 class TableCursor {
   readonly #reader: VarintReader;
   readonly #blocks: readonly Handle[];
   #block = 0;
   /** The end of the entries of the block. */
   #end = 0;
-  /** Without the sequence number, which comes after it in the buffer. */
+  /**
+   * The key of the current entry. The sequence number follows it in the buffer, but is not part of its
+   * length.
+   */
   readonly key = new Key();
   value: Span;
 
@@ -117,7 +120,7 @@ class TableCursor {
     return this.key.bytes[this.key.length] === 0;
   }
 
-  /** Numbers of later writes are higher. */
+  /** LevelDB's sequence number of the entry. Later writes have higher numbers. */
   get sequence(): number {
     return this.key.bytes.readUIntLE(this.key.length + 1, 6);
   }
@@ -230,7 +233,7 @@ const suffix = '.damaged';
 export class Tables {
   readonly #location: string;
   readonly #damaged: { readonly path: string; readonly offset: number }[] = [];
-  /** What the check has read, by `#versionOf`, until `inUse` has taken it. */
+  /** The tables that the check has read, keyed by `#versionOf`. They are cached until `inUse` takes them. */
   readonly #intact = new Map<string, TableFile>();
 
   private constructor(location: string) {
@@ -298,7 +301,7 @@ export class Tables {
     return file === null ? null : TableFile.of(file);
   }
 
-  /** The engine may use the name of an old table for a new one. */
+  /** Identifies a table file by more than its name, because the engine may reuse the name of an old table. */
   async #versionOf(name: string): Promise<string> {
     const file = await stat(join(this.#location, name)).catch(nullIfMissing);
     return `${name} ${file?.ino} ${file?.size} ${file?.ctimeMs}`;

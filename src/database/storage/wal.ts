@@ -19,11 +19,11 @@ const scratchBytes = 1 << 18;
 
 interface WalOptions {
   readonly files: Files;
-  /** wal/ */
+  /** The path of the wal/ directory. */
   readonly directory: string;
   readonly segmentBytes: number;
   readonly failure: DiskFailure;
-  /** The result of the recovery. */
+  /** `segments`, `checkpoint` and `lastSequence` come from the recovery. */
   readonly segments: Segments;
   readonly checkpoint: LogCheckpoint;
   readonly lastSequence: number;
@@ -252,7 +252,7 @@ function segmentName(number: number): string {
 export class Segments {
   readonly #list: Segment[] = [];
   readonly #lastIndexes = new Map<GroupId, LogIndex>();
-  /** Since the last drop of the group. */
+  /** The released index of each group, since the group was last dropped. */
   readonly #released = new Map<GroupId, LogIndex>();
   readonly #lives = new GroupLives();
 
@@ -260,7 +260,7 @@ export class Segments {
     return this.#list.at(-1);
   }
 
-  /** Without the unused rest of each segment. */
+  /** The used bytes of all segments. */
   get bytes(): number {
     return this.#list.reduce((bytes, { end }) => bytes + end, 0);
   }
@@ -306,7 +306,9 @@ export class Segments {
 }
 
 export const spareName = 'spare';
-/** Each change of the segment takes about a millisecond, and a start reads about two segments. */
+/**
+ * A trade-off: switching to a new segment takes about a millisecond, and a start reads about two segments.
+ */
 export const segmentBytesDefault = 2 << 20;
 
 /** `directory` is that of the node. */
@@ -376,7 +378,7 @@ class Spare {
     return this.#files.create(this.#path, encodeSegmentHeader({ number, size }), size);
   }
 
-  /** On a full disk, an incomplete spare would take the space that other files need. */
+  /** Removes an incomplete spare, which on a full disk would take space that other files need. */
   async #remove(): Promise<null> {
     return this.#files.remove(this.#path).then(
       () => null,

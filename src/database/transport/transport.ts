@@ -53,7 +53,7 @@ class ZeroMqTransport implements Transport {
   #clients: ServerSocket | null = null;
   #opensClients: (() => ServerSocket) | null = null;
   #isAccepting = true;
-  /** Opening and closing the socket for clients, one after the other. */
+  /** Serializes opening and closing the socket for clients. */
   #changes: Promise<void> = Promise.resolve();
   #closed: Promise<void> | null = null;
 

@@ -17,25 +17,31 @@ import { monotonicMs } from '../node/clock.ts';
 export type { Dealer, Reply };
 
 /**
- * SCHED_BATCH of Linux, see sched(7). With this policy, ZeroMQ's thread does not interrupt the thread
- * that sends a frame when all processors are busy. gVisor does not support it, and ZeroMQ would abort
- * the process; it can be recognised by the missing file.
+ * SCHED_BATCH of Linux, see sched(7). With this policy, ZeroMQ's thread does not interrupt the thread that
+ * sends a frame when all processors are busy. gVisor does not support it, and ZeroMQ would abort the
+ * process; gVisor is detected by the missing /proc/self/sched.
  */
 const batchPolicy = 3;
 if (existsSync('/proc/self/sched') && hasUsualPolicy(readFileSync('/proc/self/stat', 'utf8')))
   context.threadSchedulingPolicy = batchPolicy;
 
 /**
- * Field 41 of /proc/self/stat, see proc(5). Linux does not let a process give up another policy, such as
- * that of `chrt --idle`, and ZeroMQ would abort here as well.
+ * True if the process has the default scheduling policy (field 41 of /proc/self/stat, see proc(5)). Linux
+ * does not let a process leave another policy, such as that of `chrt --idle`, and ZeroMQ would then abort.
  */
 export function hasUsualPolicy(stat: string): boolean {
   return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38] === '0';
 }
 
-/** For the routing id, and for frames that are a little too large to be reported as such. */
+/**
+ * Extra room in the socket's size limit, for the routing id and so that slightly oversized frames arrive
+ * and can be reported.
+ */
 const headerRoomBytes = 64 << 10;
-/** Few, because frames can be large. PeerLink counts only the frames that wait for a place here. */
+/**
+ * ZeroMQ's queue is short because frames can be large, and PeerLink only counts the frames that wait
+ * outside it.
+ */
 const peerFramesMax = 64;
 const clientFramesMax = 1000;
 
@@ -115,7 +121,7 @@ async function readUntilClosed(
   socket: Receiving,
   onMessage: (parts: Buffer[]) => void,
 ): Promise<void> {
-  // Without the time in which the socket waits for a message.
+  // Counts only the time spent on messages, not the time spent waiting for them.
   let workedMs = 0;
   while (true) {
     const parts = await nextMessage(socket);
@@ -183,7 +189,7 @@ export class ServerSocket {
     }
   }
 
-  /** Includes the frames that have arrived since `bind`. */
+  /** Starts delivering frames, including those that have arrived since `bind`. */
   receive(): void {
     receiveAll(this.#socket, (parts) => this.#onMessage(parts));
   }

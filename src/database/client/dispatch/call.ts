@@ -1,6 +1,6 @@
-// One operation of a caller: what was asked, which attempts were made, and what may be concluded
-// when it ends. Invariant: `unresolved` counts the attempts that were sent and that no node has
-// reported as ineffective. Only while it is 0 may a write be called failed.
+// The state of one operation: its request, its attempts, and what is known about its outcome. Invariant:
+// `unresolved` counts the attempts that were sent and may have taken effect. A write may be reported as
+// failed only while it is 0.
 
 import type { GroupId, NodeId } from '../../../core/model/ids.ts';
 import {
@@ -35,18 +35,20 @@ export interface CallOptions {
 /** What an operation needs from the nodes. */
 export type CallRequest = Pick<CallOptions, 'operation'> & Partial<Omit<CallOptions, 'operation'>>;
 
-/** What executes the operations of a client: the nodes of dsys (dispatcher.ts), or another database. */
+/** Executes the operations of a client, on dsys nodes (dispatcher.ts) or on another database. */
 export interface Engine {
-  /** For cursors. null: not known. */
+  /** Identifies the cluster in watch cursors. null if it is not known. */
   readonly clusterId: string | null;
   /** The members, as far as they are known. */
   readonly nodes: readonly NodeId[];
-  /** Throws `unsupported` for what these nodes can never do. Absent: `submit` finds out. */
+  /**
+   * Throws `unsupported` for requests that these nodes can never execute. If absent, `submit` reports them.
+   */
   readonly assertSupported?: (asked: CallRequest) => void;
-  /** false: a transaction cannot wait for its turn with a key (transaction-retries.ts). */
+  /** False if the nodes cannot queue transactions that conflict on a key (transaction-retries.ts). */
   readonly hasTurns?: boolean;
   submit(options: CallOptions): Promise<Success>;
-  /** Learns the members unless that was done recently, or less than `ageMsMax` ago. Never rejects. */
+  /** Fetches the members, unless that was done recently or less than `ageMsMax` ago. Never rejects. */
   refreshNodes(timeoutMs: number, ageMsMax?: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -57,9 +59,9 @@ export interface Attempt {
   readonly call: Call;
   readonly connection: { readonly node: NodeId; withdraw(attempt: Attempt): void };
   readonly startedAt: number;
-  /** The node answers only when something happens, so its silence means nothing. */
+  /** True if the node responds only when an event occurs, so a long silence is not a sign of failure. */
   readonly isLongRunning: boolean;
-  /** The request may have taken effect from here on. */
+  /** Once this is true, the request may have taken effect. */
   sent: boolean;
 }
 
@@ -77,34 +79,34 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   session: SessionRef | null;
   /** null while the call waits for a node or for its next attempt. */
   attempt: Attempt | null;
-  /** Attempts at nodes that became silent. A response to one of them still counts. */
+  /** Earlier attempts at nodes that went silent. A late response to one of them is still accepted. */
   readonly earlier: Attempt[];
   unresolved: number;
   /** Number of attempts; each starts at another node of the list. */
   tries: number;
-  /** Redirects since the last pause, and pauses. */
+  /** The number of redirects since the last backoff, and the number of backoffs. */
   redirects: number;
   pauses: number;
   /** Earliest time of the next attempt. */
   retryAt: number;
-  /** Since when every response was that too few replicas are reachable. */
+  /** Since when every response has said that too few replicas are reachable. */
   lackingReplicasSince: number | null;
   /** Since when no node that could answer has been reachable. */
   withoutNodeSince: number | null;
   lastRefusal: Refusal | null;
   refusedBy: NodeId | null;
-  /** Nodes whose refusal was based on former members. They are not asked again. */
+  /** Nodes whose refusal was based on an outdated list of members. They are not asked again. */
   outdated: readonly NodeId[];
-  /** Set while an AbortSignal may end the call. */
+  /** Removes the listener from the caller's AbortSignal, if there is one. */
   stopListening: (() => void) | null;
 }
 
-/** Writes have a session, which prevents a second execution. */
+/** True for writes and transactions. They carry a session, which prevents a second execution. */
 export function isWrite({ operation }: CallRequest): boolean {
   return isOf(operation, 'write', 'transaction');
 }
 
-/** Does the node wait for an event before it answers? */
+/** True if the node waits for an event before it responds. */
 export function isLongRunning({ operation }: CallRequest): boolean {
   switch (operation.kind) {
     case 'watch':
@@ -119,12 +121,12 @@ export function isLongRunning({ operation }: CallRequest): boolean {
   }
 }
 
-/** Changes of the cluster are idempotent. */
+/** True for operations that change the cluster itself. They are idempotent. */
 export function isAdministration({ operation }: CallRequest): boolean {
   return isOf(operation, 'administration');
 }
 
-/** An attempt without a response may have changed something, which the caller must be told. */
+/** True if the operation can change something, so that a missing response makes its outcome unknown. */
 export function isChange({ operation }: CallRequest): boolean {
   if (operation.kind === 'transact')
     return operation.parts.some(({ part }) => part.writes.length > 0);
@@ -132,7 +134,8 @@ export function isChange({ operation }: CallRequest): boolean {
 }
 
 /**
- * May the request be sent again if it may have arrived? A repeated `one` write is a second write.
+ * True if it is safe to resend a request that may have arrived. A repeated `one` write would be applied
+ * twice.
  */
 export function isRepeatable(call: Pick<CallOptions, 'operation' | 'consistency'>): boolean {
   return !isWrite(call) || call.consistency !== 'one';
@@ -175,9 +178,9 @@ export function newCall(options: CallOptions, settle: Settle, now: number): Call
 const callbacks = new WeakMap<AbortSignal, Set<() => void>>();
 
 /**
- * Listens to AbortSignals. Thousands of operations may share a signal, and Node warns about more than ten
- * listeners, so they share one. Calls back when the signal is aborted. Returns a function that cancels
- * this.
+ * Calls back when the signal is aborted, and returns a function that unsubscribes. All callbacks of a
+ * signal share one listener, because thousands of operations may use the signal and Node.js warns above ten
+ * listeners.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   let known = callbacks.get(signal);

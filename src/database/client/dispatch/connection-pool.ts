@@ -12,9 +12,12 @@ import type { Reachability, RoutingTable } from './routing.ts';
 
 /** A handshake takes 3 ms on one machine. After this time other nodes are tried as well. */
 const handshakeMsMax = 100;
-/** A node that owes answers and sends nothing for this long is paused or cut off … */
+/** A node with pending requests that sends nothing for this long is considered paused or cut off. */
 const silenceMsMax = 500;
-/** … unless it is writing large values, for which a busy disk gets this much time. */
+/**
+ * The assumed speed of a busy disk. A node that is writing large values may stay silent for that much
+ * longer.
+ */
 const bytesPerMs = 10_000;
 
 interface PoolEvents {
@@ -41,7 +44,7 @@ export class ConnectionPool {
   readonly #addresses: Map<NodeId, NodeAddress>;
   readonly #connections = new Map<NodeId, NodeConnection>();
   readonly #events: PoolEvents;
-  /** To nodes that have left the cluster and still owe answers. */
+  /** Connections to nodes that have left the cluster but still have pending requests. */
   readonly #leaving = new Set<NodeConnection>();
 
   constructor(options: PoolOptions, events: PoolEvents) {
@@ -59,7 +62,7 @@ export class ConnectionPool {
     return this.#addresses.has(node);
   }
 
-  /** Was there a connection that broke, or has another node taken its place? */
+  /** True if the connection to the node broke, or if a different node now has its address. */
   isLost(node: NodeId): boolean {
     const fault = this.#connections.get(node)?.fault ?? null;
     return fault !== null && fault !== 'unreachable';
@@ -72,8 +75,8 @@ export class ConnectionPool {
   }
 
   /**
-   * Adds and updates nodes from cluster.json; true when there was anything new. Nodes that the file
-   * does not have are kept, because only the cluster itself knows who has left.
+   * Adds and updates nodes from cluster.json, and returns true if anything changed. Nodes that are missing
+   * from the file are kept, because only the cluster itself knows who has left.
    */
   update(nodes: readonly NodeAddress[]): boolean {
     const changed = nodes.filter((address) => {
@@ -113,7 +116,7 @@ export class ConnectionPool {
     return waitedMs > silenceMsMax + connection.bytesInFlight / bytesPerMs ? 'slow' : 'up';
   }
 
-  /** Nodes that owe a response and send nothing. */
+  /** The nodes that have pending requests but have gone silent. */
   slowNodes(): ReadonlySet<NodeId> {
     const nodes = [...this.#connections.keys()];
     return new Set(nodes.filter((node) => this.reachabilityOf(node) === 'slow'));
@@ -174,9 +177,9 @@ function isSame(a: NodeAddress, b: NodeAddress): boolean {
 }
 
 const queryMs = 1000;
-/** Members that were learned this recently need not be asked for again. */
+/** How long a fetched list of members counts as up to date. */
 const freshMs = 1000;
-/** While no node answers, cluster.json is read this often. */
+/** How often cluster.json is read again while no node responds. */
 const rereadMs = 500;
 
 type ControlState = Extract<Success, { readonly kind: 'control' }>;
@@ -211,7 +214,7 @@ export class Discovery {
   readonly #askedForTopology = new Set<NodeId>();
   readonly #askedForMembers = new Set<NodeId | null>();
   #refreshedAt: number;
-  /** When the last question about the members was over, also without a response. */
+  /** When the last query for the members ended, with or without a response. */
   #askedAt = Number.NEGATIVE_INFINITY;
   #rereadAt = Number.NEGATIVE_INFINITY;
 
@@ -224,14 +227,12 @@ export class Discovery {
     if (!this.#options.routing.isLearned) this.#askForTopology(node);
   }
 
-  /**
-   * Any answer shows that the node is usable again, and without a query it would get no request.
-   */
+  /** Probes a silent node. It gets no other requests, so only this response can show that it works again. */
   onSlow(node: NodeId): void {
     this.#askForTopology(node);
   }
 
-  /** The node may have left, or its name may belong to another one. */
+  /** Fetches the members, because the node may have left or been replaced by one with the same name. */
   onDisconnected(): void {
     void this.#askForMembersOnce(null);
   }
@@ -240,14 +241,16 @@ export class Discovery {
     void this.#askForMembersOnce(from);
   }
 
-  /** Asks for the members. False if that was done since the call began. */
+  /** Starts fetching the members and returns true, unless that was already done since the call began. */
   mayKnowMore({ startedAt }: Pick<Call, 'startedAt'>): boolean {
     if (Math.max(this.#refreshedAt, this.#askedAt) > startedAt) return false;
     this.onDisconnected();
     return true;
   }
 
-  /** No known node can be reached. True when cluster.json had others to try. */
+  /**
+   * Reads cluster.json again when no known node is reachable. Returns true if it lists other nodes to try.
+   */
   findNodes(): boolean {
     const { platform, pool, routing, readNodes } = this.#options;
     const now = platform.nowMs();
@@ -261,8 +264,9 @@ export class Discovery {
   }
 
   /**
-   * A node that was cut off while its replicas moved still counts the former ones, and misses a majority that
-   * the group has. True if cluster.json shows that, and lists another node that can be asked.
+   * A node that was cut off while its replicas moved still counts the old replicas, and wrongly reports
+   * that there is no majority. Returns true if cluster.json shows that this is the case, and lists another
+   * node to ask.
    */
   findNewerNodes(replicas: readonly NodeId[], outdated: readonly NodeId[]): boolean {
     const { pool, routing, readNodes } = this.#options;
@@ -283,7 +287,10 @@ export class Discovery {
       await this.#askForMembers(null, timeoutMs);
   }
 
-  /** From every response that has them, also to queries of the caller. */
+  /**
+   * Updates the members from any response that contains them, including responses to the caller's own
+   * queries.
+   */
   learnMembers({ index, row }: ControlState): void {
     const { platform, pool, routing, onMembersChanged } = this.#options;
     this.#refreshedAt = platform.nowMs();
@@ -305,7 +312,7 @@ export class Discovery {
     });
   }
 
-  /** `node` null: any node. Does nothing while such a query is open. */
+  /** Asks `node` for the members, or any node if it is null. Does nothing while the same query is pending. */
   async #askForMembersOnce(node: NodeId | null): Promise<void> {
     if (this.#askedForMembers.has(node)) return;
     this.#askedForMembers.add(node);

@@ -51,7 +51,10 @@ const newLeaderMs = 50;
 const sweepMs = 10;
 /** A node must answer before our own deadline, or its precise refusal becomes a vague timeout. */
 const responseMarginMs = 30;
-/** A node that forwards waits for an election if it must; asking another node is then better. */
+/**
+ * The timeout for forwarded requests. A forwarding node may wait for an election, and then it is faster to
+ * ask another node.
+ */
 const forwardMsMax = 400;
 
 export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
@@ -67,9 +70,9 @@ export class Dispatcher implements Engine {
   readonly #routing: RoutingTable;
   readonly #session: Session;
   readonly #calls = new Set<Call>();
-  /** Writes that wait for a session number, because too many are open. */
+  /** Writes that wait for a sequence number, because the session has too many pending writes. */
   readonly #unnamed: Call[] = [];
-  /** Starting a write may end it, which starts the next one: that must not recurse. */
+  /** Prevents recursion: starting a waiting write may end it at once, which would start the next one. */
   #isStartingUnnamed = false;
   #nextRequestId = 1;
   #stopSweeping: (() => void) | null = null;
@@ -140,7 +143,9 @@ export class Dispatcher implements Engine {
     else this.#waitForNode(call);
   }
 
-  /** False: the write waits for a session number, and is dispatched again when it gets one. */
+  /**
+   * Gives a write its sequence number. If none is free, returns false; the write is dispatched again later.
+   */
   #hasSession(call: Call): boolean {
     if (!isWrite(call) || call.session !== null) return true;
     call.session = this.#session.begin();
@@ -194,7 +199,10 @@ export class Dispatcher implements Engine {
     return call.fence === undefined ? request : { ...request, fence: call.fence };
   }
 
-  /** The other nodes may reach a leader that this client cannot reach. */
+  /**
+   * True if this client cannot reach the leader. The other nodes may still reach it, and can forward the
+   * request.
+   */
   #isCutOff({ consistency }: Call, node: NodeId, leader: NodeId | null): boolean {
     if (leader === null || leader === node || consistency === 'one') return false;
     const reachability = this.#pool.reachabilityOf(leader);
@@ -202,8 +210,8 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * Rejects the call if no node becomes reachable within the time of a failover. If only one node may be
-   * asked, it may have been replaced, which the others know.
+   * Waits for a reachable node, and rejects the call if there is none within the time of a failover. If the
+   * call is tied to one node, that node may have been replaced, which the other nodes would know.
    */
   #waitForNode(call: Call): void {
     const now = this.#platform.nowMs();
@@ -268,9 +276,8 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * True when the leader is a member that the client has not heard of. Asks for the members then,
-   * and also when the leader cannot be reached: it may have been replaced by a node with another
-   * address.
+   * True if the refusal names a leader that the client does not know. Fetches the members in that case, and
+   * also if the leader is unreachable, because it may have been replaced by a node with another address.
    */
   #namesUnknownLeader(refusal: Refusal, from: NodeId): boolean {
     const leader = leaderNamedBy(refusal, from);
@@ -279,7 +286,10 @@ export class Dispatcher implements Engine {
     return !this.#pool.knows(leader);
   }
 
-  /** A new leader also gets the other calls that wait for one. */
+  /**
+   * Updates the routing table from a refusal. If it names a new leader, other calls that wait for one are
+   * sent there too.
+   */
   #learnFrom({ group }: Call, from: NodeId, refusal: Refusal): void {
     if (refusal.reason === 'stopping') this.#routing.forgetLeader(from);
     if (group === null || refusal.reason !== 'not-leader') return;
@@ -300,7 +310,7 @@ export class Dispatcher implements Engine {
 
   #onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void {
     this.#routing.forgetLeader(node);
-    // Attempts that the call has given up before are counted already.
+    // Count only current attempts. Those that the call abandoned earlier have already been counted.
     for (const attempt of lost)
       if (attempt.call.attempt === attempt && isChange(attempt.call)) attempt.call.unresolved += 1;
     for (const { call } of [...lost, ...unsent]) {
@@ -332,14 +342,14 @@ export class Dispatcher implements Engine {
     }
   }
 
-  /** Is there any call besides the topology queries of the client itself? */
+  /** True if any call is pending other than the client's own topology queries. */
   #hasCallers(): boolean {
     for (const { operation, via } of this.#calls)
       if (operation.kind !== 'topology' || via === null) return true;
     return false;
   }
 
-  /** A silent node may be paused, so another one is asked as well, where that does no harm. */
+  /** If the call's node has gone silent, it may be paused, so also try another node where that is safe. */
   #avoid(call: Call, slow: ReadonlySet<NodeId>): void {
     const { attempt, via, consistency } = call;
     if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
@@ -361,7 +371,7 @@ export class Dispatcher implements Engine {
     if (this.#end(call)) call.reject(error);
   }
 
-  /** False when the call had ended before. */
+  /** Ends the call. Returns false if it had already ended. */
   #end(call: Call): boolean {
     if (!this.#calls.delete(call)) return false;
     call.stopListening?.();
@@ -384,7 +394,7 @@ export class Dispatcher implements Engine {
   }
 }
 
-/** Does the call wait for its next attempt or for a node, and not for a session number? */
+/** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */
 function isPausing(call: Call): boolean {
   return call.attempt === null && (call.session !== null || !isWrite(call));
 }

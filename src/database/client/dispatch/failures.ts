@@ -16,7 +16,7 @@ import type { ConnectionFault } from '../platform/platform.ts';
 import { type Call, isAdministration, isWrite, mayHaveEffect } from './call.ts';
 import type { NodeFaults } from './connection-pool.ts';
 
-/** Open calls of one client. Beyond it callers get `overloaded` at once. */
+/** The maximum number of pending calls of one client. Further calls fail at once with `overloaded`. */
 export const callsMax = 65_536;
 
 export function tooManyCalls(): DsysError {
@@ -27,7 +27,7 @@ export function tooManyCalls(): DsysError {
   });
 }
 
-/** Names the operation, the key and the write, whatever went wrong. */
+/** Creates the error of a call, with the operation, key, client and sequence number in its details. */
 function failureOf(call: Call, options: DsysErrorOptions): DsysError {
   const key = 'key' in call.operation ? call.operation.key : null;
   const { clientId: client = null, seq = null } = call.session ?? {};
@@ -35,7 +35,7 @@ function failureOf(call: Call, options: DsysErrorOptions): DsysError {
   return new DsysError({ ...options, details });
 }
 
-/** How the reader of an error sets an option. */
+/** How an error message spells an option: as a command-line flag, or as an option of the library. */
 interface Notation {
   consistency(level: Consistency): string;
   ifVersion(index: number | null): string;
@@ -54,7 +54,7 @@ const libraryOptions: Notation = {
   timeout: (seconds) => `{ timeoutMs: ${seconds * 1000} }`,
 };
 
-/** For an error that names options. */
+/** Creates an error that mentions options, with one wording for the command line and one for the library. */
 function failureIn(call: Call, describe: (notation: Notation) => DsysErrorOptions): DsysError {
   return failureOf(call, { ...describe(flags), libraryWording: describe(libraryOptions) });
 }
@@ -65,7 +65,7 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
   const needed = neededOf(call, replicas.length);
   const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
   const found = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
-  // This is a guess, which faults/diagnosis.ts corrects wherever the faults of the cluster can be read.
+  // This hint is a guess. faults/diagnosis.ts corrects it if the cluster's active faults can be read.
   const orHeal = advice` or end a split (${dsys`heal`})`;
   return failureIn(call, (notation) => ({
     code: 'unavailable',
@@ -89,7 +89,7 @@ function leaderless(call: Call, { message, replicas, reachable }: Refusal): Dsys
   });
 }
 
-/** The deadline passed. */
+/** The error for a call whose deadline has passed. */
 export function expired(call: Call, faults: NodeFaults): DsysError {
   const refusal = call.lastRefusal;
   if (mayHaveEffect(call)) {
@@ -266,7 +266,7 @@ const invalidHints: Readonly<Partial<Record<Call['operation']['kind'], string>>>
   watch: 'use the cursor of an earlier change, or none to begin with the next one',
 };
 
-/** The refusal of a node is the final answer. */
+/** The error for a refusal that is not retried. */
 export function refused(call: Call, refusal: Refusal): DsysError {
   const { reason, effect, message, version, replicas, missing } = refusal;
   const isCommitted = effect === 'committed';
@@ -309,7 +309,7 @@ const verbs: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
   'lock-ask': 'lock',
 };
 
-/** As the command line and the library call the operation. */
+/** The name of the operation in the command line and the library. */
 export function verbOf({ operation: { kind } }: Call): string {
   return verbs[kind] ?? kind;
 }
@@ -328,7 +328,7 @@ function partitionOf({ group }: Call): string {
   return group === 0 ? 'the control group' : `partition ${group}`;
 }
 
-/** A consistency level that could be reached now, if there is one for this operation. */
+/** Suggests a weaker consistency level that would succeed now, if the operation supports one. */
 function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: Notation): string {
   if ('group' in call.operation || isAdministration(call)) return '';
   if ('ifVersion' in call.operation && call.operation.ifVersion !== null) return '';

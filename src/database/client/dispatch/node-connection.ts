@@ -41,13 +41,11 @@ interface ConnectionOptions {
   readonly events: ConnectionEvents;
 }
 
-/** A client that sends no requests still reports this often how much it has read. */
+/** A client reports how much it has read after at most this many bytes, even if it has no request to send. */
 const unreportedBytesMax = limits.clientCreditBytes / 8;
-/** Unanswered requests that do not hold up others. */
+/** Up to this many unanswered requests do not delay the next frame. */
 const stragglersMax = 3;
-/**
- * Some requests take long (no quorum, a paused node); they hold up others for no longer than this.
- */
+/** Slow requests (no quorum, a paused node) delay the next frame by at most this time. */
 const gatherMsMax = 10;
 
 export class NodeConnection {
@@ -68,9 +66,9 @@ export class NodeConnection {
   /** Cancels the timer that runs while requests wait for the responses to the last frame. */
   #stopGathering: (() => void) | null = null;
   #heardAt: number;
-  /** Bytes of large replies that the node has not been told about. */
+  /** The bytes of large replies that were read but not yet acknowledged to the node. */
   #bytesRead = 0;
-  /** Attempts were withdrawn unanswered since the node was last heard. */
+  /** True if attempts were withdrawn without a response since the node last sent anything. */
   #owesResponses = false;
 
   constructor({ address, keys, clusterId, platform, events }: ConnectionOptions) {
@@ -104,7 +102,7 @@ export class NodeConnection {
     return this.#heardAt;
   }
 
-  /** Should the node answer something, or at least complete its handshake? */
+  /** True if we expect something from the node: a response, or at least the end of its handshake. */
   get isAwaited(): boolean {
     const isOwed = this.#inFlight.size > this.#longRunningInFlight;
     return this.#owesResponses || isOwed || !this.#outbox.isEmpty;
@@ -121,7 +119,7 @@ export class NodeConnection {
     this.#schedule();
   }
 
-  /** An unsent request is never sent. The response to a sent one is ignored. */
+  /** Cancels an attempt. If its request was not sent yet, it never is; otherwise the response is ignored. */
   withdraw(attempt: Attempt): void {
     this.#outbox.remove(attempt);
     if (!this.#takeInFlight(attempt.request.id)) return;
@@ -130,7 +128,7 @@ export class NodeConnection {
     this.#schedule();
   }
 
-  /** Reports everything that is open as lost. */
+  /** Reports all pending attempts as lost. */
   giveUp(): void {
     if (this.isAwaited) this.#onDown('lost');
   }
@@ -182,7 +180,9 @@ export class NodeConnection {
     this.#schedule();
   }
 
-  /** A bug must not vanish in a promise that nobody awaits. */
+  /**
+   * Rethrows outside of the promise chain, so that a bug is not swallowed by a promise that nobody awaits.
+   */
   #throwUncaught(error: unknown): void {
     this.#platform.nextTurn(() => {
       throw error;
@@ -242,7 +242,7 @@ export class NodeConnection {
     this.#events.onUp();
   }
 
-  /** Of several faults in a row the first is the cause and the others follow from it. */
+  /** Handles a lost connection. Of several faults in a row, it keeps the first, which caused the others. */
   #onDown(fault: ConnectionFault): void {
     const wasDown = this.#fault !== null;
     if (!wasDown || isPermanent(fault)) this.#fault = fault;
@@ -262,7 +262,7 @@ export class NodeConnection {
   }
 }
 
-/** Reconnecting does not help. */
+/** True for faults that reconnecting cannot fix. */
 export function isPermanent(fault: ConnectionFault | null): boolean {
   return fault === 'key-refused' || fault === 'wrong-node' || fault === 'protocol-mismatch';
 }
@@ -282,7 +282,7 @@ class Outbox {
     return this.#attempts.size === 0;
   }
 
-  /** Waiting for more requests would not make the next frame larger. */
+  /** True if the waiting requests already fill a frame, so there is no point in waiting for more. */
   get fillsFrame(): boolean {
     return this.#bytes >= frameBytesGoal;
   }
@@ -330,20 +330,22 @@ function partsBytes(parts: readonly GroupPart[]): number {
   return parts.reduce((sum, { part }) => sum + partBytes(part), 0);
 }
 
-/** Clients whose clocks are behind round the difference up to this. See issueAfter. */
+/** A client whose clock is behind rounds its correction up to a multiple of this. See `issueAfter`. */
 const roundMs = 60_000;
 
 interface SessionOptions {
   readonly clientId: ClientId;
   readonly wallMs: () => number;
-  /** Writes that may be open at once: the results that a node remembers for one client. */
+  /**
+   * The maximum number of pending writes, which is the number of results that a node remembers per client.
+   */
   readonly openMax: number;
 }
 
 /**
- * The session of one client: a unique name for each of its writes, so that a retry is never executed
- * twice. Guarantees: a sequence number is used once; `firstUnanswered` never passes an open write; no more
- * writes are open than a node remembers results for.
+ * The session of one client. It gives each write a unique sequence number, so that a retry is never
+ * executed twice. Guarantees: a number is used once; `firstUnanswered` never passes a pending write; no
+ * more writes are pending than a node remembers results for.
  */
 export class Session {
   readonly #options: SessionOptions;
@@ -363,7 +365,7 @@ export class Session {
     return this.#lastSeq + 1 - this.#firstUnanswered < this.#options.openMax;
   }
 
-  /** The name of a new write; null while too many are open. */
+  /** Assigns the next sequence number to a write. Returns null while too many writes are pending. */
   begin(): SessionRef | null {
     if (!this.hasRoom) return null;
     this.#lastSeq += 1;
@@ -375,16 +377,16 @@ export class Session {
     };
   }
 
-  /** The write will not be sent again, whatever its outcome. */
+  /** Called when a write will not be sent again, whatever its outcome. */
   end({ seq }: SessionRef): void {
     this.#endedEarly.add(seq);
     while (this.#endedEarly.delete(this.#firstUnanswered)) this.#firstUnanswered += 1;
   }
 
   /**
-   * A partition remembers clients with later clocks, so new writes are issued after `timestamp`.
-   * The difference is rounded up for all clients to agree: their writes then expire in order of
-   * age.
+   * Makes new writes carry a time after `timestamp`, because a partition has seen clients with later
+   * clocks. The correction is rounded up so that all clients agree on it, and their writes expire in order
+   * of age.
    */
   issueAfter(timestamp: Timestamp): void {
     this.#lastIssued = laterOf(this.#lastIssued, timestamp);

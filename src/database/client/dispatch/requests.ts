@@ -45,7 +45,7 @@ export class Requests {
   readonly platform: ClientPlatform;
   readonly engine: Engine;
   readonly #routing: RoutingTable;
-  /** The highest one that the cluster was seen to have. It never falls. */
+  /** The highest feature level that the cluster has reported. A cluster never lowers it. */
   #featureLevel = 0;
 
   constructor(platform: ClientPlatform, engine: Engine, routing: RoutingTable) {
@@ -74,7 +74,7 @@ export class Requests {
     return isReady ? this.engine.submit(call) : this.#runWithFeature(call, feature);
   }
 
-  /** The node may have joined since the members were last learned. */
+  /** Runs an operation at a node that the client does not know, which may have joined recently. */
   async #runAtNewcomer(
     operation: Operation,
     options: RequestOptions & { readonly via: string },
@@ -91,7 +91,10 @@ export class Requests {
     });
   }
 
-  /** A node of an older version would ignore the options that it does not know. */
+  /**
+   * Checks the cluster's feature level first, because older nodes would ignore options that they do not
+   * know.
+   */
   async #runWithFeature(call: CallOptions, feature: keyof typeof featureNames): Promise<Success> {
     this.engine.assertSupported?.(call);
     const { timeoutMs } = call;
@@ -134,7 +137,7 @@ export class Requests {
     return groupOfKey(key, await this.partitions());
   }
 
-  /** As far as they are known. */
+  /** The known replicas of the key's partition. */
   replicasOf(key: string): readonly NodeId[] {
     return this.#routing.replicasOf(this.#routing.groupOf(key));
   }
@@ -159,7 +162,7 @@ export function textOf(bytes: Uint8Array): string | null {
   }
 }
 
-/** As an option, because most values do not expire. */
+/** Returns `expiresAt` as an object to spread into a result. It is empty if the value does not expire. */
 export function expiryOf({ expiresAt }: { readonly expiresAt?: number }): {
   readonly expiresAt?: Date;
 } {
@@ -188,7 +191,7 @@ export function expectKind<Kind extends Success['kind']>(
   });
 }
 
-/** Half a character has no UTF-8 encoding: it would arrive as another key. */
+/** A lone surrogate has no UTF-8 encoding, so the node would receive a different key. */
 const loneSurrogate = /\p{Surrogate}/u;
 /** One month. Longer timeouts mean "no limit", and nodes need a number that they can count down. */
 const timeoutMsMax = 30 * 24 * 60 * 60 * 1000;
@@ -228,7 +231,10 @@ export function checkTimeout({ timeoutMs }: { timeoutMs?: number }, msDefault: n
   throw invalid(`timeoutMs must be greater than 0, not ${ms}`);
 }
 
-/** What the writer has read. null: everything that is stored. */
+/**
+ * Validates the version vector that the writer has read. null means that the write replaces all stored
+ * values.
+ */
 export function checkedContext({ context }: DeleteOptions): VersionVector | null {
   if (context === undefined || context === null) return null;
   try {
@@ -247,7 +253,7 @@ export function checkCondition({ ifVersion, consistency }: DeleteOptions): void 
     throw invalid('ifVersion needs quorum or all: writes at one have no order yet');
 }
 
-/** How long the value exists; undefined: without limit. */
+/** Validates and returns the TTL, or undefined if the value does not expire. */
 export function checkTtl({ ttlMs, consistency }: Partial<PutOptions>): number | undefined {
   if (ttlMs === undefined) return undefined;
   if (!Number.isSafeInteger(ttlMs) || ttlMs < 1 || ttlMs > limits.ttlMsMax)
@@ -276,7 +282,7 @@ export function checkLockName(name: string): void {
   throw invalid(`the name of a lock must have 1 to ${limits.lockNameBytesMax} bytes, not ${bytes}`);
 }
 
-/** Keys and bytes of a transaction. */
+/** Throws if a transaction has too many keys or bytes. */
 export function checkSize({ reads, writes }: Pick<Part, 'reads' | 'writes'>): void {
   const keys = new Set([...reads, ...writes].map(({ key }) => key)).size;
   if (keys > limits.transactionKeysMax)

@@ -12,7 +12,7 @@ import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.
 export type RetryDecision =
   | { readonly kind: 'fail'; readonly error: DsysError }
   | { readonly kind: 'retry'; readonly delayMs: number }
-  /** The write was never executed, and may start again under a name issued after this time. */
+  /** The write was never executed, and may be retried with a new sequence number issued after this time. */
   | { readonly kind: 'rename'; readonly issueAfter: Timestamp };
 
 /**
@@ -22,11 +22,14 @@ export type RetryDecision =
 export const failoverMs = 800;
 const backoffMsMin = 20;
 const backoffMsMax = 1000;
-/** A new leader is elected soon, and asking for it is cheap … */
+/** The longest backoff during an election. It is short because elections are quick and asking is cheap. */
 const electionBackoffMsMax = 40;
-/** … except for many calls at once, where one answer tells all of them about the leader … */
+/**
+ * With more pending calls than this, the election backoff grows, because one response tells all of them the
+ * leader.
+ */
 const fewCalls = 256;
-/** … and for calls that carry a large value each time. */
+/** For larger values, the election backoff grows, because every attempt sends the value again. */
 const smallValueBytes = 64 << 10;
 /** Redirects that are followed without a pause. */
 const redirectsMax = 3;
@@ -43,11 +46,14 @@ export interface RefusedAttempt {
   readonly random: () => number;
 }
 
-/** The attempt must be closed already: counted as unresolved, or known to be without effect. */
+/**
+ * Decides what to do after a refusal. The attempt must already be counted as unresolved, or be known to
+ * have had no effect.
+ */
 export function decideRetry(attempt: RefusedAttempt): RetryDecision {
   const { call, refusal } = attempt;
   switch (refusal.reason) {
-    // The log has decided, so another attempt has the same result.
+    // These refusals are final: another attempt would get the same result.
     case 'condition-failed':
     case 'not-a-number':
     case 'fenced':
@@ -102,7 +108,7 @@ export function leaderNamedBy({ leader, reachable }: Refusal, from: NodeId): Nod
   return reachable.length === 0 || reachable.includes(leader) ? leader : null;
 }
 
-/** Has every response for longer than a failover been that too few replicas are reachable? */
+/** True if, for longer than a failover, every response has said that too few replicas are reachable. */
 function lacksReplicasForGood({ call, refusal, startedAt, now }: RefusedAttempt): boolean {
   if (!lacksReplicas(call, refusal)) {
     call.lackingReplicasSince = null;
@@ -123,7 +129,7 @@ function redirect(attempt: RefusedAttempt): RetryDecision {
   return { kind: 'retry', delayMs: 0 };
 }
 
-/** Doubles with each pause. Half of it is random, so that clients do not retry at the same time. */
+/** Exponential backoff. Half of the delay is random, so that clients do not retry at the same time. */
 function pause({ call, random }: RefusedAttempt, msMax: number): RetryDecision {
   const fullMs = Math.min(msMax, backoffMsMax, backoffMsMin * 2 ** call.pauses);
   call.pauses += 1;

@@ -12,7 +12,7 @@ import type { Topology } from '../../../core/model/operation.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import type { Call } from './call.ts';
 
-/** `fresh`: not connected yet. `slow`: owes a response. `down`: not reachable now. */
+/** `fresh`: not connected yet. `slow`: has pending requests but is silent. `down`: not reachable now. */
 export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
 
 const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
@@ -29,7 +29,7 @@ export class RoutingTable {
   #partitions: number | null;
   #nodes: readonly NodeId[];
   #isLearned = false;
-  /** Applied index of the control group that the members are from; 0: another source. */
+  /** The control group's applied index at which the members were read, or 0 if they came from elsewhere. */
   #membersIndex = 0;
   readonly #routes = new Map<GroupId, Route>();
 
@@ -69,7 +69,7 @@ export class RoutingTable {
       this.#routes.set(groupId(group), { ...route });
   }
 
-  /** The members as the control group has them. False when newer ones are known. */
+  /** Stores the members that the control group reported. Returns false if a newer list is already known. */
   learnMembers(index: LogIndex, nodes: readonly NodeId[]): boolean {
     if (index < this.#membersIndex) return false;
     this.#membersIndex = index;
@@ -82,14 +82,16 @@ export class RoutingTable {
     return this.#membersIndex > 0;
   }
 
-  /** None of the known nodes answers, so these are asked too. Replicas and leaders are outdated. */
+  /**
+   * Adds nodes to try when none of the known ones responds, and forgets the outdated replicas and leaders.
+   */
   addNodes(nodes: readonly NodeId[]): void {
     this.#nodes = [...new Set([...this.#nodes, ...nodes])].sort(compareIds);
     this.#isLearned = false;
     this.#routes.clear();
   }
 
-  /** From the refusal of a node that does not lead the group. True when it names a new leader. */
+  /** Updates a group's route from a `not-leader` refusal. Returns true if the refusal names a new leader. */
   learnLeader(refusal: {
     group: GroupId;
     from: NodeId;

@@ -1,6 +1,6 @@
-// Locks and elections. A lease proves that this client is alive: it is renewed three times within its
-// duration, and counted from when each renewal was sent. So the client gives the lock up before the nodes
-// do, whatever the network does.
+// Locks and elections. A lease proves that this client is alive. It is renewed three times per TTL, and the
+// client counts the TTL from when it sent each renewal. So the client considers the lock lost before the
+// nodes do, whatever the network does.
 
 import { controlGroup, type LogIndex, logIndex } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
@@ -14,12 +14,12 @@ export const ttlMsDefault = 10_000;
 /** The lock counts as lost after this share of its duration without a renewal. */
 const trustedShare = 0.9;
 const renewalsPerTtl = 3;
-/** For a single request; waiting is repeated. */
+/** The timeout of a single request. A longer wait for a lock takes several requests. */
 const requestMs = 5000;
 const retryMs = 50;
-/** How often a holder looks whether the time has jumped. */
+/** How often a holder checks whether the cluster's clock has jumped. */
 export const leaseCheckMs = 50;
-/** How long an election is observed without any response. */
+/** How long `observe` keeps retrying without getting any response. */
 const silenceMsMax = 15_000;
 
 export class LeasedLocks {
@@ -96,7 +96,7 @@ export class LeasedLocks {
     return new Lease({ id, ttlMs, sentAt, requests: this.#requests, ask });
   }
 
-  /** Returns the token. null: the lease has ended meanwhile. */
+  /** Waits for the lock and returns its token, or null if the lease has ended in the meantime. */
   async #await(candidate: {
     readonly name: string;
     readonly value: string;
@@ -117,12 +117,12 @@ export class LeasedLocks {
         const { holder } = result;
         if (holder?.lease !== lease.id) return null;
         if (!lease.lost.aborted) return holder.token;
-        // Otherwise this client would wait for itself.
+        // End the lease, or this client would later wait for its own lock.
         await lease.end().catch(ignoreExpected);
         return null;
       } catch (error) {
         if (error instanceof DsysError && error.code === 'lock-lost') return null;
-        // Others may hold the lock for long, and nodes may fail meanwhile.
+        // Keep waiting after temporary errors: the wait may be long, and nodes may fail during it.
         if (!waits || !isTemporary(error)) throw error;
         await this.#requests.sleep(retryMs);
       }
@@ -139,7 +139,7 @@ export class LeasedLocks {
   }
 }
 
-/** Unlike timeouts, leases follow the jumps of the cluster's time. */
+/** The clock for leases. Unlike timeouts, leases follow the jumps of the cluster's clock. */
 function leaseTime({ platform }: Requests): number {
   return platform.nowMs() + (platform.aheadMs?.() ?? 0);
 }
@@ -153,7 +153,7 @@ interface LeaseOptions {
   readonly ask: (operation: LockOperation, timeoutMs: number) => Promise<Success>;
 }
 
-/** Renews itself until it is ended or lost. */
+/** A lease that renews itself until it is ended or lost. */
 class Lease {
   readonly #options: LeaseOptions;
   readonly #lost = new AbortController();
@@ -181,7 +181,7 @@ class Lease {
     return this.#hasEnded;
   }
 
-  /** Releases the lock. It ends by itself if no node can be reached. */
+  /** Releases the lock. If no node can be reached, the lease expires by itself. */
   async end(): Promise<void> {
     this.#hasEnded = true;
     this.#stopTimer();
@@ -291,7 +291,7 @@ function isTemporary(error: unknown): boolean {
   return error instanceof DsysError && error.retryable;
 }
 
-/** Ending a lease is only a courtesy: it ends by itself. */
+/** Ignores a failure to end a lease, because the lease expires by itself. */
 function ignoreExpected(error: unknown): void {
   if (!(error instanceof DsysError)) throw error;
 }

@@ -32,7 +32,9 @@ export class MonotonicReads {
     return expectKind(await this.#requests.run({ kind: 'get', key }, options, readMs), 'read');
   }
 
-  /** The other replicas, unless the caller wants only one node. At last the leader, which has everything. */
+  /**
+   * Asks the other replicas, unless the caller chose a node, and finally the leader, which has every write.
+   */
   async #askOthers(key: string, options: ReadOptions): Promise<Read> {
     const replicas = options.via === undefined ? this.#requests.replicasOf(key) : [];
     for (const via of replicas) {
@@ -80,7 +82,7 @@ interface MergeOptions {
 }
 
 /**
- * First pages are small, because the first entry is known only when every partition has sent one.
+ * The first pages are small, because the scan cannot yield an entry until every partition has sent a page.
  */
 const firstPageEntriesMax = 128;
 
@@ -144,7 +146,7 @@ class Cursor {
   }
 }
 
-/** By UTF-16 code units, as in the partitions. */
+/** Compares the next keys of two cursors by UTF-16 code units, which is also the order within a partition. */
 function compareHeads(a: Cursor, b: Cursor): number {
   const left = a.head?.key ?? '';
   const right = b.head?.key ?? '';
@@ -197,10 +199,11 @@ export class SeenVersions {
   /** The previous `#recent`. */
   #older: ReadonlyMap<string, VersionVector> = new Map();
 
-  /** `version` is the newest that this client knows of the key. */
+  /** Remembers `version` as the newest that this client has seen of the key. */
   note(key: string, version: Version | null): void {
     if (version === null) return;
-    // Deleting the oldest key each time would be slow: to find it, a Map skips all deleted entries.
+    // Drop a whole generation at once. Deleting the oldest key each time is slow, because a Map must skip
+    // all deleted entries to find it.
     if (this.#recent.size >= recentMax) {
       this.#older = this.#recent;
       this.#recent = new Map();

@@ -1,8 +1,7 @@
-// Transactions of callers: reads are remembered with their versions, writes are collected, and all of it is
-// sent at the end. The nodes commit if everything that was read is still true (optimistic concurrency
-// control; Kung and Robinson 1981). Otherwise the transaction waits for its turn with the key that another
-// client has changed, and the callback runs again. It then gets all keys that it has read before at one
-// moment.
+// Client-side transactions with optimistic concurrency control (Kung and Robinson 1981). Reads are
+// remembered with their versions, writes are buffered, and both are sent at the end. The nodes commit if
+// nothing that was read has changed. Otherwise the transaction queues for the contended key, and the
+// callback runs again, with a consistent snapshot of all keys that it read before.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
@@ -52,7 +51,7 @@ interface Content {
 type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
 type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
 
-/** True inside of a callback. A transaction in it would be repeated with it. */
+/** Set inside a transaction's callback, to reject nested transactions: a retry would repeat them. */
 const running = new AsyncLocalStorage<true>();
 
 export class OptimisticTransactions {
@@ -96,13 +95,13 @@ export class OptimisticTransactions {
       if (why?.reason === 'changed') throw conditionFailed(why);
       const isComplete = values.length === content.reads.filter(isOpenRead).length;
       if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
-      // A node remembers that it was committed, but not what it has read.
+      // For a repeated request, a node remembers that it committed, but not the values that were read.
       if (why === null && content.writes.length > 0) throw valuesLost(txn);
       await retries.next(why ?? repeated, content.writes.length > 0);
     }
   }
 
-  /** Before the callback runs. */
+  /** Throws if no transaction can start here. Called before the callback runs. */
   #assertPossible(): void {
     if (running.getStore() !== undefined)
       throw invalid(
@@ -112,8 +111,8 @@ export class OptimisticTransactions {
   }
 
   /**
-   * Reads of several keys are committed too, also when the callback has failed: it may have seen
-   * different moments. Returns why the callback must run again; null: its result counts.
+   * Commits an attempt. Reads of several keys are validated even if the callback threw, because it may have
+   * seen inconsistent values. Returns why the callback must run again, or null if its result stands.
    */
   async #commit(
     attempt: Attempt,
@@ -128,13 +127,16 @@ export class OptimisticTransactions {
     return why;
   }
 
-  /** The transaction needed to change nothing. Others need not wait until its turn ends by itself. */
+  /**
+   * Gives up the turn with a key if the transaction wrote nothing, so that others need not wait for it to
+   * expire.
+   */
   #endTurn(turn: ReadValue, retries: Retries): void {
     const reads = [{ key: turn.key, version: versionOf(turn) }];
     this.#send({ reads, writes: [] }, retries).catch(() => undefined);
   }
 
-  /** The keys at one moment; nothing if there is none soon. */
+  /** Reads a consistent snapshot of the keys. Returns an empty list if it cannot get one soon. */
   async #valuesOf(
     keys: readonly string[],
     turn: ReadValue | null,
@@ -177,7 +179,7 @@ function resultOf<Result>(ended: Ended<Result>): Result {
   return ended.value;
 }
 
-/** Divides the content among the partitions. The first part belongs to the one that decides. */
+/** Splits the reads and writes by partition. The first part is for the anchor, which decides the outcome. */
 function partsOf(
   { reads, writes }: Content,
   { fence }: TransactionOptions,
@@ -238,7 +240,9 @@ function valuesOf(
   });
 }
 
-/** The response came from memory, without the values. */
+/**
+ * The reason for a retry when the node returned a remembered result, which lacks the values that were read.
+ */
 const repeated: AbortCause = { reason: 'timeout', name: '', issueAfter: null };
 
 function valuesLost(txn: string): DsysError {
@@ -262,7 +266,7 @@ function conditionFailed({ name }: AbortCause): DsysError {
 
 interface AttemptOptions {
   readonly requests: Requests;
-  /** What a previous attempt has read, at one moment. */
+  /** A consistent snapshot of the keys that a previous attempt has read. */
   readonly seen: readonly ReadValue[];
   readonly options: TransactionOptions;
   readonly leftMs: () => number;
@@ -283,12 +287,12 @@ function versionOf({ value, version }: Read): LogIndex {
 }
 
 /**
- * What a callback of a transaction sees and does in one attempt. Reads return the same value each time,
- * and what the transaction has written itself.
+ * The `Transaction` that the callback gets in one attempt. Reads are repeatable, and see the transaction's
+ * own writes.
  */
 class Attempt implements Transaction {
   id: string | null = null;
-  /** The first read that failed. It ends the transaction, whatever the callback makes of it. */
+  /** The error of the first failed read. It ends the transaction even if the callback catches it. */
   failure: DsysError | null = null;
   readonly #options: AttemptOptions;
   readonly #seen: ReadonlyMap<string, Read>;
@@ -317,7 +321,7 @@ class Attempt implements Transaction {
     return [...this.#writes.values()];
   }
 
-  /** True when all values that were read were present at the same time. */
+  /** True if all values that were read belong to one consistent snapshot. */
   get hasSeenOneMoment(): boolean {
     return this.#versions.size <= 1 || this.keys.every((key) => this.#seen.has(key));
   }
@@ -352,7 +356,7 @@ class Attempt implements Transaction {
     this.#assertOpen();
     checkKey(key);
     const read = this.#writes.has(key) ? null : await this.#read(key);
-    // Another increment of the same key may have been faster.
+    // Check the writes again: another increment of this key may have finished during the read.
     const { value } = this.#writes.get(key) ?? read ?? { value: null };
     const text = value === null ? null : textOf(value);
     const found = value !== null;
@@ -363,17 +367,17 @@ class Attempt implements Transaction {
     return sum;
   }
 
-  /** The callback has ended, or its time is over. */
+  /** Called when the callback has returned or timed out. */
   end(): void {
     this.#hasEnded = true;
   }
 
-  /** For a write that does not change the TTL of the key. null: the stored one. */
+  /** The TTL for a write that keeps the key's current TTL. null means the TTL of the stored value. */
   #ttlOf(key: string): number | null {
     return this.#writes.get(key)?.ttlMs ?? null;
   }
 
-  /** What this transaction has written, as it will be read. */
+  /** The result of reading a key that this transaction has written. */
   async #pending({ key, value, ttlMs }: TransactionWrite): Promise<Read> {
     const written = { value, version: null };
     if (ttlMs === 0) return written;
@@ -406,7 +410,7 @@ class Attempt implements Transaction {
     return read;
   }
 
-  /** Fails as early as possible, but looks at all keys only then. */
+  /** Enforces the size limits early. The full check runs only once the cheap counters exceed a limit. */
   #count(key: string): void {
     const hasTooManyKeys = this.#usedKeys.add(key).size > limits.transactionKeysMax;
     if (hasTooManyKeys || this.#writtenBytes > limits.transactionBytesMax) checkSize(this);

@@ -1,6 +1,6 @@
-// The attempts of one transaction: their timeout, and what happens between them. After a conflict, a
-// transaction waits for its turn with the key (core/calls/reads.ts). Nodes that know no turns answer at once;
-// then it waits for a random time, so that rivals do not meet again.
+// The timeout of a transaction, and the waiting between its attempts. After a conflict, a transaction
+// queues for its turn with the key (core/calls/reads.ts). Nodes without such queues respond at once; the
+// transaction then waits for a random time, so that it does not collide with the same clients again.
 
 import { limits } from '../../../core/model/limits.ts';
 import type { AbortCause, ReadValue } from '../../../core/model/transaction.ts';
@@ -31,7 +31,7 @@ export class Retries {
     return Math.max(1, this.#deadline - this.#requests.platform.nowMs());
   }
 
-  /** Without time for a response, the outcome would be unknown. */
+  /** Throws if the deadline has passed. A commit that was sent now would end with an unknown outcome. */
   assertTime(): void {
     if (this.#requests.platform.nowMs() >= this.#deadline) throw endless(this.#timeoutMs);
   }
@@ -65,7 +65,10 @@ export class Retries {
     return turn;
   }
 
-  /** null: the nodes know no turns. */
+  /**
+   * Waits for this transaction's turn with the key, and returns its value. null if the nodes do not support
+   * turns.
+   */
   async #turnWith(key: string): Promise<ReadValue | null> {
     if (this.#requests.engine.hasTurns === false) return null;
     const { leftMs: timeoutMs } = this;

@@ -19,14 +19,14 @@ import {
   type ResultOf,
 } from '../dispatch/requests.ts';
 
-/** A node answers after this time at the latest, also without changes. */
+/** A node responds after at most this time, even if there are no changes. */
 const pollMs = 2000;
-/** How long no replica of a partition may answer. */
+/** How long the watch keeps retrying while no replica of a partition responds. */
 const silenceMsMax = 15_000;
 const retryMs = 50;
 const queueMax = 1024;
 
-/** A change, or only the news that a partition has got further. */
+/** A change, or only a notice that a partition's position has advanced. */
 interface Item {
   readonly group: GroupId;
   readonly change: Omit<Change, 'cursor'> | null;
@@ -39,12 +39,12 @@ export class Watch implements Changes {
   readonly #requests: Requests;
   readonly #options: WatchOptions;
   readonly #abort = new AbortController();
-  /** What the caller has received. In order of the partitions. */
+  /** How far the caller has read in each partition, in the order of the partitions. */
   readonly #positions = new Map<GroupId, WatchPosition>();
   readonly #queue: Item[] = [];
-  /** The items before the queue, last one first: removing the first of very many would take long. */
+  /** The next items to deliver, in reverse order, because removing the first item of a long array is slow. */
   #head: Item[] = [];
-  /** Waiting for more items, or for fewer. */
+  /** Readers wait for new items, and writers wait for room in the queue. */
   #wakeReaders: (() => void)[] = [];
   #wakeWriters: (() => void)[] = [];
   #failure: unknown = null;
@@ -59,7 +59,7 @@ export class Watch implements Changes {
     if (signal?.aborted) this.#fail(interrupted());
     else if (signal !== undefined) onAbort(signal, () => this.#fail(interrupted()));
     this.ready = this.#start();
-    // The caller hears of it when it reads.
+    // The caller gets the error when it reads the next change.
     this.ready.catch((error: unknown) => this.#fail(error));
   }
 
@@ -109,7 +109,7 @@ export class Watch implements Changes {
   }
 
   async #follow(group: GroupId, from: WatchPosition): Promise<void> {
-    // A transaction that was delivered in part is read again.
+    // If only a part of a transaction was delivered, start before it, and skip that part below.
     let seen = logIndex(from.key === null ? from.index : from.index - 1);
     let isFirst = true;
     while (!this.#abort.signal.aborted) {
@@ -131,7 +131,7 @@ export class Watch implements Changes {
     }
   }
 
-  /** Repeated until a replica answers. */
+  /** Requests the changes after an index, and retries until a replica responds. */
   async #ask(group: GroupId, after: LogIndex | null): Promise<ResultOf<'changes'>> {
     const { key, prefix = '' } = this.#options;
     const what = key === undefined ? 'prefix' : 'key';
@@ -154,8 +154,8 @@ export class Watch implements Changes {
   }
 
   /**
-   * Replicas remember changes since their last start, so another one may still have them. null: some
-   * replica does not answer.
+   * Asks each replica in turn: a replica keeps changes only since its last start, so another one may still
+   * have them. Returns null if some replica does not respond.
    */
   async #askReplicas(operation: WatchOperation): Promise<ResultOf<'changes'> | 'compacted' | null> {
     const { groups } = await this.#requests.topology({}, pollMs);
@@ -181,7 +181,7 @@ export class Watch implements Changes {
     return this.#head.length + this.#queue.length;
   }
 
-  /** For a key its position, for a prefix the positions of all partitions. */
+  /** The cursor has one position when watching a key, and one per partition when watching a prefix. */
   get cursor(): string {
     return formatCursor(this.#requests.engine.clusterId, this.#positions.values());
   }
@@ -201,7 +201,7 @@ function after(index: LogIndex): WatchPosition {
   return { index, key: null };
 }
 
-/** How many of the first changes the caller has had already. */
+/** Counts the changes at the start of the list that the caller has already received. */
 function deliveredBefore(
   changes: ResultOf<'changes'>['changes'],
   { index, key }: WatchPosition,

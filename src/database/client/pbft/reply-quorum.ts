@@ -51,7 +51,7 @@ export class ReplyQuorum {
     return withNodes(result, { via: nodes[0] ?? node, acks: [...nodes].sort(compareIds) });
   }
 
-  /** Who has contradicted whom; null: the responses are equal. */
+  /** Describes which nodes gave different responses, or null if all responses are equal. */
   get disagreement(): string | null {
     const [most, ...others] = [...this.#answers].sort((a, b) => b.nodes.length - a.nodes.length);
     if (most === undefined || others.length === 0) return null;
@@ -64,7 +64,7 @@ export class ReplyQuorum {
   }
 }
 
-/** `via` and `acks` are different in the responses of honest nodes, too. */
+/** Replaces `via` and `acks`, which differ even between the responses of honest nodes. */
 function withNodes(
   result: Result,
   { via, acks }: { readonly via: NodeId; readonly acks: readonly NodeId[] },

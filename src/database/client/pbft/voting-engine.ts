@@ -49,16 +49,18 @@ interface VotingOptions extends PoolOptions {
   readonly queries: Engine;
   /** Reads cluster.json again, because the cluster may have moved to other ports. */
   readonly readNodes: () => PoolOptions['nodes'];
-  /** Writes that may be open at once: the results that a node remembers for one client. */
+  /**
+   * The maximum number of pending writes, which is the number of results that a node remembers per client.
+   */
   readonly openMax: number;
 }
 
-/** A request on its way. */
+/** A pending request, with the responses that have arrived so far. */
 interface Poll {
-  /** The same for all nodes. null: the write waits for a session number, because too many are open. */
+  /** The request that all nodes get. null while the write waits for a sequence number. */
   request: Request | null;
   quorum: ReplyQuorum;
-  /** The last one at each node. */
+  /** The latest attempt at each node. */
   readonly attempts: Map<NodeId, Attempt>;
   resendAt: number;
 }
@@ -94,7 +96,7 @@ export class VotingEngine implements Engine {
       onUp: (node) => {
         for (const [call, poll] of this.#polls) this.#ask(call, poll, node);
       },
-      // Everything that is open is sent again as soon as there is a connection.
+      // Nothing to do: pending requests are sent again as soon as there is a connection.
       onDown: () => undefined,
       onAnswer: (attempt, result) => this.#onAnswer(attempt, result),
     });
@@ -154,7 +156,7 @@ export class VotingEngine implements Engine {
     if (request === null || quorum.hasResponded(node)) return;
     const before = attempts.get(node);
     before?.connection.withdraw(before);
-    // A refusal says nothing about the other copies of the request.
+    // Count the earlier attempt as unresolved: a refusal says nothing about other copies of the request.
     if (before?.sent) call.unresolved += 1;
     const connection = this.#pool.connection(node);
     const startedAt = this.#options.platform.nowMs();
@@ -169,7 +171,8 @@ export class VotingEngine implements Engine {
     if (poll === undefined || poll.request !== request) return;
     const counted = poll.quorum.add(connection.node, result);
     if (counted === null) {
-      // A read that was ordered twice can have several true answers. A write has only one.
+      // A read that was ordered twice can have several correct results, so no quorum may form. A write has
+      // only one.
       const isUndecidable = poll.quorum.answered.length === this.nodes.length && !isWrite(call);
       if (isUndecidable && this.#release(call)) this.#begin(call);
       return;
@@ -233,7 +236,7 @@ export class VotingEngine implements Engine {
     if (this.#end(call)) call.reject(errorOf(call));
   }
 
-  /** False when the call had ended before. */
+  /** Ends the call. Returns false if it had already ended. */
   #end(call: Call): boolean {
     if (!this.#release(call)) return false;
     call.stopListening?.();

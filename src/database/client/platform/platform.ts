@@ -46,7 +46,10 @@ export interface ClientPlatform {
   nowMs(): number;
   /** Time of day, as the clock of this machine shows it. */
   wallMs(): number;
-  /** How far the time of the cluster has jumped, if the client can know that. `wallMs` includes it. */
+  /**
+   * How far `dsys advance` has moved the cluster's clock, if the client knows. `wallMs` includes this
+   * offset.
+   */
   aheadMs?(): number;
   /** At least 0 and below 1. */
   random(): number;

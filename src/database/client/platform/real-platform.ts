@@ -22,17 +22,23 @@ import type { ClientPlatform, ClientSocket, SocketEvents } from './platform.ts';
  * fastest for texts of fewer than 16.
  */
 const uniqueBytes = 11;
-/** Frames that ZeroMQ queues for one node. The rest waits in the outbox, which still batches it. */
+/**
+ * The number of frames that ZeroMQ queues for one node. Further requests stay in the outbox, where they can
+ * still be batched.
+ */
 const framesMax = 8;
 /**
- * So many failed handshakes in a row are another program, and take 300 ms. Fewer may be a node that is being
- * killed or breaks its connections.
+ * After this many failed handshakes in a row (300 ms), assume that another program has the port. Fewer
+ * failures may come from a node that is being killed or is resetting its connections.
  */
 const failedHandshakesMax = 6;
-/** Another program answers or closes sooner. ZeroMQ gives up after 30 s, and the node is paused then. */
+/**
+ * A handshake that fails after this long indicates a paused node, on which ZeroMQ gives up after 30 s.
+ * Another program would respond or close the connection sooner.
+ */
 const pausedMs = 5000;
 
-/** It needs about five. */
+/** The file descriptors that must be free to open a connection, which uses about five. */
 const filesPerConnection = 16;
 
 export async function loadPlatform(): Promise<ClientPlatform> {
@@ -51,12 +57,15 @@ export async function loadPlatform(): Promise<ClientPlatform> {
   };
 }
 
-/** A timer that is later than this has waited for a process that was paused or busy. */
+/** If a timer fires this much too late, the process was paused or busy. */
 const lateMsMin = 100;
-/** Enough to read the responses that have arrived meanwhile. */
+/** Enough time to read the responses that arrived during the pause. */
 const catchUpMs = 50;
 
-/** Node.js runs late timers first, so a call would end just before its response is read. */
+/**
+ * Starts a timer that waits a little longer if it fires late. After a pause, Node.js runs timers before
+ * I/O, so a call would otherwise time out just before its response is read.
+ */
 export function startTimer(delayMs: number, callback: () => void): () => void {
   const dueAt = monotonicMs() + delayMs;
   let timer = setTimeout(() => {
@@ -66,7 +75,7 @@ export function startTimer(delayMs: number, callback: () => void): () => void {
   return () => clearTimeout(timer);
 }
 
-/** Only for main threads. */
+/** Loads ZeroMQ. Only for the main thread; worker threads use socket-relay.ts. */
 export async function loadSockets(): Promise<ClientPlatform['openSocket']> {
   const { context, Dealer } = await import('zeromq');
   // A connection needs three sockets, and by default a process can have 1023.
@@ -87,7 +96,7 @@ export async function loadSockets(): Promise<ClientPlatform['openSocket']> {
   };
 }
 
-/** ZeroMQ may end the process if it cannot open a file, so some must be left. */
+/** Checks that enough file descriptors are free, because ZeroMQ may abort the process if it runs out. */
 function hasRoomForFiles(): boolean {
   const files: number[] = [];
   try {
@@ -100,7 +109,7 @@ function hasRoomForFiles(): boolean {
   }
 }
 
-/** A connection that can never be used, because no more can be opened. */
+/** A placeholder socket that reports `no-sockets`, for when no more files can be opened. */
 function unopened(events: SocketEvents): ClientSocket {
   setImmediate(() => events.onDown('no-sockets'));
   return { send: () => Promise.resolve(), close: () => Promise.resolve() };
@@ -116,10 +125,10 @@ export class ZeroMqSocket implements ClientSocket {
   readonly #dealer: Dealer;
   readonly #events: SocketEvents;
   readonly #ended: Promise<void>;
-  /** In a row. */
+  /** The number of consecutive failed handshakes. */
   #failedHandshakes = 0;
   #connectedAt = 0;
-  /** Accepted the connection and said nothing. It may be paused, so this is no fault. */
+  /** True if the node accepted the connection but sent nothing. It may be paused, so this is not an error. */
   #isSilent = false;
 
   constructor(dealer: Dealer, address: string, events: SocketEvents) {
@@ -132,7 +141,7 @@ export class ZeroMqSocket implements ClientSocket {
     });
     dealer.events.on('handshake', () => this.#onUp());
     dealer.events.on('disconnect', () => this.#onDown('lost'));
-    // Nothing listens there.
+    // Nothing is listening at the address.
     dealer.events.on('close', () => this.#onRefused());
     dealer.events.on('connect:retry', () => this.#onDown('unreachable'));
     dealer.events.on('handshake:error:auth', () => this.#onDown('key-refused'));
@@ -163,7 +172,10 @@ export class ZeroMqSocket implements ClientSocket {
     return this.#ended;
   }
 
-  /** Requests that callers send in response to a frame should share a frame, hence the pause. */
+  /**
+   * Yields to the event loop after each frame, so that the requests that callers send in response share a
+   * frame.
+   */
   async #receive(): Promise<void> {
     for await (const [frame] of this.#dealer) {
       if (frame !== undefined) this.#events.onFrame(frame);

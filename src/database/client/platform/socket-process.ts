@@ -8,7 +8,7 @@ import type { SocketCommand, SocketReport } from './socket-relay.ts';
 const sockets = new Map<number, ClientSocket>();
 
 function report(message: SocketReport): void {
-  // The callback gets the error if the thread has ended.
+  // The empty callback swallows the error that occurs if the thread has ended.
   process.send?.(message, undefined, {}, () => undefined);
 }
 

@@ -8,14 +8,14 @@ import { ownEnvironment, packageRoot } from '../../../foundation/package.ts';
 import { setTimeout } from '../../../foundation/real-time.ts';
 import type { ClientSocket, ConnectionFault, SocketOptions } from './platform.ts';
 
-/** To the process. `id` is the number of a socket. */
+/** A message to the socket process. `id` identifies a socket. */
 export type SocketCommand = { readonly id: number } & (
   | ({ readonly kind: 'open' } & Pick<SocketOptions, 'address' | 'keys'>)
   | { readonly kind: 'send'; readonly frame: Uint8Array }
   | { readonly kind: 'close' }
 );
 
-/** From the process. */
+/** A message from the socket process. */
 export type SocketReport = { readonly id: number } & (
   | { readonly kind: 'up' }
   | { readonly kind: 'down'; readonly fault: ConnectionFault }
@@ -45,7 +45,7 @@ export function openRelayedSocket(options: SocketOptions): ClientSocket {
 function startHolder(): void {
   const child = fork(join(packageRoot(), 'dist/src/database/client/platform/socket-process.js'), {
     serialization: 'advanced',
-    // Ctrl-C is meant for the program, which may still need its connections.
+    // Keep Ctrl-C away from this process, because the program may handle it and still need its connections.
     detached: true,
     execArgv: [],
     env: ownEnvironment(),

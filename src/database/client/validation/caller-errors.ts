@@ -47,7 +47,10 @@ function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknow
   return error.with({ ...own, message: `${message} (key ${JSON.stringify(shown)})`, details });
 }
 
-/** The iterables of the library are their own iterators. */
+/**
+ * Wraps the errors of an iterator. The library's iterables are their own iterators, so patching `next`
+ * suffices.
+ */
 function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
   const iterator = items as AsyncIterator<unknown>;
   const next = iterator.next.bind(iterator);
@@ -55,7 +58,7 @@ function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
   return iterator;
 }
 
-/** What the callback throws is passed on as it is. */
+/** Wraps the errors of a transaction. Errors that the callback throws are passed on unchanged. */
 function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
   return async (callback, options) => {
     let thrown: unknown;

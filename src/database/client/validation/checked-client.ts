@@ -42,7 +42,7 @@ const value = typeCheck(
   'a string or a Uint8Array',
   (given) => typeof given === 'string' || given instanceof Uint8Array,
 );
-/** Not `instanceof`, because test environments have classes of their own. */
+/** Avoids `instanceof`, because test environments have their own AbortSignal class. */
 const signal = typeCheck('an AbortSignal', (given) => isObject(given) && 'aborted' in given);
 const fence = typeCheck(
   'a lock, or its name and token',
@@ -63,7 +63,7 @@ const query = optionsOf<QueryOptions>({ timeoutMs });
 const locking = optionsOf<LockOptions>({ ttlMs, waitMs: milliseconds, signal });
 const attempts = optionsOf<TransactionOptions>({ timeoutMs, attempts: aNumber, fence, signal });
 
-/** The fields of each kind of `BatchOperation`, all of which are required, and a check of the others. */
+/** The checks for the required and the optional fields of each kind of `BatchOperation`. */
 const batchForms = Object.entries<readonly [Record<string, Check>, Record<string, Check>?]>({
   get: [{ get: key }],
   check: [{ check: key, version: aNumber }],
@@ -196,7 +196,7 @@ export function checkedDb(db: Db, run = (checks: () => void): void => checks()):
   });
 }
 
-/** A method that returns a promise never throws. */
+/** Turns synchronous errors into rejections, because a method that returns a promise must not throw. */
 function rejecting(method: Method): Method {
   return (...args) => {
     try {

@@ -51,7 +51,7 @@ async function listen(server: Server, port: number): Promise<number> {
 function connectionsOf({ node, log }: MonitoringOptions): (socket: Socket) => void {
   let pages: Promise<Server> | null = null;
   return (socket) => {
-    // The HTTP server handles errors too, but not yet.
+    // Handle errors until the HTTP server is loaded and takes over the socket.
     socket.on('error', () => socket.destroy());
     pages ??= import('./pages.ts').then(({ servePages }) => servePages(node));
     pages.then(
@@ -61,7 +61,7 @@ function connectionsOf({ node, log }: MonitoringOptions): (socket: Socket) => vo
   };
 }
 
-/** 0: any free port. */
+/** Reads the port that the node used before. Returns 0, which means any free port, if there is none. */
 function readPort(path: string): number {
   try {
     return Number(readFileSync(path, 'utf8')) || 0;

@@ -1,5 +1,5 @@
-// The metrics of a node, from what it counts anyway. Those of prom-client for Node.js are not used: they
-// would start a timer that wakes idle nodes a hundred times a second.
+// The metrics of a node, built from counters that it keeps anyway. The default metrics of prom-client are
+// not used, because they start a timer that would wake idle nodes a hundred times a second.
 
 import { Counter, Gauge, type Histogram, Registry } from 'prom-client';
 import { controlGroup, type GroupId, type NodeId } from '../../../core/model/ids.ts';
@@ -92,7 +92,8 @@ function dataMetrics({ keys, conflicts, pendingOneWrites, transactions }: NodeSt
       'Concurrent writes with consistency "one", in the replicas on this node.',
       conflicts,
     ),
-    // It can decrease when a replica moves, but existing dashboards use it.
+    // Not a true counter, because it can decrease when a replica moves. Kept because existing dashboards
+    // use it.
     counter('dsys_conflicts_total', 'The former name of dsys_conflicts.', conflicts),
     gauge(
       'dsys_pending_one_writes',
@@ -144,7 +145,10 @@ function costMetrics({ sent, logWrites }: MonitoredNode['loop']): Metric[] {
   ];
 }
 
-/** Names without the prefix are those of other programs with Node.js, for existing dashboards. */
+/**
+ * Metrics without the `dsys_` prefix have the usual names of Node.js programs, so that existing dashboards
+ * work.
+ */
 function processMetrics({ incarnation, uptimeMs }: NodeStatus): Metric[] {
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed } = process.memoryUsage();
@@ -228,7 +232,10 @@ function add(registry: Registry, { name, help, type, samples }: Metric): void {
   for (const { labels, value } of samples) metric.inc(labels, value);
 }
 
-/** A histogram of prom-client accepts only single values, but a registry accepts any object with `get`. */
+/**
+ * Builds a histogram from precomputed buckets. That of prom-client only accepts single values, but its
+ * registry accepts any object with `get`.
+ */
 function histogramOf({ name, help, type, count, sum, upTo }: HistogramMetric): Histogram {
   const buckets = [...upTo, ['+Inf', count] as const];
   const values = [

@@ -23,7 +23,7 @@ const pages: Pages = {
   '/readyz': (node) => health(problemsOf(node)),
 };
 
-/** Does not listen. Its owner passes the connections to it. */
+/** Creates an HTTP server that does not listen itself. The caller passes connections to it. */
 export function servePages(node: MonitoredNode): Server {
   const server = createServer(async (request, response) => {
     const page = await pageFor(node, request).catch((cause) => plain(500, String(cause)));
@@ -38,8 +38,8 @@ export function servePages(node: MonitoredNode): Server {
 async function pageFor(node: MonitoredNode, request: IncomingMessage): Promise<Page> {
   const { method = '', url = '', headers } = request;
   const { host = 'localhost' } = headers;
-  // Another name for this address may belong to a web page that wants to read the response. Browsers always
-  // send the name, and some health checkers do not.
+  // Reject other host names, which a web page could use to read the response (DNS rebinding). Browsers
+  // always send the name, but some health checkers do not.
   if (!/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i.test(host))
     return plain(403, `host ${host} is not allowed; use 127.0.0.1`);
   const [path = ''] = url.split('?');
@@ -59,14 +59,10 @@ function plain(status: number, text: string): Page {
   return { status, text: `${text}\n` };
 }
 
-/** Committed entries that a ready node may still have to apply. */
+/** A node counts as ready while it has at most this many committed entries left to apply. */
 const unappliedMax = 1000;
 
-/**
- * Whether a node can serve requests. The reasons against it are for people.
- *
- * Empty: the node is ready.
- */
+/** Lists the reasons why the node cannot serve requests, as readable text. Empty if the node is ready. */
 export function problemsOf({ machine, loop }: MonitoredNode): readonly string[] {
   if (loop.phase !== 'running') return [`the node is ${loop.phase}`];
   const { node, groups } = machine.status();
@@ -74,12 +70,12 @@ export function problemsOf({ machine, loop }: MonitoredNode): readonly string[] 
     return ['the node is joining and has not heard from the control group yet'];
   return groups.flatMap((status) => {
     const replica = machine.replica(status.group);
-    // The replica waits for its removal, and nobody uses it.
+    // A replica that has left its group only waits to be removed, so it does not affect readiness.
     if (replica === undefined || replica.hasLeftGroup) return [];
     const isControl = status.group === controlGroup;
     const name = isControl ? 'the control group' : `partition ${status.group}`;
     if (status.leader === null) return [`${name} has no leader`];
-    // Only a few nodes vote in the control group, so the others are not copies.
+    // Only a few nodes vote in the control group, so being a learner there does not mean being behind.
     const isCopy = isControl || replica.isCopy(node);
     const isBehind = !isCopy || unappliedOf(status) > unappliedMax;
     return isBehind ? [`the replica of ${name} is still catching up`] : [];
