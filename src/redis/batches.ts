@@ -1,6 +1,6 @@
 // Turns commands into transactions of the cluster. Commands that have a key or a connection in common take
-// effect in the order in which they came. Those that have to wait share the next transaction, so fifty
-// clients that push to one list cost two commits, not fifty, and never get in each other's way.
+// effect in the order in which they came. Commands that have to wait share the next transaction, so fifty
+// clients that push to one list cost two commits, not fifty, and never conflict with each other.
 //
 //   LPUSH q 1 ──────► commit
 //     LPUSH q 2, RPOP q, …  └──────► commit
@@ -14,13 +14,13 @@ import { BatchAborted, type Keyspace, LimitExceeded, storeKeyOf } from './keyspa
 import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
 
 export interface Job<Result> {
-  /** The keys that it is known to use. */
+  /** The keys that the job is known to use. */
   readonly keys: Words;
-  /** `write`: it does not read them. `more`: it may use others, too. */
+  /** `write`: the job writes its keys without reading them. `more`: it may also use other keys. */
   readonly use?: 'write' | 'more' | undefined;
   /** Jobs with the same owner keep their order. */
   readonly owner?: object;
-  /** The ends of other work that comes first (Deadline.endOf). */
+  /** Other work that must finish before this job starts (see `Deadline.endOf`). */
   readonly after?: readonly Promise<number>[];
   readonly run: (space: Keyspace) => Result;
 }
@@ -34,12 +34,12 @@ interface Entry extends Job<Respond> {
 
 interface Batch {
   readonly entries: Entry[];
-  /** Keys and owners. */
+  /** The keys and owners of the batch's jobs. */
   readonly names: Set<string | object>;
   readonly after: Set<Promise<number>>;
   readonly deadline: Deadline;
   readonly end: Promise<number>;
-  /** For how many more keys it has room. */
+  /** How many more keys fit into the batch. */
   room: number;
   hasBegun: boolean;
 }
@@ -49,7 +49,7 @@ export const sharedKeysMax = limits.smallTransactionKeysMax;
 const entriesMax = 1024;
 /** A guess of how many keys a script uses without naming them. */
 const unnamedKeys = 2;
-/** A batch that computes for longer is divided, so that time is left for its commit. */
+/** A batch that computes for longer than this is split, so that time is left for its commit. */
 const computeMsMax = 250;
 
 export class Batches {
@@ -63,7 +63,7 @@ export class Batches {
     this.#waiters = waiters;
   }
 
-  /** Settles after the commit. As in Redis, a job that refuses does not disturb the others. */
+  /** Runs a job and settles after its commit. As in Redis, a job that fails does not affect the others. */
   run<Result>(job: Job<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = (space: Keyspace): Respond => {
@@ -81,7 +81,7 @@ export class Batches {
     const before = [...new Set(names.flatMap((name) => this.#latest.get(name) ?? []))];
     const sizeIn = (batch: Batch): number =>
       keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
-    // Joining one of two waiting batches could make them wait for each other.
+    // Join a waiting batch only if it is the only one. With two, they could end up waiting for each other.
     const [waiting, second] = before.filter(({ hasBegun }) => !hasBegun);
     const fits =
       waiting && !second && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
@@ -157,7 +157,7 @@ function runAll(entries: readonly Entry[], space: Keyspace): Respond[] {
   });
 }
 
-/** Rejects the jobs that have failed for good, and returns those that get other transactions. */
+/** After a failed commit, rejects the jobs that cannot succeed, and returns the groups of jobs to retry. */
 function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[])[] {
   if (cause instanceof BatchAborted)
     return [entries.flatMap((entry) => (entry === cause.job ? secondChance(entry, cause) : entry))];
@@ -170,7 +170,10 @@ function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[
   return [];
 }
 
-/** A script may have run endlessly only because a key looked absent. */
+/**
+ * Retries an aborted job with the keys that it missed. A script may have looped only because a key looked
+ * absent.
+ */
 function secondChance(entry: Entry, { missedKeys, cause }: BatchAborted): Entry[] {
   const known = new Set(entry.keys);
   const unknown = missedKeys.filter((key) => !known.has(key));

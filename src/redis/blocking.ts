@@ -12,15 +12,15 @@ import {
   type Words,
 } from './resp.ts';
 
-/** undefined: there is still nothing. */
+/** Tries a blocked command again. Returns undefined if it must keep waiting. */
 export type Retry = (space: Keyspace) => Reply | undefined;
 
 /** What a command returns instead of a reply if it wants to wait. */
 export class Blocked {
-  /** 0: without limit. */
+  /** How long to wait; 0 means forever. */
   readonly timeoutMs: number;
   readonly retry: Retry;
-  /** The reply between MULTI and EXEC, where nothing waits. */
+  /** The reply if the command runs between MULTI and EXEC, where commands never block. */
   readonly atOnce: Reply;
 
   constructor(timeoutMs: number, retry: Retry, atOnce = nullArray) {
@@ -34,7 +34,10 @@ export function withoutWaiting(result: Reply | Blocked): Reply {
   return result instanceof Blocked ? result.atOnce : result;
 }
 
-/** Finds what nobody announces: changes by other programs, writes with unknown outcome, jumps in time. */
+/**
+ * Blocked commands also poll at this interval, to notice changes by other programs, writes with an unknown
+ * outcome, and clock jumps.
+ */
 const lookMs = 1000;
 /** The pause after an attempt that found the cluster down. */
 const outageMs = 100;
@@ -42,16 +45,21 @@ const outageMs = 100;
 type Attempt = (space: Keyspace) => Reply | Blocked | undefined;
 type Transact = <Result>(work: (space: Keyspace) => Result) => Promise<Result>;
 
-/** One blocking command. An attempt that has begun always counts, so a timeout loses no element. */
+/**
+ * One blocking command. An attempt that has begun is always completed, so a timeout never loses an element.
+ */
 export class Waiter {
   isBlocked = false;
   #hasNews = false;
   #stop: { readonly error: RedisError | undefined } | null = null;
-  /** Set while it sleeps. */
+  /** Wakes the waiter. Set only while it sleeps. */
   #endSleep: (() => void) | null = null;
   #onAttempted: (() => void) | null = null;
 
-  /** `timeoutMsOf` tells how long to wait if the cluster is down at first; undefined: not at all. */
+  /**
+   * Runs the command until it has a reply. If the cluster is down at the first attempt, `timeoutMsOf` says
+   * how long to wait, or undefined to fail at once.
+   */
   async run(
     first: Attempt,
     transact: Transact,
@@ -88,7 +96,7 @@ export class Waiter {
     }
   }
 
-  /** If it was asleep, resolves after its next attempt. */
+  /** Makes the waiter try again. If it was asleep, resolves after that attempt. */
   async wake(): Promise<void> {
     this.#hasNews = true;
     if (this.#endSleep === null) return;
@@ -115,7 +123,7 @@ export class Waiter {
   }
 }
 
-/** An attempt has failed, and has certainly taken nothing. */
+/** The result of an attempt that failed because the cluster is down, and certainly took no element. */
 class Outage {
   readonly cause: unknown;
 
@@ -134,7 +142,8 @@ async function tryOnce(attempt: Attempt, transact: Transact) {
     });
   } catch (cause) {
     const isRefused = cause instanceof DsysError && cause.retryable && cause.outcome !== 'unknown';
-    // If it has found nothing, an unknown outcome only concerns the other commands of its transaction.
+    // If the attempt found nothing, it can be retried even after an unknown outcome, which only concerns
+    // other commands.
     if (isRefused || (hasFound ? hadNoEffect(cause) : isOutage(cause))) return new Outage(cause);
     throw cause;
   }
@@ -155,7 +164,7 @@ export class Waiters {
     }
   }
 
-  /** Resolves when they have had their turn. */
+  /** Wakes the waiters of these keys, and resolves when they have tried again. */
   wake(keys: Words): Promise<unknown> {
     const waiters = new Set(keys.flatMap((key) => [...(this.#byKey.get(key) ?? [])]));
     return Promise.all([...waiters].map((waiter) => waiter.wake()));

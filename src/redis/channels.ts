@@ -44,10 +44,13 @@ export class Channels {
   readonly plain = new Subscriptions();
   readonly pattern = new Subscriptions();
   readonly shard = new Subscriptions();
-  /** By the subscribers of a pattern, so that it is forgotten with them. */
+  /**
+   * Caches compiled patterns. The key is a pattern's set of subscribers, so the entry goes away with that
+   * set.
+   */
   readonly #compiled = new WeakMap<object, Pattern>();
 
-  /** The number that confirms a subscription of this kind. */
+  /** The subscription count that the reply to a subscribe command of this kind contains. */
   countOf(subscriber: Subscriber, kind: ChannelKind): number {
     if (kind === 'shard') return this.shard.countOf(subscriber);
     return this.plain.countOf(subscriber) + this.pattern.countOf(subscriber);
@@ -67,7 +70,7 @@ export class Channels {
       each.push({ push: [...words, message] });
   }
 
-  /** Who gets a message of this channel, and the words before the message. */
+  /** Yields each subscriber of this channel, with the words that precede the message in its notification. */
   *audience(kind: ChannelKind, channel: string): Generator<[Subscriber, string[]]> {
     const title = kind === 'shard' ? 'smessage' : 'message';
     for (const each of this[kind].byName.get(channel) ?? []) yield [each, [title, channel]];

@@ -14,11 +14,10 @@ export interface Command {
   /** The number of words, or minus their minimum, as in Redis. */
   readonly arity: number;
   /**
-   * Decides how it is executed (execution.ts).
-   * `read`, `write`: uses keys. `script`: calls other commands.
-   * `listing`: reads which keys exist. `flush`: deletes them.
-   * `ordered`: uses no key, but follows the client's earlier commands. `instant`: need not even do that.
-   * `setting`: changes what later commands mean, so it runs alone.
+   * Decides how the command is executed (execution.ts). `read`, `write`: uses keys. `script`: calls other
+   * commands. `listing`: reads which keys exist. `flush`: deletes them. `ordered`: uses no key, but follows
+   * the client's earlier commands. `instant`: need not even do that. `setting`: changes what later commands
+   * mean, so it runs alone.
    */
   readonly kind:
     | 'read'
@@ -32,16 +31,25 @@ export interface Command {
   readonly keys: KeyPlaces | ((args: Words) => Words);
   /** `args`: the words after the name. */
   readonly run: (space: Keyspace, args: Words, client: Client) => Reply | Blocked;
-  /** Besides those that it names. */
+  /** Set if the command may use other keys than those in its arguments. */
   readonly usesOtherKeys?: true;
-  /** Only for commands that can block. 0: without limit; undefined: not with these arguments. */
+  /**
+   * The timeout of a blocking command. 0 means forever, and undefined that it does not block with these
+   * arguments.
+   */
   readonly timeoutMsOf?: (args: Words) => number | undefined;
   readonly isNotForScripts?: true;
-  /** It reads none of its keys. */
+  /** Set if the command writes its keys without reading them. */
   readonly isBlind?: true;
-  /** Makes one reply of those of several parts. Without it, a command cannot be divided. */
+  /**
+   * Combines the replies of a command that was split into several transactions. Without it, the command is
+   * never split.
+   */
   readonly join?: (replies: readonly Reply[]) => Reply;
-  /** The same as a single operation of the store. null: not with these arguments. */
+  /**
+   * Runs the command as a single store operation instead of a transaction. Returns null if the arguments
+   * rule that out.
+   */
   readonly fastPath?: (args: Words) => FastPath | null;
 }
 
@@ -50,7 +58,7 @@ export type FastPath = (db: Store, key: string, limit: TimeLimit) => Promise<Rep
 
 export type Commands = Readonly<Record<string, Command>>;
 
-/** A command with its arguments, whose number is right. */
+/** A command with its arguments, whose count has been checked. */
 export interface Call {
   /** In lower case, such as `get` or `client|id`. */
   readonly name: string;
@@ -63,19 +71,22 @@ export interface Client extends Subscriber {
   readonly id: number;
   readonly shared: SharedState;
   readonly isBlocked: boolean;
-  /** Since a failover, it is connected to a replica. */
+  /** True while the connection acts like one to a replica after a failover, and refuses writes. */
   readonly isReadOnly: boolean;
   name: string;
   protocol: Protocol;
-  /** Its line in CLIENT LIST. */
+  /** The fields of the client's line in CLIENT LIST. */
   facts(): Readonly<Record<string, string | number>>;
-  /** Ends its blocking command, with this error or as if the time were over. False: it has none. */
+  /**
+   * Ends the client's blocking command with this error, or as if it had timed out. Returns false if it is
+   * not blocked.
+   */
   unblock(error?: RedisError): boolean;
-  /** Closes the connection after the responses so far. */
+  /** Closes the connection once the pending responses are sent. */
   end(): void;
 }
 
-/** What all clients have in common, besides the keys. It ends with the process. */
+/** The state that all clients share, apart from the keys. It is lost when the process ends. */
 export interface SharedState {
   readonly clients: Set<Client>;
   readonly channels: Channels;
@@ -105,7 +116,7 @@ export function keysOf({ command: { keys }, args }: Call): Words {
   return step === 1 ? words : words.filter((_, at) => at % step === 0);
 }
 
-/** The arguments that an arity guarantees, and any others. */
+/** The type of the arguments: as many strings as the arity guarantees, followed by any number of others. */
 type Args<
   Arity extends number,
   Known extends string[] = [],
@@ -153,7 +164,7 @@ export class Options {
     return this.#words.length - this.#at;
   }
 
-  /** Takes the next word if it is this option, and at least so many words follow it. */
+  /** Consumes the next word if it is this option and at least `following` words come after it. */
   take(name: string, following = 0): boolean {
     const isNext = this.left > following && this.#words[this.#at]?.toUpperCase() === name;
     if (isNext) this.#at += 1;

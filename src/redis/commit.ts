@@ -23,20 +23,20 @@ export interface Committed<Result> {
   readonly afterCommit: readonly (() => void)[];
 }
 
-/** The usual timeout is too short for this transaction, so it begins again with a longer one. */
+/** Thrown to restart a transaction with a longer timeout, when the usual one is too short for it. */
 class NeedsMoreTime extends Error {}
 
 const bulkBytesMin = 512 << 10;
-/** What a transaction counts for each key besides its name and its value. */
+/** The overhead that each key adds to the size of a transaction, besides its name and value. */
 const keyBytes = 32;
 
 export class Commit<Result> {
   readonly #storage: Storage;
   readonly #keys: readonly string[];
   readonly #work: (space: Keyspace) => Result;
-  /** The new logs of all attempts. */
+  /** The logs that any attempt has created. */
   readonly #created = new Set<string>();
-  /** The keys of the existing logs to which any attempt has added segments, by log. */
+  /** Maps each existing log that an attempt has extended to the key of its collection. */
   readonly #extended = new Map<string, string>();
   #isBulk = false;
 
@@ -55,7 +55,8 @@ export class Commit<Result> {
       for (const { replacedLog } of changes) if (replacedLog !== null) unused.add(replacedLog);
       for (const { value } of changes) if (value?.log) inUse.add(value.log.name);
       const changedKeys = changes.map(({ key }) => key);
-      // The log may have been collected before the segments arrived, and then no sweep finds them.
+      // Mark replaced logs as unused here. If one was collected before its new segments arrived, no sweep
+      // would find them.
       for (const [log, key] of this.#extended)
         if (!inUse.has(log) && changedKeys.includes(key)) unused.add(log);
       return { ...committed, changedKeys };
@@ -75,7 +76,8 @@ export class Commit<Result> {
         });
       } catch (cause) {
         if (!(cause instanceof NeedsMoreTime || cause instanceof StaleRead)) throw cause;
-        // The cluster has answered, and with StaleRead another transaction has committed.
+        // This is progress, so renew the deadline: the cluster responded, and StaleRead means that another
+        // transaction committed.
         deadline.renew(performance.now());
         this.#isBulk ||= cause instanceof NeedsMoreTime;
       }

@@ -4,15 +4,18 @@ import { timeOfDay } from './keyspace.ts';
 
 const cursorsMax = 10_000;
 
-/** Where the latest incomplete scans continue. Redis clients can only store a number. */
+/**
+ * Remembers where recent scans continue. Redis clients need a numeric cursor, so it cannot contain the key
+ * itself.
+ */
 export class Cursors {
-  /** In both directions, because a command that runs again must get the same cursor. */
+  /** Maps cursors to keys and back, because a command that runs again must get the same cursor. */
   readonly #keys = new Map<string, string>();
   readonly #cursors = new Map<string, string>();
-  /** No cursor of an earlier gateway is among them. */
+  /** Starts from the current time, so that the cursors of an earlier gateway process are not reused. */
   #next = timeOfDay() * 1000;
 
-  /** `key`: the last one that was read. */
+  /** Returns a cursor that continues after `key`. */
   open(key: string): string {
     const cursor = this.#cursors.get(key) ?? String(this.#next++);
     this.#keys.set(cursor, key);
@@ -25,7 +28,7 @@ export class Cursors {
     return cursor;
   }
 
-  /** undefined: it is 0, or was forgotten. */
+  /** The key after which a scan continues, or undefined if the cursor is 0 or was forgotten. */
   keyOf(cursor: string): string | undefined {
     return this.#keys.get(cursor);
   }

@@ -28,15 +28,18 @@ interface Source {
   readonly onBulk?: () => void;
 }
 
-/** More keys take long to read and to commit. */
+/** With this many keys or more, reading and committing is expected to take long. */
 export const bulkKeysMin = 256;
-/** Far fewer than a client may have in flight, because several transactions run at once. */
+/**
+ * The limit of concurrent reads. It is far below that of a client, because several transactions run at
+ * once.
+ */
 const readsMax = 2048;
 const runsMax = 256;
 
 /**
- * Runs `work` until it has missed nothing, and then `finish`, which sees its changes. `keys` are loaded
- * first, which usually makes one run enough.
+ * Runs `work` repeatedly, loading the keys that it missed, until it misses none. Then calls `finish`, which
+ * sees its changes. `keys` are loaded first, which usually makes one run enough.
  */
 export async function evaluate<Outcome, Result>(
   source: Source,
@@ -46,7 +49,7 @@ export async function evaluate<Outcome, Result>(
 ): Promise<Result> {
   const inputs = new ReadSet(source.cache);
   await loadKeys(source, inputs, [...keys]);
-  // The reads may have waited for an election.
+  // Read the clock again, because the reads may have waited for an election.
   inputs.now = timeOfDay();
   for (let run = 0; run < runsMax; run++) {
     const space = new Keyspace(inputs);
@@ -55,7 +58,7 @@ export async function evaluate<Outcome, Result>(
       if (space.isComplete) return finish(space, outcome);
     } catch (cause) {
       if (cause instanceof BatchAborted) space.discard();
-      // With the true values, it may not fail.
+      // Ignore the error if keys were missed: with their real values, the work may succeed.
       if (space.isComplete || (cause instanceof BatchAborted && space.missedPages.size === 0))
         throw cause;
     } finally {
@@ -87,7 +90,7 @@ async function loadKeys(source: Source, inputs: ReadSet, keys: string[]): Promis
   while (keys.length > 0) await Promise.all(keys.splice(0, readsMax).map(load));
 }
 
-/** Other clients are served at least this often. */
+/** A long scan yields to other clients at least this often. */
 const sliceMs = 5;
 
 async function readPage(source: Source, { pattern, ...range }: KeyRange): Promise<Page> {

@@ -17,14 +17,17 @@ import { decodeHead } from './storage/encoding.ts';
 import { type LogCache, StaleRead } from './storage/log-cache.ts';
 import { Logs } from './storage/logs.ts';
 
-/** The keys, as all clients share them. */
+/** The store and the queues that all clients share. */
 export class Database {
   readonly db: Store;
   readonly limits: StorageLimits;
   readonly logs: Logs;
   readonly waiters = new Waiters();
   readonly batches: Batches;
-  /** For fast paths that have failed. They cannot join `batches`, which may be waiting for them. */
+  /**
+   * The queue for commands whose fast path failed. They cannot join `batches`, which may be waiting for
+   * them.
+   */
   readonly fallbacks: Batches;
 
   constructor(db: Store, limits: StorageLimits) {
@@ -38,18 +41,18 @@ export class Database {
 
 type Work = (space: Keyspace) => Reply;
 
-/** Stands for the keys of a script. */
+/** A placeholder for the keys of a script, which may use any key. */
 const anyKey = Symbol('any key');
 
 export class Execution {
   /** Set while the next command of the client must not begin. Never rejects. */
   barrier: Promise<unknown> | null = null;
-  /** Of the blocking command that runs. */
+  /** The waiter of the blocking command that is running, if any. */
   waiter: Waiter | null = null;
   readonly #database: Database;
   readonly #client: Client;
   readonly #fastPaths = new KeyOrder();
-  /** The unfinished jobs, and the latest of them with each key. */
+  /** The unfinished jobs, and the latest job for each key. */
   readonly #jobs = new Set<Promise<unknown>>();
   readonly #latestJobs = new Map<string | symbol, Promise<unknown>>();
 
@@ -108,7 +111,7 @@ export class Execution {
     return stored.found && !isExpired(stored, timeOfDay()) ? (stored.version?.index ?? 0) : 0;
   }
 
-  /** Keys that expire right after the response already get their event. */
+  /** Waits until expiries are tracked, so that a key that expires right after the response gets its event. */
   async #configure(run: Work): Promise<Reply> {
     const reply = withoutKeys(run);
     await this.#client.shared.notifications.expiries.ready;
@@ -133,7 +136,7 @@ export class Execution {
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
     const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
     const { notifications } = this.#client.shared;
-    // Only transactions publish events.
+    // Only transactions publish events, so a command with events cannot take the fast path.
     const hasEvents = isRead ? notifications.wants('m') : notifications.isOn;
     const fastPath =
       isFree &&
@@ -181,7 +184,10 @@ export class Execution {
     return command.join?.(replies) ?? null;
   }
 
-  /** Deletes any number of keys. The command itself only checks its arguments, on no keys. */
+  /**
+   * Deletes all keys, in several transactions. The command itself runs without keys, only to check its
+   * arguments.
+   */
   async #flush(check: Work): Promise<Reply> {
     const reply = withoutKeys(check);
     const all: string[] = [];
@@ -228,7 +234,8 @@ function singleRead(cache: LogCache, key: string, run: Work): FastPath {
         });
     const space = new Keyspace(inputs);
     try {
-      // If a later write is in memory already, the transaction of the fallback reads the key again.
+      // If the cached collection is newer than this read, fall back to a transaction, which reads the key
+      // again.
       return space.has(key) || head === null ? run(space) : undefined;
     } finally {
       space.undo();
@@ -245,8 +252,8 @@ function partlyDone(count: string, cause: unknown): RedisError {
 const bytesPerWord = 16;
 
 /**
- * The command for some of its keys at a time, as many as fit into one transaction. An error in any of them
- * is found before the first part begins.
+ * Splits a command with many keys into parts that each fit into one transaction. All parts are validated
+ * before the first one runs.
  */
 function partsOf(call: Call): readonly Call[] {
   const { command, args } = call;

@@ -12,7 +12,7 @@ export type ExpirySource = Pick<Store, 'get' | 'scan' | 'watch'>;
 
 interface Expiry {
   readonly atMs: number;
-  /** When it was written. Earlier deletions concern earlier values of the key. */
+  /** When the value was written. Deletions before this time belong to earlier values of the key. */
   readonly sinceMs: number;
 }
 
@@ -22,7 +22,7 @@ const readsMax = 256;
 const startMsMax = 2000;
 
 export class Expiries {
-  /** Resolves when the keys that existed at the start are known, or that takes long. */
+  /** Resolves when the initial scan is complete, or after a timeout. */
   ready: Promise<unknown> = Promise.resolve();
   readonly #db: ExpirySource;
   readonly #onExpired: (key: string) => void;
@@ -46,12 +46,18 @@ export class Expiries {
     this.#tracker = null;
   }
 
-  /** A command has found no such key. If it has expired, that is published before the command's events. */
+  /**
+   * Called when a command finds a key absent. If the key has expired, that event is published before the
+   * command's own.
+   */
   onAbsent(key: string, nowMs: number): void {
     this.#tracker?.expireIfDue(key, nowMs);
   }
 
-  /** A command has written the key. It may expire before a read could find its time. */
+  /**
+   * Called when a command has written a key. Its expiry time is noted at once, because it may expire before
+   * it is read back.
+   */
   onWritten(key: string, atMs: number | null, nowMs: number): void {
     this.#tracker?.set(key, atMs === null ? null : { atMs, sinceMs: nowMs });
   }
@@ -64,7 +70,7 @@ export class Expiries {
   }
 }
 
-/** The state between one `start` and its `stop`. */
+/** Tracks the expiry times from one `start` until the next `stop`. */
 class Tracker {
   readonly #db: ExpirySource;
   readonly #onExpired: (key: string) => void;
@@ -99,7 +105,8 @@ class Tracker {
       }
     } catch (cause) {
       if (isOutage(cause)) return;
-      // The nodes no longer have the changes, so nothing tells why a key has gone in the meantime.
+      // The nodes no longer have the missed changes, so it is unknown why keys disappeared. Start over with
+      // a scan.
       this.#cursor = null;
       this.#known.clear();
     } finally {
@@ -135,7 +142,8 @@ class Tracker {
   #onChange({ key: storeKey, value, version }: Change): void {
     const key = bytesOf(storeKey);
     if (value === null) {
-      // The time of the deletion, not of its arrival: the clock may have jumped since. etcd has none.
+      // Use the time of the deletion, not of its arrival, because the clock may have jumped since. etcd
+      // reports no time.
       const deletedAtMs = version.hlc.wallMs || timeOfDay();
       this.expireIfDue(key, deletedAtMs);
       const known = this.#known.get(key);
@@ -156,14 +164,15 @@ class Tracker {
     this.#isReading = false;
   }
 
-  /** False if it must be repeated. */
+  /** Reads the expiry time of a key. Returns false if the read failed and must be repeated. */
   async #read(key: string): Promise<boolean> {
     this.#unread.delete(key);
     this.#reading.add(key);
     const stored = await this.#db.get(storeKeyOf(key)).catch(() => null);
     const isCurrent = this.#reading.delete(key);
     if (stored === null) this.#unread.add(key);
-    // If a key has gone when its time is over, the watch has yet to tell why.
+    // If the key is gone and its time is up, keep its entry: the watch will show whether it expired or was
+    // deleted.
     const isDue = (this.#known.get(key)?.atMs ?? Infinity) <= timeOfDay();
     if (stored !== null && isCurrent && (stored.found || !isDue)) this.set(key, expiryOf(stored));
     return stored !== null;

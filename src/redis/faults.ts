@@ -1,5 +1,5 @@
-// What the faults of `dsys clients` do to each command of a Redis client. Clients match answers to
-// requests by their order, so a connection that has lost one of them can never answer again.
+// Applies the faults of `dsys clients` to the commands of Redis clients. Clients match responses to
+// requests by their order, so after one response is lost, the connection can never send another.
 
 import type { NetworkEffect } from '../foundation/faults/kinds.ts';
 import type { Access, Losses } from '../foundation/faults/losses.ts';
@@ -10,22 +10,22 @@ import { nullArray, type Reply } from './resp.ts';
 export type Loss = 'break' | 'silence';
 
 export interface CommandFaults {
-  /** The command is not executed. */
+  /** If set, the request is lost in this way, and the command is not executed. */
   readonly request?: Loss;
-  /** Called when the response is due. */
+  /** Called before the response is sent. It can delay the response, and says whether to lose it. */
   readonly answer?: (reply: Reply) => Promise<Loss | undefined>;
 }
 
 type Fault = Extract<NetworkEffect, { kind: 'clients' }>;
 
 export class GatewayFaults {
-  /** A new fault of the gateway replaces the one before. */
+  /** The active fault. The gateway has only one at a time, so a new one replaces it. */
   fault: Fault | undefined;
   readonly #self: string;
   readonly #losses: Losses;
   /** How many more commands the fault affects. */
   #left = 0;
-  /** Each ends the delay of a response. */
+  /** The functions that release the currently delayed responses. */
   readonly #delays = new Set<() => void>();
 
   constructor(self: string, losses: Losses) {
@@ -37,7 +37,7 @@ export class GatewayFaults {
     return this.fault === undefined && this.#losses.isQuiet;
   }
 
-  /** True if `fault` has changed. */
+  /** Replaces the active faults. Returns true if `fault` has changed. */
   change(effects: readonly NetworkEffect[]): boolean {
     this.#losses.change(effects);
     const fault = effects
@@ -50,7 +50,7 @@ export class GatewayFaults {
     return true;
   }
 
-  /** `calls`: what the request would execute. */
+  /** Decides which faults hit a request. `calls` are the commands that the request would execute. */
   faultsOf(calls: readonly Call[]): CommandFaults {
     const attempt = { node: this.#self, accesses: accessesOf(calls) };
     const fault = this.#strike(calls.some(usesData));
@@ -69,7 +69,10 @@ export class GatewayFaults {
     };
   }
 
-  /** What a client library sends when it connects must not use up a fault that is meant for its user. */
+  /**
+   * Returns the fault if it hits this command. The handshake commands of a client library do not use up a
+   * limited fault.
+   */
   #strike(isAboutData: boolean): Fault | undefined {
     const isChoosy = this.fault?.first !== null || this.fault.after;
     return (isAboutData || !isChoosy) && this.#left-- > 0 ? this.fault : undefined;
@@ -107,7 +110,7 @@ function accessesOf(calls: readonly Call[]): Access[] {
 
 /** The operation of the client library that is most like the command. */
 function familyOf({ name, command }: Call): string[] {
-  // Clients choose between EVAL and EVALSHA by themselves.
+  // Client libraries choose between EVAL and EVALSHA themselves, so a rule for either matches both.
   if (command.kind === 'script') return ['transaction', 'eval', 'evalsha'];
   if (command.kind === 'ordered') return [];
   if (!isWrite(command)) return ['get'];

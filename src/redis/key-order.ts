@@ -1,4 +1,4 @@
-// Commands that have a key in common are carried out one after the other, all others side by side.
+// Commands that have a key in common are carried out one after the other, and all others concurrently.
 //
 //   SET a 1 ──► done        GET a waits for SET a, so it finds its value.
 //   GET a       └──► done   SET b waits for nobody.
@@ -12,8 +12,9 @@ const pausedMsMin = 500;
 const deadlineMs = 2000;
 
 /**
- * The timeout of a command. It starts when the command arrives, and again when a command that it waits
- * for has been answered. So nobody fails in a line that moves, and all fail together if the cluster is down.
+ * The timeout of a command. It starts when the command arrives, and restarts whenever a command ahead of it
+ * gets its response. So no command times out in a queue that moves, and all time out together if the
+ * cluster is down.
  */
 export class Deadline {
   #since = performance.now();
@@ -31,8 +32,8 @@ export class Deadline {
   }
 
   /**
-   * Gives `work` the time that is left. An error that comes long after that says nothing about the cluster:
-   * this process was paused. The work then gets a second chance, if it had no effect.
+   * Runs `work` with the remaining time. If it fails long after the deadline, this process was paused and
+   * the cluster may be fine, so the work is retried once if it had no effect.
    */
   async limit<Result>(work: (limit: TimeLimit) => Promise<Result>): Promise<Result> {
     try {
@@ -63,14 +64,14 @@ interface Work<Result> {
   readonly key: string;
   readonly deadline: Deadline;
   readonly run: () => Promise<Result>;
-  /** Reads with the same name share a result while the first of them waits. */
+  /** Names a read. While it is waiting, later reads with the same name share its result. */
   readonly read?: string | null;
 }
 
 interface Entry {
   /** Resolves to the last moment of progress. */
   readonly end: Promise<number>;
-  /** Set while the work waits. */
+  /** Set while this entry is a read that has not started, so that equal reads can share it. */
   waitingRead: { readonly name: string; readonly result: Promise<unknown> } | null;
 }
 
@@ -84,7 +85,7 @@ export class KeyOrder {
     return this.#latest.size === 0;
   }
 
-  /** The ends of the work that was added since the last call, and has not ended. */
+  /** Returns the promises of the unfinished work that was added since the last call. */
   takeEnds(): Promise<number>[] {
     const ends = [...this.#ends];
     this.#ends.clear();

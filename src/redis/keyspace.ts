@@ -1,7 +1,7 @@
-// What commands work on: some keys, in memory, so that no command has to await anything. A key that was not
-// loaded looks absent. `evaluate` (evaluation.ts) then loads it, undoes the commands and runs them again,
-// until they have missed nothing. Commands therefore take time and randomness from here, and leave all other
-// effects to `afterCommit`.
+// The in-memory copy of keys that commands work on, so that no command has to await anything. A key that
+// was not loaded looks absent. `evaluate` (evaluation.ts) then loads it, undoes the commands and runs them
+// again, until they have missed nothing. Commands therefore take time and randomness from here, and leave
+// all other effects to `afterCommit`.
 
 import { limits } from '../core/model/limits.ts';
 import type { Db, TransactionValue } from '../database/client/api.ts';
@@ -24,7 +24,10 @@ import {
 /** What the gateway needs of the client library. */
 export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction' | 'watch'>;
 
-/** How far the time of the cluster has jumped. A process serves only one. */
+/**
+ * How far `dsys advance` has moved the cluster's clock. It is global because a process serves only one
+ * cluster.
+ */
 export const jumps = { aheadMs: (): number => 0 };
 
 /** Milliseconds since 1970. Nothing else in the gateway reads the time of day. */
@@ -34,7 +37,10 @@ export function timeOfDay(): number {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** The key in the store, whose keys are text. */
+/**
+ * Converts a Redis key, which is bytes, to a key of the store, which is text. Throws if the key is not
+ * valid.
+ */
 export function storeKeyOf(key: string): string {
   if (key === '') throw new RedisError('ERR the key is empty');
   if (key.length > limits.keyBytesMax)
@@ -55,11 +61,11 @@ export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt'>;
 interface Slot {
   value: Value | null;
   expiresAt: number | null;
-  /** Also if it is the same as before. */
+  /** True if the key was written, even with the same value as before. */
   isChanged: boolean;
 }
 
-/** A large collection as it was read, and what has happened to it since. */
+/** A large collection as it was read, and the effects that were applied to it since. */
 interface Origin {
   readonly head: LogHead;
   readonly content: Collection;
@@ -90,13 +96,15 @@ export interface Page {
   readonly last: string | null;
 }
 
-/** What is the same each time that the commands run. */
+/**
+ * The inputs that stay the same each time that the commands run again: time, random seed, and loaded keys.
+ */
 export class ReadSet {
   now = timeOfDay();
   readonly seed = Math.floor(Math.random() * 2 ** 32);
   readonly keys = new Map<string, Stored>();
   readonly pages = new Map<string, Page>();
-  /** Absent: no key has a log. */
+  /** The cache of large collections. May be absent if no key has a log. */
   readonly cache: LogCache | undefined;
 
   constructor(cache?: LogCache) {
@@ -112,7 +120,7 @@ export class Keyspace {
   readonly #inputs: ReadSet;
   readonly #slots = new Map<string, Slot>();
   readonly #origins = new Map<string, Origin>();
-  /** For the collections that other transactions share. */
+  /** Undoes the changes to cached collections, which other transactions share. */
   readonly #undos: (() => void)[] = [];
   #seed: number;
 
@@ -153,7 +161,10 @@ export class Keyspace {
     return this.find(key, type) ?? emptyValue(type).content;
   }
 
-  /** Like `read`, for changes in place. An empty collection is deleted when its key is next used. */
+  /**
+   * Like `read`, but the content may be changed in place. If it ends up empty, the key is deleted when it
+   * is next used.
+   */
   edit<Of extends CollectionType>(key: string, type: Of): Contents[Of] {
     const content = this.read(key, type);
     const slot = this.#slot(key);
@@ -162,13 +173,13 @@ export class Keyspace {
     return content;
   }
 
-  /** Needs no read of the key. null deletes it, as does a time that has passed. */
+  /** Sets a key without reading it. A null value or an expiry time in the past deletes the key. */
   set(key: string, value: Value | null, expiresAt: number | null = null): void {
     const isOver = value === null || (expiresAt !== null && expiresAt <= this.now);
     this.#add(key, isOver ? deleted() : { value, expiresAt, isChanged: true });
   }
 
-  /** Keeps the TTL. */
+  /** Replaces the value of a key and keeps its TTL. */
   replace(key: string, type: 'string', content: string): void {
     this.set(key, { type, content }, this.expiryOf(key));
   }
@@ -192,7 +203,10 @@ export class Keyspace {
     return this.#inputs.keys.get(key)?.version?.index ?? 0;
   }
 
-  /** The keys of the store with the changes in this copy. The transaction does not cover this read. */
+  /**
+   * Lists a page of the store's keys, including the changes in this keyspace. The transaction does not
+   * validate this read.
+   */
   page(range: KeyRange): Page {
     const name = JSON.stringify([range.pattern.source, range.after, range.limit]);
     const page = this.#inputs.pages.get(name);
@@ -209,7 +223,7 @@ export class Keyspace {
     return { types, last };
   }
 
-  /** Call it before `undo`. */
+  /** Returns the writes that the transaction must make. Must be called before `undo`. */
   changes(options: EncodingOptions): Change[] {
     return [...this.#slots.keys()].flatMap((key): Change[] => {
       const slot = this.#slot(key);
@@ -230,7 +244,10 @@ export class Keyspace {
     for (const undo of this.#undos.splice(0).reverse()) undo();
   }
 
-  /** Instead of `undo` after a script was stopped, which can happen in the middle of a change. */
+  /**
+   * Drops the shared collections from the cache. Used instead of `undo` after a script was stopped,
+   * possibly in the middle of a change.
+   */
   discard(): void {
     for (const { head } of this.#origins.values()) this.#inputs.cache?.forget(head.log);
     this.#undos.length = 0;
@@ -249,7 +266,8 @@ export class Keyspace {
 
   #load(key: string): Slot {
     const stored = this.#inputs.keys.get(key);
-    // The cluster deletes it a moment later. Until then, a plain INCR would find it again.
+    // Delete an expired key now. The cluster does so only a moment later, and a plain INCR would still find
+    // it until then.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
     const head = decodeHead(stored?.value ?? null);
     const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
@@ -283,7 +301,7 @@ export class Keyspace {
   }
 }
 
-/** The commands may succeed if they do not share a transaction. */
+/** The transaction is too large. Its commands may succeed in separate transactions. */
 export class LimitExceeded extends Aborted {}
 
 /** A job was aborted halfway, perhaps after a long time, so its transaction must begin again. */

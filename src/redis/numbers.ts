@@ -22,7 +22,7 @@ export function longOf(word: string, complaint = notAnInteger): bigint {
   return number;
 }
 
-/** For counts and positions, where rounding beyond 53 bits makes no difference. */
+/** Parses an integer for a count or position, where rounding beyond 53 bits makes no difference. */
 export function integerOf(word: string, complaint = notAnInteger): number {
   return Number(longOf(word, complaint));
 }
@@ -37,7 +37,10 @@ export function countOf(word: string): number {
   return atLeast(0, word, 'value is out of range, must be positive');
 }
 
-/** An integer whose sign is an option, so its opposite must exist. */
+/**
+ * Parses a count whose sign selects a mode. The smallest 64-bit integer is rejected, because it cannot be
+ * negated.
+ */
 export function signedCountOf(word: string): number {
   if (longOf(word) >= -longMax) return Number(word);
   throw new RedisError(`ERR value is out of range, value must between ${-longMax} and ${longMax}`);
@@ -54,7 +57,7 @@ export function sliceOf(first: number, last: number, length: number): [number, n
   return [start, Math.max(start, (last < 0 ? length + last : last) + 1)];
 }
 
-/** The first position at which a condition holds that holds for all later items, too. */
+/** Binary search for the first item for which `holds` is true. It must also be true for all later items. */
 export function firstWhere<Item>(items: Indexed<Item>, holds: (item: Item) => boolean): number {
   let low = 0;
   let high = items.length;
@@ -70,7 +73,7 @@ const decimal = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const hexadecimal = /^0x[\da-f]+$/i;
 const infinite = /^[+-]?inf(inity)?$/i;
 
-/** NaN: it is no number. */
+/** Parses a double. Returns NaN if the word is not a number. */
 export function parseDouble(word: string): number {
   if (infinite.test(word)) return word.startsWith('-') ? -Infinity : Infinity;
   return decimal.test(word) || hexadecimal.test(word) ? Number(word) : Number.NaN;
@@ -131,7 +134,7 @@ export function longDoubleOf(word: string, complaint = notAFloat): LongDouble {
   return toLongDouble(exponent < 0 ? [figures, scale] : [figures * scale, 1n]);
 }
 
-/** The sum with up to 17 places. */
+/** Adds two long doubles, and formats the sum with up to 17 decimal places. */
 export function floatSumOf(a: LongDouble, b: LongDouble): string {
   if (a === 'infinite' || b === 'infinite')
     throw new RedisError('ERR increment would produce NaN or Infinity');
@@ -148,7 +151,7 @@ function toLongDouble([numerator, denominator]: Fraction): Fraction {
   return [rounded(numerator, denominator << -shift) << -shift, 1n];
 }
 
-/** The nearest integer; of two, the even one. */
+/** Rounds a fraction to the nearest integer, with ties going to the even one. */
 function rounded(numerator: bigint, denominator: bigint): bigint {
   if (numerator < 0n) return -rounded(-numerator, denominator);
   const quotient = numerator / denominator;

@@ -6,7 +6,7 @@
 import { DsysError, type ErrorCode } from '../foundation/errors.ts';
 import { bytesOf } from '../foundation/wire/key-pattern.ts';
 
-/** The version of Redis whose responses these are. */
+/** The version of Redis whose responses the gateway imitates. */
 export const redisVersion = '7.0.15';
 
 type Resp2Reply =
@@ -31,7 +31,7 @@ type Resp3Reply =
   | { readonly set: readonly Reply[] }
   | { readonly push: readonly Reply[] };
 
-/** What a command answers, whichever protocol the client speaks. */
+/** The reply of a command, before it is converted to the client's protocol version. */
 export type Reply = Resp3Reply | { readonly resp2: Resp2Reply; readonly resp3: Resp3Reply };
 export type Pair = readonly [Reply, Reply];
 export type Protocol = 2 | 3;
@@ -52,7 +52,7 @@ export function pairList(pairs: readonly Pair[]): Reply {
 /** Ends a command with this error; the first word is its code. */
 export class RedisError extends Error {}
 
-/** Also ends the script or the MULTI around the command, and undoes what they have done. */
+/** An error that also ends the enclosing script or MULTI, and undoes their writes. */
 export class Aborted extends RedisError {}
 
 /** Replaces the outermost type by one that the protocol has. */
@@ -108,7 +108,9 @@ function oneLine(text: string): string {
 /** The words of a command; the first one is its name. */
 export type Words = readonly string[];
 
-/** The connection must be closed, because the end of the request is not known. */
+/**
+ * An invalid request. The connection must be closed, because it is not known where the next request begins.
+ */
 class ProtocolError extends RedisError {
   constructor(reason: string) {
     super(`ERR Protocol error: ${reason}`);
@@ -117,7 +119,10 @@ class ProtocolError extends RedisError {
 
 const asterisk = 0x2a;
 const lineBytesMax = 64 << 10;
-/** Larger than what a cluster accepts, so that the error can say so and the connection stays open. */
+/**
+ * Larger than the cluster's limit, so that an oversized value gets a clear error and the connection stays
+ * open.
+ */
 const wordBytesMax = 16 << 20;
 const requestBytesMax = 64 << 20;
 const wordsMax = 1 << 20;
@@ -126,7 +131,7 @@ const wordsMax = 1 << 20;
 export class RequestReader {
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** Fewer bytes need not be looked at. */
+  /** The number of buffered bytes that are needed before parsing can continue. */
   #needed = 1;
   #words: string[] = [];
   #wordBytes = 0;
@@ -154,7 +159,10 @@ export class RequestReader {
     }
   }
 
-  /** Returns the number of bytes that it has used; 0: the line is not complete. */
+  /**
+   * Reads the first line of a request. Returns the number of bytes consumed, or 0 if the line is
+   * incomplete.
+   */
   #readStart(buffer: Buffer): number {
     const isArray = buffer[0] === asterisk;
     const line = this.#line(buffer, `too big ${isArray ? 'mbulk count string' : 'inline request'}`);
@@ -198,11 +206,14 @@ export class RequestReader {
   }
 }
 
-/** A web page can make a browser send its requests here. Redis closes such connections, too. */
+/**
+ * Detects HTTP requests, which a web page could make a browser send here. Redis closes such connections
+ * too.
+ */
 const fromBrowser = /^(POST|Host:)$/i;
 
 const quoted = /"((?:\\.|[^"\\])*)"|'((?:\\'|[^'\\]|\\(?!'))*)'/s;
-/** Ordinary characters, and at the end perhaps some in quotes. */
+/** A word of an inline request: plain characters, optionally followed by a quoted part. */
 const lineWord = new RegExp(
   `[ \t\n\r]*(?![ \t\n\r])([^ \t\n\r"']*)(?:${quoted.source})?(?=[ \t\n\r]|$)`,
   'sy',
@@ -237,7 +248,7 @@ function unescaped(_: string, hexadecimal: string | undefined, character: string
   return controls[character] ?? character;
 }
 
-/** Nobody has answered the commands before this one, so it was not even sent. */
+/** The command was never sent, because the cluster did not respond to the commands before it. */
 export class NotSent extends RedisError {
   constructor() {
     super(clusterDown('the cluster does not answer'));
@@ -256,11 +267,11 @@ export function hadNoEffect(cause: unknown): boolean {
   return isOutage(cause) && !(cause instanceof DsysError && cause.outcome === 'unknown');
 }
 
-/** What Redis clients read when a command fails. The first word tells programs what they can do. */
+/** Converts an error to a Redis error reply. Its first word is the code that programs act on. */
 export function errorReply(cause: unknown): { readonly error: string } {
   if (cause instanceof RedisError) return { error: cause.message };
   if (cause instanceof DsysError) return { error: bytesOf(textOf(cause)) };
-  // The other clients need the gateway, so it goes on.
+  // This is a bug. Log it and keep running, because other clients need the gateway.
   console.error(cause);
   return {
     error: 'ERR the gateway has failed, which is a bug in dsys: see dsys logs redis.gateway',
@@ -299,7 +310,7 @@ export function noSuchKey(): RedisError {
   return new RedisError('ERR no such key');
 }
 
-/** The reply of a command, or the error with which it refuses. */
+/** Runs a command and returns its reply. A RedisError becomes an error reply. */
 export function replyOf<Result>(run: () => Result): Result | { readonly error: string } {
   try {
     return run();

@@ -20,7 +20,7 @@ const loopback = '127.0.0.1';
 const clientsMax = 10_000;
 /** How long a client may still send after its last response. */
 const lingerMs = 1000;
-/** Requests are read ahead, because only the end of them shows that a blocked client has gone. */
+/** Requests are read ahead, because a blocked client's disconnect is only noticed at the end of its input. */
 const readAheadBytes = 1 << 20;
 
 export class RedisServer {
@@ -47,14 +47,14 @@ export class RedisServer {
     return this.#port;
   }
 
-  /** In effect when the current turn of the event loop has ended. */
+  /** Replaces the active faults. They take effect by the end of the current turn of the event loop. */
   change(effects: readonly NetworkEffect[]): void {
     if (!this.#faults.change(effects)) return;
     this.listen();
     for (const connection of this.#connections) connection.onFaultChanged();
   }
 
-  /** Opens the port unless clients are refused, also if it could not be opened before. */
+  /** Opens the port, or closes it while a fault refuses clients. Also retries if opening it failed before. */
   listen(): void {
     const refuses = this.#faults.fault?.how === 'refuse';
     if (refuses && this.listener.listening) this.listener.close();
@@ -70,7 +70,7 @@ class Connection implements Link {
   readonly #session: Session;
   readonly #answers: Answers;
   readonly #faults: GatewayFaults;
-  /** A request was lost, so no later one is executed. */
+  /** True after a fault has lost a request. No later request is executed. */
   #isDeaf = false;
 
   constructor(socket: Socket, gateway: Gateway, faults: GatewayFaults) {
@@ -80,7 +80,7 @@ class Connection implements Link {
     this.#socket = socket;
     this.#session = new Session(gateway, this);
     this.#answers = new Answers(socket);
-    // A client may vanish at any time. Its transaction vanishes with it.
+    // A client may disconnect at any time, which discards its open transaction.
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.end());
     socket.on('end', () => this.#session.unblock());
@@ -127,7 +127,7 @@ class Connection implements Link {
     this.#answers.add(reply, session.protocol, bytes, commandFaults);
   }
 
-  /** Until the client stops sending. */
+  /** Reads and executes requests until the client stops sending. */
   async #readRequests(): Promise<void> {
     const reader = new RequestReader();
     const session = this.#session;
@@ -144,8 +144,8 @@ class Connection implements Link {
   }
 
   /**
-   * Reads what the client still sends. Otherwise the system would reset the connection, and the client might
-   * lose its last answers.
+   * Closes the connection, but keeps reading what the client sends. Otherwise the system would reset the
+   * connection, and the client might lose its last responses.
    */
   #close(): void {
     const socket = this.#socket;
@@ -158,26 +158,28 @@ class Connection implements Link {
   }
 }
 
-/** Requests that run at the same time, and their size: the nodes must answer all of them in time. */
+/**
+ * Limits the number and size of concurrent requests, because the nodes must respond to all of them in time.
+ */
 const openMax = 4096;
 const openBytesMax = 8 << 20;
-/** A subscriber that leaves more unread is disconnected, as in Redis. */
+/** As in Redis, a subscriber with more unread bytes than this is disconnected. */
 const unreadBytesMax = 32 << 20;
 
-/** The responses to one client, in the order of its requests, although the commands run side by side. */
+/** Sends the responses to one client in the order of its requests, although the commands run concurrently. */
 class Answers {
   readonly #socket: Socket;
   #open = 0;
   #openBytes = 0;
-  /** The size of the latest answer. The next one is probably similar. */
+  /** The size of the latest response, as an estimate for the next one. */
   #answerBytes = 0;
-  /** The messages after the latest answer, while they wait. */
+  /** The published messages that are queued behind the latest response. */
   #messages: string[] | null = null;
   #messageBytes = 0;
   #isGathering = false;
-  /** A response was lost, so no later one is sent. */
+  /** True after a fault has lost a response. No later response is sent. */
   isMute = false;
-  /** Resolves when all answers so far have been sent, or cannot be sent any more. */
+  /** Resolves when all responses so far have been sent, or can no longer be sent. */
   sent: Promise<void> = Promise.resolve();
 
   constructor(socket: Socket) {
@@ -222,7 +224,7 @@ class Answers {
 
   #lose(loss: Loss | undefined): void {
     this.isMute = loss !== undefined;
-    // The responses before this one still arrive.
+    // `destroySoon` still delivers the earlier responses.
     if (loss === 'break') this.#socket.destroySoon();
   }
 
@@ -249,7 +251,7 @@ class Answers {
     });
   }
 
-  /** Answers that are ready at the same time leave together. */
+  /** Corks the socket, so that responses that are ready at the same time are sent in one write. */
   #gather(): void {
     if (this.#isGathering) return;
     this.#isGathering = true;

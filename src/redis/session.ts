@@ -43,7 +43,7 @@ export interface Link extends Pick<Client, 'push' | 'end'> {
   readonly localAddress: string;
 }
 
-/** What has come since MULTI. */
+/** The commands that were queued since MULTI. */
 interface Queue {
   readonly calls: Call[];
   bytes: number;
@@ -87,7 +87,10 @@ export class Session implements Client {
     return this.#execution.waiter?.isBlocked ?? false;
   }
 
-  /** Begins at once, so that the commands of a client have an order. Never rejects. */
+  /**
+   * Executes a command. It starts synchronously, so that the commands of a client keep their order. Never
+   * rejects.
+   */
   async execute(words: Words): Promise<Reply> {
     try {
       const call = this.#accept(words);
@@ -107,7 +110,7 @@ export class Session implements Client {
     return call.name === 'exec' ? [call, ...this.#queue.calls] : [];
   }
 
-  /** As when the server of this connection becomes a replica, or a master again. */
+  /** Simulates that the server of this connection becomes a replica, or a master again. */
   setReadOnly(isReadOnly: boolean): void {
     this.isReadOnly = isReadOnly;
     const reason =
@@ -128,12 +131,12 @@ export class Session implements Client {
     this.#link.end();
   }
 
-  /** The client sends no more commands. */
+  /** Called when the client will send no more commands. */
   close(): void {
     this.unblock();
     this.shared.clients.delete(this);
     this.shared.channels.forget(this);
-    // A subscription may still be on its way.
+    // A SUBSCRIBE may still be running, so unsubscribe again when it has finished.
     void this.barrier?.then(() => this.shared.channels.forget(this));
   }
 
@@ -160,7 +163,7 @@ export class Session implements Client {
     };
   }
 
-  /** A command that is refused here makes EXEC fail. */
+  /** Looks up and validates a command. If it is refused after MULTI, EXEC will fail. */
   #accept(words: Words): Call {
     const queue = this.#queue;
     try {
@@ -256,7 +259,10 @@ function makeRoom(queue: Queue, words: Words): void {
     );
 }
 
-/** In RESP2, the client could not tell other replies from messages. */
+/**
+ * Rejects most commands while a RESP2 client is subscribed, because it could not tell their replies from
+ * messages.
+ */
 function assertForSubscribers({ name }: Call): void {
   if (name.endsWith('subscribe') || forSubscribers.includes(name)) return;
   throw new RedisError(

@@ -43,7 +43,7 @@ export function copyOf(value: Value): Value {
   return copy;
 }
 
-/** A key ends with its last element. Strings and streams can be empty. */
+/** Redis deletes a collection when its last element is removed. Only strings and streams can be empty. */
 export function hasEnded({ type, content }: Value): boolean {
   return typeof content !== 'string' && type !== 'stream' && content.count === 0;
 }

@@ -10,9 +10,9 @@ export type ChangeListener = (effect: Effect, undo: () => void) => void;
 
 export interface Collection {
   onChange: ChangeListener | null;
-  /** The number of all its parts. */
+  /** The number of elements. For a stream, it includes the parts of its groups. */
   readonly count: number;
-  /** At least the size of `effects()` in storage. */
+  /** An upper bound for the size of `effects()` in storage. */
   readonly bytes: number;
   /** Repeats an effect that was stored. */
   replay(effect: readonly string[]): void;
@@ -20,7 +20,7 @@ export interface Collection {
   effects(): Iterable<Effect>;
 }
 
-/** In `bytes`, for the code of an effect, its lengths, and a number. */
+/** The overhead that `bytes` counts for each element: the code of an effect, its lengths, and a number. */
 export const elementBytes = 40;
 
 export function compare<Each extends Item>(a: Each, b: Each): number {

@@ -6,7 +6,7 @@ const slackMin = 16;
 
 export class Deque<Item> implements Indexed<Item> {
   #items: (Item | undefined)[] = [];
-  /** The slots before it are free. */
+  /** The position of the first item. The slots before it are free. */
   #start = 0;
 
   get length(): number {

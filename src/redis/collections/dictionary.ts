@@ -14,7 +14,7 @@ import {
 export interface ValueCodec<Value> {
   readonly encode: (value: Value) => string;
   readonly decode: (text: string) => Value;
-  /** Beyond `elementBytes`. */
+  /** The size of a value, in addition to `elementBytes`. */
   readonly bytesOf: (value: Value) => number;
 }
 
@@ -25,7 +25,7 @@ const texts: ValueCodec<string> = {
 };
 export const numbers: ValueCodec<number> = { encode: String, decode: Number, bytesOf: () => 0 };
 
-/** What the callers of a sorted index may do with it. */
+/** A read-only view of a sorted index. */
 export type Sorted<Item> = Pick<
   SortedArray<Item>,
   'length' | 'at' | 'slice' | 'islice' | 'bisectLeft' | 'bisectRight'
@@ -36,7 +36,7 @@ export class Dictionary<Value> implements Collection {
   bytes = 0;
   readonly #codec: ValueCodec<Value>;
   readonly #values = new Map<string, Value>();
-  /** Made when it is first needed, and then kept up to date. */
+  /** The sorted names. Built on first use, and then kept up to date. */
   #names: SortedArray<string> | null = null;
 
   constructor(codec: ValueCodec<Value>, entries: Iterable<readonly [string, Value]> = []) {
@@ -52,7 +52,7 @@ export class Dictionary<Value> implements Collection {
     return this.size;
   }
 
-  /** For scans and for random members. */
+  /** The names in sorted order, for scans and for picking random members. */
   get sortedNames(): Sorted<string> {
     this.#names ??= new SortedArray(this.#values.keys(), { comparator: compare });
     return this.#names;
@@ -98,7 +98,10 @@ export class Dictionary<Value> implements Collection {
     for (const [name, value] of this.#values) yield ['s', name, this.#codec.encode(value)];
   }
 
-  /** Lets a subclass keep an index of its own. undefined: absent. */
+  /**
+   * Called on each change, so that a subclass can keep its own index. undefined means that the name is
+   * absent.
+   */
   reindex?(name: string, before: Value | undefined, after: Value | undefined): void;
 
   /** Returns the previous value. */
@@ -124,7 +127,7 @@ export class Hash extends Dictionary<string> {
   }
 }
 
-/** Its members are names with empty values. */
+/** A Redis set, stored as a dictionary whose values are all empty. */
 export class MemberSet extends Dictionary<string> {
   constructor(members: Iterable<string> = []) {
     super(texts);

@@ -14,7 +14,7 @@ export type EntryId = bigint;
 
 export interface StreamEntry {
   readonly id: EntryId;
-  /** Names and values, packed: most commands do not look at them. */
+  /** The field names and values, kept packed because most commands do not read them. */
   readonly fields: string;
 }
 
@@ -27,7 +27,7 @@ export interface Counters {
 
 export interface Position {
   readonly lastId: EntryId;
-  /** How many entries of the stream lie before and at `lastId`; -1: not known. */
+  /** The number of entries up to and including `lastId`, or -1 if it is not known. */
   readonly read: number;
 }
 
@@ -46,7 +46,7 @@ export interface Delivery {
   readonly count: number;
 }
 
-/** These keys sort as their ids do. */
+/** Formats an id so that the strings sort in the same order as the ids. */
 export function pendingKey(id: EntryId): string {
   return id.toString(16).padStart(32, '0');
 }
@@ -97,7 +97,7 @@ export class Stream implements Collection {
     return bytes;
   }
 
-  /** Its id must be larger than all others. */
+  /** Appends an entry, whose id must be larger than all others. */
   append(entry: StreamEntry): void {
     const index = this.#entries.length;
     this.#entries.insert(index, entry);

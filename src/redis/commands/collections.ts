@@ -35,7 +35,7 @@ export function scanOptionsOf(cursor: string, words: Words, hasTypes = false) {
   return { count, pattern: patternOf(pattern), type };
 }
 
-/** As in Redis, a small collection of compact elements is one page, in its usual order. */
+/** As in Redis, a scan returns a small collection of compact elements as one page, in its usual order. */
 const onePageMax = 128;
 
 /** Redis stores only integers compactly in a set, and only short strings in the other types. */
@@ -43,7 +43,10 @@ function isCompact(type: Type, word: string): boolean {
   return type === 'set' ? parseLong(word) !== null : word.length <= 64;
 }
 
-/** `rowOf`: a member and what belongs to it. `namesOf`: all members in their usual order. */
+/**
+ * Creates HSCAN, SSCAN or ZSCAN. `rowOf` returns a member with its value, and `namesOf` all members in
+ * their usual order.
+ */
 export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
   type: Of,
   rowOf: (content: Contents[Of], name: string) => readonly string[],
@@ -58,7 +61,7 @@ export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
       rowOf(content, name).every((word) => isCompact(type, word));
     if (content.size <= onePageMax && [...content.keys()].every(hasCompactRow))
       return ['0', rowsOf(namesOf(content))];
-    // A forgotten scan begins again: as in Redis, members may come twice, but none is missing.
+    // A scan with a forgotten cursor starts over. As in Redis, members may repeat, but none is missed.
     const after = cursors.keyOf(cursor);
     const { sortedNames } = content;
     const start = after === undefined ? 0 : sortedNames.bisectRight(after);
@@ -70,12 +73,12 @@ export function scanOf<Of extends 'hash' | 'set' | 'zset'>(
 
 const drawsMax = 1 << 20;
 
-/** Different items in their order; for a negative count, any items. */
+/** Picks `count` distinct random items, in their original order. With a negative count, items may repeat. */
 export function sample<Item>(space: Keyspace, items: Indexed<Item>, count: number): Item[] {
   const { length } = items;
   const itemAt = (index: number) => items.at(index) as Item;
   if (count >= 0 || length === 0) {
-    // Floyd's algorithm, which takes time for the chosen items only.
+    // Floyd's algorithm, whose time depends only on the number of chosen items.
     const chosen = new Set<number>();
     for (let last = Math.max(0, length - Math.abs(count)); last < length; last++) {
       const index = space.random(last + 1);
@@ -88,7 +91,7 @@ export function sample<Item>(space: Keyspace, items: Indexed<Item>, count: numbe
   return Array.from({ length: -count }, () => itemAt(space.random(length)));
 }
 
-/** HRANDFIELD and ZRANDMEMBER. `option` asks for both parts of each pair. */
+/** Creates HRANDFIELD or ZRANDMEMBER. `option` is the word that asks for the values or scores too. */
 export function randomPairs(
   option: string,
   pairsAt: (space: Keyspace, key: string, count: number) => readonly Pair[],
@@ -106,7 +109,10 @@ export function randomPairs(
   });
 }
 
-/** For `sample`: those of a small collection in their usual order, without a copy of a large one. */
+/**
+ * The names to sample from. A small collection uses its usual order; a large one uses its sorted index, to
+ * avoid a copy.
+ */
 export function namesToSample(
   content: Hash | MemberSet,
   usual: () => Words,
@@ -115,7 +121,7 @@ export function namesToSample(
   return content.size <= sizeMax ? usual() : content.sortedNames;
 }
 
-/** The option of SINTERCARD and ZINTERCARD. */
+/** Parses the LIMIT option of SINTERCARD and ZINTERCARD. */
 export function limitOf(options: Options): number {
   let limit = 0;
   while (options.take('LIMIT')) limit = atLeast(0, options.word(), "LIMIT can't be negative");
@@ -141,13 +147,16 @@ export function timeoutMsOf(seconds: string): number {
 interface Pop {
   readonly type: Type;
   readonly keys: Words;
-  /** The key is not empty. */
+  /** Pops from a key that is known not to be empty. */
   readonly pop: (space: Keyspace, key: string) => Reply;
   /** The reply if all keys are empty, and the command may not wait. */
   readonly nothing?: Reply;
 }
 
-/** `timeoutMs`: null for a command that does not block. */
+/**
+ * Pops from the first key that is not empty, or blocks. `timeoutMs` is null for a command that does not
+ * block.
+ */
 export function popFirst(
   space: Keyspace,
   { type, keys, pop, nothing = nullArray }: Pop,
@@ -156,14 +165,14 @@ export function popFirst(
   const first = keys.find((key) => space.find(key, type) !== null);
   if (first !== undefined) return pop(space, first);
   const retry = (later: Keyspace): Reply | undefined => {
-    // Now a key of another type is no error.
+    // Once the command is blocked, a key of another type is skipped instead of causing an error.
     const ready = keys.find((key) => later.get(key)?.type === type);
     return ready === undefined ? undefined : pop(later, ready);
   };
   return timeoutMs === null ? nothing : new Blocked(timeoutMs, retry, nothing);
 }
 
-/** BLPOP and its relatives: keys, then a timeout. */
+/** Creates BLPOP or a similar command, whose arguments are keys followed by a timeout. */
 export function blockingPop(type: Type, pop: Pop['pop']): Command {
   return writes(
     -3,

@@ -49,7 +49,7 @@ const containers = new Set(
 );
 const shownMax = 128;
 
-/** Throws if there is no such command, or not with this number of words. */
+/** Looks up the command that the words name. Throws if it is unknown or has the wrong number of arguments. */
 export function callOf(words: Words): Call {
   const [first = '', second] = words;
   const main = first.toLowerCase();

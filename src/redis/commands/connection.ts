@@ -120,7 +120,10 @@ const unblock = keyless(-3, (_, [, word, reason = 'timeout'], { shared }) => {
   return client?.unblock(/error/i.test(reason) ? error : undefined) ? 1 : 0;
 });
 
-/** What is true here, too. Some programs refuse to work without certain parameters. */
+/**
+ * The Redis configuration parameters that hold for the gateway too. Some programs refuse to work without
+ * them.
+ */
 const parameters: Readonly<Record<string, string>> = {
   appendfsync: 'always',
   appendonly: 'yes',
@@ -144,10 +147,12 @@ const parameters: Readonly<Record<string, string>> = {
   timeout: '0',
   'tls-port': '0',
 };
-/** Only for those who know their names. */
+/** Parameters that CONFIG GET returns only for their exact name, not for a pattern. */
 const hiddenParameters: Readonly<Record<string, string>> = { 'key-load-delay': '0' };
 
-/** They choose how Redis arranges values in its memory, so any value is as true here as another. */
+/**
+ * Parameters that only tune the memory layout of Redis. They have no effect here, so any value is accepted.
+ */
 const tuning = new Map<string, string>([
   ...['listpack', 'ziplist'].flatMap((layout): [string, string][] => [
     [`hash-max-${layout}-entries`, '512'],
@@ -160,7 +165,10 @@ const tuning = new Map<string, string>([
   ['set-max-intset-entries', '512'],
 ]);
 
-/** A name is answered as it was asked; a pattern, with the names that match. */
+/**
+ * Looks up parameters for CONFIG GET. An exact name keeps the caller's spelling; a pattern returns all
+ * matching names.
+ */
 function parametersNamed(names: Words, shared: SharedState): Map<string, string> {
   const flags: [string, string] = [notificationsParameter, shared.notifications.flags];
   const visible = [...Object.entries(parameters), flags, ...tuning, ...shared.parameters];
@@ -190,7 +198,10 @@ const setParameters = keyless(-4, (_, [, ...words], { shared }) => {
   return ok;
 });
 
-/** What clients look for: `loading:0` means that the server is ready. */
+/**
+ * The sections of INFO, with the fields that clients read. For example, `loading:0` means that the server
+ * is ready.
+ */
 function sectionsFor({ shared: { clients, scripts }, isReadOnly }: Client) {
   return {
     Server: {
@@ -241,7 +252,7 @@ const notForScripts: Commands = {
     Object.assign(client, { name: '', protocol: 2 });
     return { status: 'RESET' };
   }),
-  // The state of a transaction belongs to the session, which does the work of these five.
+  // These five commands are implemented in session.ts, which has the state of the transaction.
   multi: keyless(1, () => ok),
   exec: keyless(1, () => ok),
   discard: keyless(1, () => ok),
@@ -254,7 +265,7 @@ const notForScripts: Commands = {
     return ok;
   }),
   'client|setinfo': keyless(4, () => ok),
-  // Clients ask for notices before the server moves. This one never does.
+  // Clients use this to ask for a notice before the server moves. The gateway never moves.
   'client|maint_notifications': keyless(-3, () => ok),
   'client|info': keyless(2, (_, __, client) => text(lineOf(client))),
   'client|list': listClients,

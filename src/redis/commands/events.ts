@@ -11,7 +11,7 @@ import type { Contents, Type } from '../values.ts';
 import { sortingOf } from './sort.ts';
 import { assignmentOf } from './strings.ts';
 
-/** The command, which also publishes its events while notifications are on. */
+/** Wraps a command so that it publishes its keyspace events while notifications are on. */
 export function withEvents(name: string, command: Command): Command {
   if (command.kind !== 'read' && command.kind !== 'write') return command;
   const run: Command['run'] = (space, args, client) => {
@@ -55,7 +55,10 @@ function observe<Result extends Reply | Blocked | undefined>(
   return result;
 }
 
-/** The keys of a command, as they are now, and whether they existed before it. Never refuses a key. */
+/**
+ * The current state of a command's keys, and whether they existed before it ran. Never throws for a wrong
+ * type.
+ */
 class View {
   readonly args: Words;
   readonly keys: Words;
@@ -109,14 +112,17 @@ function withBeginningsAndEnds(events: readonly KeyEvent[], view: View): KeyEven
   });
 }
 
-/** Called before the command; its result is called after it, unless it fails or blocks. */
+/**
+ * A rule is called before the command. The function that it returns is called after the command, unless
+ * that fails or blocks.
+ */
 type Rule = (view: View) => (reply: Reply) => readonly (KeyEvent | false)[];
 
 function event(kind: EventClass, name: string, key: string): KeyEvent {
   return { kind, name, key };
 }
 
-/** One event of the first key, if `holds` after the command. */
+/** A rule that emits one event for the first key if `holds` is true after the command. */
 function when(kind: EventClass, name: string, holds: (reply: Reply, view: View) => boolean): Rule {
   return (view) => (reply) => [holds(reply, view) && event(kind, name, view.key)];
 }
@@ -129,7 +135,7 @@ function ifCounted(kind: EventClass, name: string): Rule {
   return when(kind, name, (reply) => Number(reply) > 0);
 }
 
-/** One event for each key whose `measure` the command changes. */
+/** A rule that emits one event for each key whose `measure` the command changes. */
 function ifChanged(
   kind: EventClass,
   name: string | ((view: View) => string),
@@ -153,13 +159,13 @@ function consumerCount(view: View, key: string): number {
   return groups.reduce((sum, { consumers }) => sum + consumers.size, 0);
 }
 
-/** Any argument may be a member. */
+/** The scores of all arguments, because any of them may be a member. */
 function scores(view: View): string {
   const set = view.find('zset');
   return view.args.map((member) => set?.get(member)).join();
 }
 
-/** An empty result deletes the target. */
+/** The event of a command that stores its result. An empty result deletes the target key instead. */
 function stored(kind: EventClass, name: string, view: View, key = view.key) {
   return [view.has(key) ? event(kind, name, key) : view.existed(key) && event('g', 'del', key)];
 }
@@ -236,7 +242,9 @@ function move(sidesOf: (args: Words) => Words): Rule {
     };
 }
 
-/** The word after the keys of LMPOP or ZMPOP, whose number is the argument at this position. */
+/**
+ * Which end LMPOP or ZMPOP pops from: the word after the keys. `countAt` is the position of the key count.
+ */
 function endOf({ args, keys }: View, countAt: number): string {
   return args[countAt + 1 + keys.length]?.toLowerCase() ?? '';
 }
@@ -264,7 +272,7 @@ const xadd: Rule = (view) => {
       : [event('t', 'xadd', view.key), lengthOf() <= before && event('t', 'xtrim', view.key)];
 };
 
-/** Commands whose event has their own name. */
+/** Creates the rules for commands whose event is named after the command. */
 function named(names: string, kind: EventClass, rule: (kind: EventClass, name: string) => Rule) {
   return Object.fromEntries(
     names.split(' ').map((name) => [name, rule(kind, name.replace('|', '-'))]),

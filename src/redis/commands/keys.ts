@@ -57,7 +57,7 @@ function keysLike(space: Keyspace, pattern: string): string[] {
   return [...space.page({ pattern: patternOf(pattern) }).types.keys()];
 }
 
-/** Every page asks all partitions, so small ones would be slow. COUNT is only a wish. */
+/** Each page queries all partitions, so small pages would be slow. Redis also treats COUNT only as a hint. */
 const pageKeysMin = 100;
 const pageKeysMax = 10_000;
 
@@ -65,7 +65,7 @@ const scan = keyless(
   -2,
   (space, [cursor, ...words], { shared: { cursors } }) => {
     const { count, pattern, type } = scanOptionsOf(cursor, words, true);
-    // A forgotten scan begins again: as in Redis, keys may come twice, but none is missing.
+    // A scan with a forgotten cursor starts over. As in Redis, keys may repeat, but none is missed.
     const after = cursors.keyOf(cursor);
     const limit = Math.min(Math.max(count, pageKeysMin), pageKeysMax);
     const { types, last } = space.page({ pattern, limit, ...(after !== undefined && { after }) });
@@ -75,7 +75,10 @@ const scan = keyless(
   listing,
 );
 
-/** The option of FLUSHALL and its relatives, which makes no difference here. */
+/**
+ * True if the words are valid options of FLUSHALL or a similar command. SYNC and ASYNC behave the same
+ * here.
+ */
 export function isFlushOption(words: Words): boolean {
   return words.length === 0 || /^a?sync$/i.test(words.join(' '));
 }
@@ -111,7 +114,7 @@ export function timeOf(word: string, unit: TimeUnit, now: number, command: strin
   return Number(at);
 }
 
-/** Redis accepts later times. */
+/** Rejects a TTL above the limit of dsys, although Redis itself would accept it. */
 export function assertTtl(ttlMs: number, command: string): void {
   if (ttlMs > limits.ttlMsMax)
     throw invalidExpireTime(command, ': values with a TTL are kept for up to a year');

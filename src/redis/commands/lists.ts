@@ -63,7 +63,10 @@ function rotate(space: Keyspace, args: Words) {
   return move(space, args.toSpliced(2, 0, 'RIGHT', 'LEFT'));
 }
 
-/** Up to `count` of them, among the first `lengthMax` elements; from the right if `count` is negative. */
+/**
+ * Finds up to `count` positions of an element, looking at no more than `lengthMax` elements. A negative
+ * `count` searches from the right.
+ */
 function positionsOf(list: List, element: string, count: number, lengthMax = Infinity): number[] {
   const positions: number[] = [];
   const steps = Math.min(list.length, lengthMax);
@@ -75,7 +78,10 @@ function positionsOf(list: List, element: string, count: number, lengthMax = Inf
   return positions;
 }
 
-/** Each removal moves the later elements, so many of them are cheaper as one removal and insertions. */
+/**
+ * Each removal moves all later elements. Above this number, it is cheaper to remove the tail and append
+ * what is kept.
+ */
 const singleRemovalsMax = 64;
 
 function removeAt(list: List, positions: readonly number[]): void {

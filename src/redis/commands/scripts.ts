@@ -22,7 +22,7 @@ import { readingOf } from './stream-readers.ts';
 
 type CallOf = (words: Words) => Call;
 
-/** Scripts are told in other words than clients. */
+/** Looks up a command for a script. Redis gives scripts different error messages than clients. */
 function callFromScript(callOf: CallOf, words: Words): Call {
   try {
     return callOf(words);
@@ -81,7 +81,10 @@ function flusher(name: string, flush: (scripts: Scripts) => void): Command {
   });
 }
 
-/** No command is read while a script runs, and one that runs too long ends by itself. */
+/**
+ * There is never a script to kill: no command is read while a script runs, and a slow one is stopped by its
+ * timeout.
+ */
 const kill = keyless(2, () => ({ error: 'NOTBUSY No scripts in execution right now.' }));
 
 const listLibraries = keyless(-2, (_, [, ...words], { shared }) => {

@@ -36,7 +36,7 @@ function randomMembers(space: Keyspace, set: MemberSet, count: number): string[]
 
 type Members = Pick<MemberSet, 'has' | 'keys'>;
 
-/** Also for sorted sets. */
+/** The set operations, which sorted sets use too. */
 export const combinations = {
   union: (sets) => [...new Set([...new Set(sets)].flatMap((set) => [...set.keys()]))],
   inter: ([first, ...others]) =>

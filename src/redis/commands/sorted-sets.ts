@@ -63,7 +63,7 @@ function takeAddFlags(options: Options): AddFlags {
   return flags;
 }
 
-/** undefined: the flags forbid the change. */
+/** The score of a member after ZADD, or undefined if the flags forbid the change. */
 function scoreAfter(
   before: number | undefined,
   given: number,
@@ -121,7 +121,7 @@ function boundOf(word: string, by: Measure): Bound {
 /** The first rank, and the one after the last. */
 type Ranks = readonly [start: number, end: number];
 
-/** Checks the bounds, and returns what finds the ranks between them. */
+/** Validates the bounds, and returns a function that finds the ranks between them. */
 function rangeOf(
   by: Measure,
   from: string,
@@ -157,7 +157,7 @@ function membersIn(
   return isReversed ? members.reverse() : members;
 }
 
-/** What the name of a command says. The rest can be chosen with options. */
+/** The options that the name of a range command implies. The others can be given as arguments. */
 interface RangeForm {
   readonly by?: Measure;
   readonly isReversed?: boolean;
@@ -245,7 +245,10 @@ function popper(end: End): Command {
   });
 }
 
-/** The sets after their number, and the options after them. Members of a plain set have the score 1. */
+/**
+ * Parses a key count and that many sets, and returns the remaining options. Members of a plain set have the
+ * score 1.
+ */
 function operandsOf(space: Keyspace, [word = '', ...words]: Words, command: string) {
   const count = integerOf(word);
   if (count < 1)

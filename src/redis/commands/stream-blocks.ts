@@ -1,5 +1,6 @@
 // Redis keeps a stream in blocks of up to 100 entries and about 4 KiB, and trimming with `~` removes only
-// whole blocks. The gateway has no blocks, so it computes where they would end (t_stream.c, listpack.c).
+// whole blocks. The gateway has no blocks, so it computes where those of Redis would end (t_stream.c,
+// listpack.c).
 
 import type { Stream, StreamEntry } from '../collections/stream.ts';
 import { unpack } from '../storage/packing.ts';
@@ -8,7 +9,7 @@ export const blockEntries = 100;
 const blockBytesMax = 4096;
 /** The header and the end of a listpack, and the three counters of a block. */
 const emptyBlockBytes = 13;
-/** By the number of bits that an integer needs, including its sign. */
+/** The size of an integer in a listpack, by the number of bits that it needs including its sign. */
 const integerSizes = [
   [13, 3],
   [16, 4],
@@ -16,7 +17,7 @@ const integerSizes = [
   [32, 6],
 ] as const;
 
-/** How many of the first `count` entries are in blocks that have no later entry. */
+/** How many of the first `count` entries lie in whole blocks, which is how many `~` may trim. */
 export function inWholeBlocks({ entries }: Stream, count: number): number {
   if (count >= entries.length) return entries.length;
   for (let start = 0; ; ) {

@@ -47,7 +47,7 @@ interface PendingQuery {
   readonly matches?: (delivery: Delivery) => boolean;
 }
 
-/** By id. */
+/** The pending deliveries of a group that match the query, sorted by id. */
 function pendingOf({ pending }: ConsumerGroup, query: PendingQuery): Delivery[] {
   const { first = 0n, last = idMax, count = Infinity, matches = () => true } = query;
   const { sortedNames } = pending;
@@ -72,7 +72,7 @@ function pendingCounts({ pending }: ConsumerGroup): Map<string, number> {
   return counts;
 }
 
-/** Has XDEL left a gap at this id or after it? Then positions cannot be counted. */
+/** True if XDEL has deleted an entry at or after this id, so that positions cannot be computed. */
 function hasGapFrom({ entries, counters: { deletedIdMax } }: Stream, id: EntryId): boolean {
   const first = entries.at(0);
   return first !== undefined && deletedIdMax >= first.id && deletedIdMax >= id;
@@ -236,7 +236,10 @@ function read(space: Keyspace, reading: Reading): Reply | Blocked {
   return attempt(space) ?? (timeoutMs === undefined ? nullArray : new Blocked(timeoutMs, attempt));
 }
 
-/** A command with wrong options has none. */
+/**
+ * Returns a function that finds the keys of XREAD or XREADGROUP. A command with invalid options has no
+ * keys.
+ */
 function streamKeys(isInGroup: boolean): (args: Words) => Words {
   return (args) => {
     const reading = replyOf(() => readingOf(args, isInGroup));
@@ -282,7 +285,10 @@ interface Claim {
   lastId?: EntryId;
 }
 
-/** Gives a pending entry to another consumer. Returns its reply, or none; null: the entry was deleted. */
+/**
+ * Assigns a pending entry to another consumer. Returns a list of zero or one replies, or null if the entry
+ * was deleted.
+ */
 function claim(
   space: Keyspace,
   { stream, group }: ReadPosition,
@@ -372,7 +378,7 @@ function groupOptionsOf(subcommand: string, words: Words) {
   return { mayCreate, read };
 }
 
-/** For XGROUP. */
+/** Returns the stream for an XGROUP command, which requires it to exist. */
 function streamToChange(space: Keyspace, key: string): Stream {
   if (space.has(key)) return space.edit(key, 'stream');
   throw new RedisError(
@@ -381,7 +387,7 @@ function streamToChange(space: Keyspace, key: string): Stream {
   );
 }
 
-/** For XINFO. */
+/** Returns the stream for an XINFO command, which requires it to exist. */
 function streamToShow(space: Keyspace, key: string): Stream {
   if (!space.has(key)) throw noSuchKey();
   return space.read(key, 'stream');
@@ -415,7 +421,8 @@ function streamFacts({ entries, counters, groups }: Stream): Reply {
   const blocks = Math.ceil(entries.length / blockEntries);
   return mapOf({
     length: entries.length,
-    // Clients find fields by their position, so these stay. They count the blocks that `~` trims.
+    // There is no radix tree, but clients find fields by position. These two report the blocks that `~`
+    // trims.
     'radix-tree-keys': blocks,
     'radix-tree-nodes': blocks + 1,
     'last-generated-id': idText(lastId),

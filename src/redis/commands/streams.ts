@@ -23,7 +23,7 @@ export function idText(id: EntryId): string {
   return `${id >> 64n}-${id & partMax}`;
 }
 
-/** `sequence`: for an id that has only milliseconds. */
+/** Parses an entry id. `sequence` is the default if the id has only milliseconds. */
 export function parseId(word: string, sequence = 0n): EntryId | null {
   const [, ms, second = sequence] = /^(\d{1,20})(?:-(\d{1,20}))?$/.exec(word) ?? [];
   if (ms === undefined || BigInt(ms) > partMax || BigInt(second) > partMax) return null;
@@ -77,7 +77,7 @@ function sizeOf(word: string, option: string): number {
   return Number(word);
 }
 
-/** Reads up to the first word that is no option. */
+/** Parses the trimming options, up to the first word that is not an option. */
 function takeTrimming(options: Options, isAdding: boolean): Trimming {
   const trimming: Trimming = {};
   for (;;) {

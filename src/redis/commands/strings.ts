@@ -42,13 +42,16 @@ function stringValue(content: string): Value {
   return { type: 'string', content };
 }
 
-/** An option such as `EX 10`. Its number is read later: another error may come first. */
+/** An option such as `EX 10`. Its number is parsed later, because Redis reports other errors first. */
 type Expiry =
   | { readonly name: TimeUnit; readonly time: string }
   | { readonly name: 'KEEPTTL' | 'PERSIST' }
   | null;
 
-/** The same option can be repeated, and the last one counts; different ones contradict each other. */
+/**
+ * Parses an expiry option. The same option may be repeated, and the last one wins; different ones are a
+ * syntax error.
+ */
 function takeExpiry(options: Options, before: Expiry, other: 'KEEPTTL' | 'PERSIST'): Expiry {
   const expiry = options.take(other)
     ? { name: other }
@@ -69,7 +72,7 @@ function expiresAtOf(expiry: Expiry, now: number, command: string): number | nul
 interface Assignment {
   readonly text: string;
   expiry: Expiry;
-  /** Answers with the previous value. */
+  /** Set if the command replies with the previous value. */
   isGet?: true;
   condition?: 'NX' | 'XX' | 'IFEQ';
   expected?: string;
@@ -152,7 +155,10 @@ function increment(arity: 2 | 3, sign: bigint): Command {
   );
 }
 
-/** The store counts with 53 bits, and knows no types. */
+/**
+ * Uses the store's own increment. That handles only 53 bits and plain strings, so other cases fall back to
+ * a transaction.
+ */
 function incrementOf(delta: number): FastPath | null {
   if (!Number.isSafeInteger(delta)) return null;
   return async (db, key, limit) => {
@@ -203,7 +209,10 @@ export function stringOrNull(space: Keyspace, key: string): string | null {
   return typeof content === 'string' ? content : null;
 }
 
-/** Unlike in lists, an end before the beginning stands for the first position. */
+/**
+ * Converts a range to `slice` arguments. Unlike for lists, an end that lies before the string's start means
+ * its first position.
+ */
 function rangeOf(first: number, last: number, length: number): [number, number] {
   if (first < 0 && first > last) return [0, 0];
   return sliceOf(first, Math.min(Math.max(last, -length), length - 1), length);

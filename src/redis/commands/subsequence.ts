@@ -5,7 +5,7 @@ import type { Keyspace } from '../keyspace.ts';
 import { integerOf } from '../numbers.ts';
 import { mapOf, RedisError } from '../resp.ts';
 
-/** Time and memory grow with the product of both lengths. */
+/** Limits the product of both lengths, to which time and memory are proportional. */
 const cellsMax = 1 << 24;
 
 /** Adjacent bytes of the subsequence, and where they begin in each string. */
@@ -14,7 +14,7 @@ interface Match {
   readonly text: string;
 }
 
-/** The last one comes first. */
+/** Finds the matching ranges of the two strings, the last one first. */
 function matchesOf(a: string, b: string): Match[] {
   if (a.length * b.length > cellsMax) throw new RedisError('ERR String too long for LCS');
   const lengths = new Uint16Array(a.length * b.length);

@@ -8,7 +8,7 @@ export type NumberKind = 'unsigned' | 'signed' | 'float';
 
 const scratch = Buffer.alloc(8);
 
-/** With the highest byte first. */
+/** Encodes a number in big-endian byte order. */
 export function numberToBytes(number: number, kind: NumberKind, size: number): string {
   if (kind === 'float')
     return scratch.toString(
@@ -20,14 +20,14 @@ export function numberToBytes(number: number, kind: NumberKind, size: number): s
   return scratch.toString('latin1', Math.max(0, 8 - size)).padStart(size, '\0');
 }
 
-/** Of an integer with more than 8 bytes, only the lowest 8 count, as in Redis. */
+/** Decodes a big-endian number. As in Redis, only the lowest 8 bytes of a longer integer count. */
 export function numberFromBytes(bytes: string, kind: NumberKind): number {
   if (kind === 'float')
     return scratch.write(bytes, 'latin1') === 4 ? scratch.readFloatBE() : scratch.readDoubleBE();
   scratch.write(bytes.slice(-8).padStart(8, '\0'), 'latin1');
   const bits = scratch.readBigUInt64BE();
   if (kind === 'unsigned' || bytes === '') return Number(bits);
-  // The position of the sign wraps around in the same way.
+  // For more than 8 bytes, the position of the sign bit wraps around, as in Redis.
   const sign = -1n << BigInt((bytes.length * 8 - 1) % 64);
   return Number(BigInt.asIntN(64, (bits & sign) === 0n ? bits : bits | sign));
 }
@@ -36,10 +36,13 @@ function reversed(bytes: string): string {
   return [...bytes].reverse().join('');
 }
 
-/** Adding it leaves no room for a fraction, so the number is rounded to the even neighbor. */
+/** Adding this constant leaves no bits for a fraction, so it rounds a number to an integer (ties to even). */
 const rounder = 2 ** 52 + 2 ** 51;
 
-/** The lower 32 bits of the sum, as it is stored. From 2^51 on, they are no longer those of the number. */
+/**
+ * Converts an argument to 32 bits: the low bits of the stored sum with `rounder`. From 2^51 on, these
+ * differ from the number's own bits.
+ */
 function bitsAt(args: Arguments, at: number): number {
   scratch.writeDoubleBE(args.number(at) + rounder);
   return scratch.readInt32BE(4);
@@ -83,7 +86,7 @@ interface Field {
   /** `c`: a string of a given size; `s`: one that ends with a zero; `x`: a byte without meaning. */
   readonly kind: NumberKind | 'c' | 's' | 'x';
   readonly size: number;
-  /** Between the order of its bytes and highest first. */
+  /** Converts between the field's byte order and big-endian. */
   readonly turn: (bytes: string) => string;
 }
 
@@ -100,7 +103,7 @@ const sizes: Readonly<Record<string, number>> = {
 };
 const integerBytesMax = 32;
 
-/** Of the format in the first argument. */
+/** Parses the format string, which is the first argument. */
 function* fieldsOf(args: Arguments): Generator<Field> {
   let turn = reversed;
   for (const [option] of args.text(0).matchAll(/[iIc]\d*|[^ ]/g)) {
@@ -134,7 +137,7 @@ function unpack(args: Arguments): LuaValue[] {
   let at = args.long(2, 1) - 1;
   if (at === -1) args.refuse(2, 'offset must be 1 or greater');
   for (const { kind, size, turn } of fieldsOf(args)) {
-    // The size of `c0` is the number before it.
+    // For `c0`, the length is the previously read number.
     const length =
       kind === 's' ? data.indexOf('\0', at) - at : size || Math.trunc(Number(values.pop()));
     if (!(at >= 0 && length >= 0 && at + length <= data.length))

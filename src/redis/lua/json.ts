@@ -1,4 +1,4 @@
-// The library `cjson`. JSON.parse cannot serve: strings are bytes here, and keys keep their order.
+// The library `cjson`. JSON.parse does not fit, because strings are bytes here, and keys keep their order.
 
 import { bytesOf } from '../../foundation/wire/key-pattern.ts';
 import { formatDouble } from '../numbers.ts';
@@ -72,12 +72,13 @@ function encode(value: LuaValue, settings: Settings, depth: number): string {
   return `{${[...value].map(([key, field]) => `${inner(nameOf(key))}:${inner(field)}`)}}`;
 }
 
-/** 0 or less: the table is an object. */
+/** The length of the table as an array. 0 or less means that it is encoded as an object. */
 function arrayLengthOf(table: LuaTable): number {
   let length = 0;
   for (const key of table.keys()) {
     if (typeof key !== 'number' || Math.floor(key) !== key || key < 1) return 0;
-    // Redis keeps the length in an `int`, so a table whose keys are times in milliseconds is an object.
+    // Redis keeps the length in an `int`, which overflows. So a table with millisecond timestamps as keys
+    // becomes an object.
     if (key > length) length = key > intMax ? -1 : key;
   }
   return length > Math.max(10, 2 * table.size)
@@ -86,7 +87,7 @@ function arrayLengthOf(table: LuaTable): number {
 }
 
 interface Token {
-  /** As error messages call it. */
+  /** The name of the token in error messages. */
   readonly name: string;
   readonly value?: LuaValue;
 }
@@ -111,7 +112,7 @@ class Decoder {
   readonly #text: string;
   readonly #depthMax: number;
   #token: Token = { name: '' };
-  /** Of the token. */
+  /** The start and end of the current token. */
   #start = 0;
   #end = 0;
 

@@ -10,7 +10,10 @@ export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction
 export type LuaTable = Map<LuaValue, LuaValue>;
 export type LuaFunction = (args: LuaValue[]) => LuaValue[];
 
-/** The arguments of a call, counted from 0. They stay in Lua, so large strings and tables cost nothing. */
+/**
+ * The arguments of a call, counted from 0. They are not copied out of Lua, so large strings and tables cost
+ * nothing.
+ */
 export interface Stack {
   readonly count: number;
   /** null: Lua cannot convert the argument. */
@@ -30,7 +33,9 @@ interface Opaque {
 /** `cjson.null`, the only light userdata. */
 export const jsonNull: Opaque = { type: 'userdata' };
 
-/** Raises an error in the script: a table, or a text after the place where it has happened. */
+/**
+ * Raises an error in the script. A table is raised as it is; a text gets the script's position as a prefix.
+ */
 export class LuaError extends Error {
   readonly value: string | LuaTable;
 
@@ -48,7 +53,7 @@ export function listOf(items: readonly LuaValue[]): LuaTable {
   return new Map(items.map((item, at) => [at + 1, item]));
 }
 
-/** From index 1 to the first nil. */
+/** The items of a Lua array, from index 1 to the first nil. */
 export function itemsOf(table: LuaValue | undefined): LuaValue[] {
   const items: LuaValue[] = [];
   while (table instanceof Map && table.has(items.length + 1))
@@ -58,7 +63,7 @@ export function itemsOf(table: LuaValue | undefined): LuaValue[] {
 
 const runMsMax = 1000;
 const memoryBytesMax = 256 << 20;
-/** Of the strings in the arguments of one call, or in one result. */
+/** The maximum total size of the strings in the arguments of one call, or in one result. */
 const copiedBytesMax = 64 << 20;
 const pageBytes = 64 << 10;
 
@@ -97,15 +102,15 @@ const firstUpvalue = -10_003;
 const allResults = -1;
 
 /**
- * C can only point to functions of WebAssembly. This module makes one of a function of JavaScript:
- * `(module (func (export "f") (import "m" "f") (param i32) (result i32)))`
+ * C function pointers can only refer to WebAssembly functions. This module wraps a JavaScript function in
+ * one: `(module (func (export "f") (import "m" "f") (param i32) (result i32)))`
  */
 const adapter = Buffer.from(
   '0061736d0100000001060160017f017f020701016d0166000007050101660000',
   'hex',
 );
 
-/** Lua raises errors with longjmp, which Emscripten leaves to the exceptions of its host. */
+/** Lua raises errors with longjmp, which Emscripten implements by throwing a JavaScript exception. */
 const longJump = Symbol('longjmp');
 
 let compiled: object | undefined;
@@ -119,10 +124,10 @@ export function loadInterpreter(): object {
 export class Machine {
   readonly #c: CApi;
   readonly #state: number;
-  /** A C function for all of `#functions`. Its upvalue says which one is meant. */
+  /** The one C function through which Lua calls all of `#functions`. Its upvalue selects the function. */
   readonly #dispatcher: number;
   readonly #functions: ((state: number) => number)[] = [];
-  /** Where C writes the length of a string. */
+  /** The address at which C functions store the length of a string. */
   readonly #length: number;
   readonly #context = createContext({});
   readonly #callWork = new Script('work()');
@@ -169,7 +174,7 @@ export class Machine {
       return convert(results);
     };
     try {
-      // Unlike a hook of Lua, this also ends loops in C, such as the search for a pattern.
+      // Unlike a Lua hook, this timeout also stops loops in C code, such as pattern matching.
       return this.#callWork.runInContext(this.#context, { timeout: runMsMax });
     } catch (cause) {
       if ((cause as NodeJS.ErrnoException).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT')
@@ -250,7 +255,10 @@ export class Machine {
     this.#c.lua_pushcclosure(state, this.#dispatcher, 1);
   }
 
-  /** A wrapper in Lua would not do: errors would name the wrapper's line instead of the script's. */
+  /**
+   * Installs a correction as a C function. With a wrapper in Lua, errors would name the wrapper's line
+   * instead of the script's.
+   */
   #correct(path: string, correction: Correction): void {
     const c = this.#c;
     const [library = 0, name = 0] = path.split('.').map((word) => this.#allocate(`${word}\0`));
@@ -317,7 +325,7 @@ export class Machine {
     else c.lua_pushnil(state);
   }
 
-  /** The stack from this index on. Each table is copied once, so tables may contain themselves. */
+  /** Copies the values on the stack from index `first` on. Each table is copied once, so cycles are safe. */
   #valuesFrom(state: number, first: number): LuaValue[] {
     const c = this.#c;
     const tables = new Map<number, LuaTable>();

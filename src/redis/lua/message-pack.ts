@@ -1,4 +1,4 @@
-// The library `cmsgpack`. A general MessagePack package cannot serve: it would read strings as UTF-8, and
+// The library `cmsgpack`. A general MessagePack package does not fit: it would read strings as UTF-8, and
 // choose other encodings for numbers than Redis does.
 
 import { type NumberKind, numberFromBytes, numberToBytes } from './binary.ts';
@@ -8,7 +8,7 @@ import { itemsOf, LuaError, type LuaTable, type LuaValue } from './machine.ts';
 
 type Kind = NumberKind | 'string' | 'array' | 'map';
 
-/** The first bytes that are followed by a number or a length, and its size. The shortest come first. */
+/** The formats whose tag byte is followed by a number or length of `size` bytes, shortest first. */
 const longForms: readonly (readonly [tag: number, Kind, size: number])[] = [
   [0xca, 'float', 4],
   [0xcb, 'float', 8],
@@ -29,7 +29,7 @@ const longForms: readonly (readonly [tag: number, Kind, size: number])[] = [
   [0xdf, 'map', 4],
 ];
 
-/** A small number or length is added to the first byte. */
+/** The formats that store a small number or length in the tag byte itself. */
 const shortForms: readonly (readonly [zero: number, Kind, min: number, max: number])[] = [
   [0x00, 'unsigned', 0, 127],
   [0x80, 'map', 0, 15],
@@ -121,7 +121,7 @@ class Decoder {
 /** Returns where the next value begins, or -1, and then the values. */
 function decode(args: Arguments, limit: number, offset: number): LuaValue[] {
   const data = args.text(0);
-  // The message of Redis has the length of the data in place of the limit.
+  // Redis prints the length of the data instead of the limit in this message, and so do we.
   if (offset < 0 || limit < 0)
     throw new LuaError(
       `Invalid request to unpack with offset of ${castToInt(offset)} and limit of ${data.length}.`,

@@ -43,7 +43,7 @@ export interface Program extends Code {
 interface Execution {
   readonly keys: Words;
   readonly args: Words;
-  /** Of `math.random`. */
+  /** The seed of `math.random`. */
   readonly seed: number;
   readonly execute: (words: Words) => Reply;
 }
@@ -57,7 +57,9 @@ export class Scripts {
   readonly libraries = new Map<string, { source: string; functions: readonly Program[] }>();
   readonly #scripts = new Map<string, Program>();
   #sourceBytes = 0;
-  /** Only a cache: it can be made again from the sources. */
+  /**
+   * The Lua interpreter with the compiled scripts. It is only a cache, and can be rebuilt from the sources.
+   */
   #lua: { readonly machine: Machine; readonly hashes: Set<string>; bytes: number } | null = null;
   #running: { readonly execute: Execution['execute']; protocol: Protocol } | null = null;
 
@@ -102,7 +104,7 @@ export class Scripts {
     return script;
   }
 
-  /** Returns its name. */
+  /** Loads a library of functions and returns its name. */
   loadLibrary(source: string, mayReplace: boolean): string {
     const name = /^#!lua +name=(\w+)\s/i.exec(source)?.[1];
     if (name === undefined) throw new RedisError('ERR Missing library metadata');
@@ -123,7 +125,7 @@ export class Scripts {
     return name;
   }
 
-  /** As in Redis, what a script has written before an error stays. */
+  /** Runs a script or function. As in Redis, the writes that it made before an error are kept. */
   run(program: Program, { keys, args, seed, execute }: Execution): Reply {
     const { hash, name } = program;
     if (!this.#lua?.hashes.has(hash)) this.#compile(program);
@@ -236,7 +238,7 @@ const plainFunctions: Readonly<Record<string, LuaValue>> = {
     if (level >= logLevels.LOG_NOTICE) queueMicrotask(() => console.log(`script: ${line}`));
     return [];
   },
-  // The cluster always replicates the effects of a script, and all of them.
+  // Always succeeds, because the cluster always replicates all effects of a script.
   replicate_commands: () => [true],
 };
 

@@ -5,7 +5,7 @@ import { castToInt, formatLong, intMax, readDouble, readUnsignedLong } from './c
 import { libraryOf } from './conversions.ts';
 import { type Correction, LuaError, type LuaTable, type Stack } from './machine.ts';
 
-/** For `int` arguments. Without indexes, it applies to all arguments. */
+/** Converts the arguments at these indexes to a C `int`, or all arguments if no index is given. */
 function withInts(...indexes: number[]): Correction {
   return (stack) => {
     for (let at = 0; at < stack.count; at++)
@@ -14,7 +14,7 @@ function withInts(...indexes: number[]): Correction {
   };
 }
 
-/** For positions in a string. No string has 2 GiB, so all larger positions mean the same. */
+/** Clamps string positions to 32 bits. No string reaches 2 GiB, so this does not change the result. */
 function withPositions(...indexes: number[]): Correction {
   const clamp = (position: number) => (position > 0 && position < 2 ** 63 ? intMax : -intMax);
   return (stack) => {
@@ -49,7 +49,10 @@ const format: Correction = (stack) => {
   return null;
 };
 
-/** Most calls have none, and Lua formats those faster by itself. */
+/**
+ * True if an argument is outside the range that 32-bit Lua formats correctly. If none is, Lua's own code is
+ * faster.
+ */
 function hasWideNumber(stack: Stack): boolean {
   for (let at = 1; at < stack.count; at++) {
     const number = stack.number(at) ?? 0;

@@ -8,7 +8,7 @@ import { encodeEffects, newName, type Segment, seal, sizeOfLog } from './effect-
 import { encodeHead, encodeValue, type LogHead } from './encoding.ts';
 
 export interface EncodedValue {
-  /** For the key itself. */
+  /** The value to store in the key itself. */
   readonly bytes: Buffer;
   /** null: `bytes` is the whole value. */
   readonly log: LogWrite | null;
@@ -17,11 +17,11 @@ export interface EncodedValue {
 export interface LogWrite {
   readonly name: string;
   readonly isNew: boolean;
-  /** They must be stored before the key. */
+  /** The new segments of the log, which must be stored before the key. */
   readonly segments: readonly Segment[];
 }
 
-/** A collection that was read from a log, and what has happened to it since. */
+/** A collection that was read from a log, and the effects that were applied to it since. */
 export interface Continuation {
   readonly head: LogHead;
   readonly effects: readonly Effect[];
@@ -29,15 +29,21 @@ export interface Continuation {
 
 export interface EncodingOptions {
   readonly limits: StorageLimits;
-  /** As few bytes as possible go into the key, because the transaction would be too large otherwise. */
+  /** Store as few bytes as possible in the key, because the transaction would otherwise be too large. */
   readonly isCompact: boolean;
   /** Called before work that is proportional to this many bytes. */
   readonly onBulk: (bytes: number) => void;
 }
 
-/** Tests use small ones, so that a few commands reach every form. */
+/**
+ * The limits that decide how a collection is stored. Tests use smaller ones, so that a few commands reach
+ * every form.
+ */
 export const storageLimits = {
-  /** Up to these, a collection is stored whole. As in Redis, only such a hash promises an order. */
+  /**
+   * A collection up to these sizes is stored whole. As in Redis, only such a small hash guarantees its
+   * order.
+   */
   wholeCountMax: 128,
   wholeBytesMax: 256 << 10,
   tailBytesMax: 4 << 10,
@@ -48,9 +54,12 @@ export const storageLimits = {
 };
 export type StorageLimits = Readonly<typeof storageLimits>;
 
-/** A log ends only well below the limits, so that a queue near them does not change its form all the time. */
+/**
+ * A collection is stored whole again only well below the limits, so that a queue near them does not keep
+ * changing form.
+ */
 const shrinkFactor = 4;
-/** What a head needs. */
+/** Enough bytes for the head of a log. */
 const compactBytesMax = 80;
 
 export function encodeChange(

@@ -21,7 +21,7 @@ const afterInternalKeys = `${internalPrefix}\x7f`;
 
 export interface Segment {
   readonly name: string;
-  /** Empty for the first one. */
+  /** The name of the previous segment; empty for the first one. */
   readonly previous: string;
   readonly bytes: string;
 }

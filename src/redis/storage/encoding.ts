@@ -50,7 +50,10 @@ const formats: { readonly [Of in Type]: Format<Contents[Of]> } = {
 };
 const types = new Map(Object.entries(formats).map(([type, { letter }]) => [letter, type as Type]));
 
-/** No UTF-8 text begins like this, and the random end keeps other data from doing so by chance. */
+/**
+ * Marks wrapped values. No UTF-8 text begins like this, and the random bytes make an accidental match
+ * unlikely.
+ */
 const mark = '\xffdsys\x00\x9e\x41\xc7\x1b\xe2\x58\xb3\x06\x7d\xf4';
 const headerBytes = mark.length + 2;
 const deflatedBytesMin = 16 << 10;
@@ -76,7 +79,7 @@ export function typeOf(stored: Uint8Array): Type {
   return wrappedType(stored) ?? 'string';
 }
 
-/** null: it is the whole value. */
+/** Decodes the head of a log. Returns null if the stored value is not a head. */
 export function decodeHead(stored: Uint8Array | null): LogHead | null {
   const type = stored && wrappedType(stored);
   if (!type || type === 'string' || formOf(stored) !== 'g') return null;
@@ -86,7 +89,7 @@ export function decodeHead(stored: Uint8Array | null): LogHead | null {
     );
     return { type, log, segment, sealedBytes: Number(sealed), tail };
   } catch {
-    // The gateway has not written this.
+    // The value only looks like a head, but was not written by the gateway.
     return null;
   }
 }
@@ -101,7 +104,7 @@ export function decodeValue(stored: Uint8Array): Value {
       formOf(stored) === 'z' ? inflateSync(body, { maxOutputLength: inflatedBytesMax }) : body;
     return { type, content: formats[type].from(unpack(latin1(items))) };
   } catch {
-    // The gateway has not written this.
+    // The value only looks like a wrapped one, so treat it as a plain string.
     return { type: 'string', content: latin1(stored) };
   }
 }

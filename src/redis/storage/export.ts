@@ -1,5 +1,6 @@
-// Copies of large collections, for `dsys copy` and `dsys snapshot`. A scan reads partitions at different
-// moments, so the internal keys that it meets need not fit the heads. They are read for each head instead.
+// Exports large collections for `dsys copy` and `dsys snapshot`. A scan reads partitions at different
+// times, so the segments that it finds may not match the heads. The segments of each head are read
+// separately instead.
 
 import type { Db, Entry } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -18,7 +19,10 @@ import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
 
 export type ExportedEntry = Pick<Entry, 'key' | 'value' | 'text' | 'expiresAt' | 'siblings'>;
 
-/** A head comes after its segments and before its registration. They must be written in that order. */
+/**
+ * Yields all entries. For each log, it yields the segments, the head and the registration, which must be
+ * written in this order.
+ */
 export async function* exportEntries(
   db: Pick<Db, 'get' | 'scan'>,
   prefix = '',
@@ -40,7 +44,8 @@ async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<Expo
     if (version.index === entry.version.index) throw damaged(key);
     return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
   }
-  // A gateway of the destination may have a later state of the original log in memory.
+  // Give the copy a new log name, because a gateway of the destination may have cached a later state of the
+  // original.
   const log = newName();
   return [
     ...chain.segments.map((each) => ({

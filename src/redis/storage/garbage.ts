@@ -1,8 +1,8 @@
 // Deletes logs to which no head refers any more: after a checkpoint, a failed attempt, or when a key was
 // deleted, overwritten or has expired.
 //
-// A transaction that begins a log checks its registration, and the transaction that gives a log up checks the
-// head and empties the registration. So only one of the two can commit, however late it arrives.
+// The transaction that creates a log checks its registration, and the transaction that deletes a log checks
+// the head and empties the registration. So only one of the two can commit, however late it arrives.
 
 import type { Db } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -27,7 +27,7 @@ export async function registeredLogs(db: Pick<Db, 'scan'>): Promise<string[]> {
   return logs;
 }
 
-/** Returns false if the log is in use. It can be repeated after any failure. */
+/** Deletes a log, or returns false if it is in use. Safe to repeat after any failure. */
 export async function collectLog(db: Store, log: string): Promise<boolean> {
   const registration = registrationKey(log);
   const isGarbage = await db.transaction(
@@ -51,7 +51,10 @@ async function deleteLog(db: Store, log: string): Promise<void> {
   await db.del(registrationKey(log), { timeoutMs });
 }
 
-/** Also finds segments without a registration, which an interrupted copy leaves. */
+/**
+ * Deletes all unused logs, including segments without a registration, which an interrupted copy leaves
+ * behind.
+ */
 export async function collectAllLogs(db: Store): Promise<void> {
   const logs = new Set<string>();
   for await (const { key } of db.scan({ prefix: internalPrefix, timeoutMs }))

@@ -1,6 +1,6 @@
-// The large collections in the memory of the gateway. Each is brought up to date by replaying what the store
-// says its log contains, also after the gateway's own writes. So it holds only committed effects, whatever
-// became of a transaction, and a restart takes the same path.
+// Caches the large collections in the gateway's memory. Each is updated by replaying its log from the
+// store, even after the gateway's own writes. So the cache holds only committed effects, whatever the
+// outcome of a transaction, and a restart uses the same code.
 
 import type { Db } from '../../database/client/api.ts';
 import { Aborted } from '../resp.ts';
@@ -29,13 +29,16 @@ export class StaleRead extends Error {}
 /** How long reading or writing a whole log may take. */
 export const bulkTimeoutMs = 30_000;
 
-/** Up to this many bytes are read segment by segment. A scan asks every partition. */
+/**
+ * Up to this many bytes, segments are read one by one. More are read with a scan, which queries every
+ * partition.
+ */
 const singleReadBytesMax = 32 << 10;
 const recentBytesMax = 8 << 20;
 
 interface Cached {
   readonly value: Value<CollectionType>;
-  /** How much of the log it has replayed. */
+  /** How many bytes of the log have been replayed. */
   bytes: number;
   version: number;
 }
@@ -56,7 +59,7 @@ export class LogCache {
     return [...this.#logs.keys()];
   }
 
-  /** null unless the collection in memory is exactly that of this head. */
+  /** The cached collection, or null unless it matches this head exactly. */
   valueAt(head: LogHead): Value<CollectionType> | null {
     const cached = this.#logs.get(head.log);
     return cached?.bytes === sizeOfLog(head) ? cached.value : null;
@@ -67,14 +70,14 @@ export class LogCache {
     return head.sealedBytes - (this.#logs.get(head.log)?.bytes ?? 0) > singleReadBytesMax;
   }
 
-  /** Rejects with StaleRead if the collection in memory is newer. */
+  /** Brings the cached collection up to this head. Rejects with StaleRead if the cache is already newer. */
   async load(stored: StoredHead): Promise<void> {
     const { head, version } = stored;
     while (this.#loading.has(head.log)) await this.#loading.get(head.log);
     const known = this.#logs.get(head.log);
     if (known !== undefined && known.bytes > sizeOfLog(head)) {
       if (known.version > version) throw new StaleRead();
-      // Another program has put an older head back.
+      // The log got shorter although the key is not older, so another program has restored an old head.
       this.forget(head.log);
     }
     const cached = this.#logs.get(head.log) ?? { value: emptyValue(head.type), bytes: 0, version };
@@ -90,7 +93,7 @@ export class LogCache {
     if (!(await loaded)) return this.load(stored);
   }
 
-  /** Saves reading it back. A segment never changes. */
+  /** Caches a segment that was just written, so that it need not be read back. Segments never change. */
   remember(segment: Segment): void {
     this.#recent.set(segment.name, segment);
     this.#recentBytes += segment.bytes.length;
@@ -137,7 +140,7 @@ export class LogCache {
     segments: readonly Segment[],
     start: number,
   ): void {
-    // If an effect is damaged, what was replayed before it must not stay.
+    // Remove the collection during the replay, so that a damaged effect does not leave it half updated.
     this.#logs.delete(head.log);
     let skipped = cached.bytes - start;
     let rest = '';
@@ -151,7 +154,10 @@ export class LogCache {
   }
 }
 
-/** A slice of a string keeps all of it in memory, so each element would keep a whole tail. */
+/**
+ * Copies the end of a string. A slice would keep the whole string in memory, so each element would retain a
+ * whole tail.
+ */
 function copyFrom(bytes: string, start: number): string {
   return Buffer.from(bytes.slice(start), 'latin1').toString('latin1');
 }

@@ -9,7 +9,10 @@ import { LogCache, StaleRead } from './log-cache.ts';
 
 type Store = Pick<Db, 'get' | 'put' | 'del' | 'scan' | 'transaction'>;
 
-/** Enough to share writes to the disk, and few enough for the queues of the nodes. */
+/**
+ * Limits on concurrent writes: high enough to share disk writes, and low enough not to fill the nodes'
+ * queues.
+ */
 const writeBytesMax = 2 << 20;
 const writesMax = 256;
 const collectionsMax = 16;
@@ -21,7 +24,7 @@ export class Logs {
   readonly #unborn = new Set<string>();
   readonly #suspects = new Set<string>();
   #collecting: Promise<void> | null = null;
-  /** False while the store is known to have no log, which saves an idle cluster the sweeps. */
+  /** False while the store is known to have no logs, which lets an idle gateway skip its sweeps. */
   #mayHaveLogs = true;
 
   constructor(db: Store) {
@@ -38,7 +41,7 @@ export class Logs {
     const created = [...writes].filter(([, { isNew }]) => isNew);
     for (const [, { name }] of created) this.#unborn.add(name);
     this.#mayHaveLogs ||= created.length > 0;
-    // First, so that a sweep finds the segments after a crash.
+    // Write the registrations first, so that a sweep finds the segments after a crash.
     await this.#putAll(
       created.map(([key, { name }]) => [registrationKey(name), Buffer.from(key)]),
       timeoutMs,
@@ -56,7 +59,10 @@ export class Logs {
     if (registrations.some(({ text }) => !text)) throw new StaleRead();
   }
 
-  /** A transaction has ended. `unused`: logs that it may have begun in vain, or replaced. */
+  /**
+   * Called when a transaction has ended. `unused` are the logs that it replaced or may have created in
+   * vain.
+   */
   release(created: Iterable<string>, unused: Iterable<string>): void {
     for (const log of created) this.#unborn.delete(log);
     for (const log of unused) this.#suspects.add(log);
@@ -86,7 +92,7 @@ export class Logs {
     while (this.#suspects.size > 0) {
       const logs = [...this.#suspects].slice(0, collectionsMax);
       for (const log of logs) this.#suspects.delete(log);
-      // The next sweep repeats what fails.
+      // Failures are ignored, because the next sweep tries again.
       const collected = await Promise.all(
         logs.map((log) => collectLog(this.#db, log).catch(() => false)),
       );
@@ -108,7 +114,7 @@ export class Logs {
   }
 }
 
-/** Whatever became of a segment, the command has had no effect. */
+/** Reports an outage as `NotSent`: whether or not a segment was stored, the command has had no effect. */
 function notSent(cause: unknown): never {
   throw isOutage(cause) ? new NotSent() : cause;
 }

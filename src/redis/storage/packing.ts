@@ -21,7 +21,7 @@ export function unpack(packed: string): string[] {
   return items;
 }
 
-/** `rest`: the beginning of an item that ends later. */
+/** Unpacks the complete items. `rest` is the start of an incomplete last item. */
 export function unpackComplete(packed: string): { items: string[]; rest: string } {
   const items: string[] = [];
   let start = 0;
