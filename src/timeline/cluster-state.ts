@@ -1,5 +1,5 @@
-// What a cluster looks like at one moment: the sum of all events until then. The page, `dsys top` and
-// `dsys explain` go through a timeline with it.
+// The state of a cluster at one moment, built by applying all events until then. The web UI, `dsys top` and
+// `dsys explain` use it to step through a timeline.
 
 import type { ConsensusName } from '../core/model/configuration.ts';
 import { byNumber } from '../core/model/ids.ts';
@@ -21,9 +21,9 @@ export interface ObservedNode {
   condition: NodeCondition;
   /** By group; 0 is the control group. */
   readonly replicas: Map<number, Replica>;
-  /** What it believes about its peers. */
+  /** What the node believes about each of its peers. */
   readonly beliefs: Map<string, BeliefEvent['belief']>;
-  /** Peers that it has lost the connection to. */
+  /** The peers to which the node has lost its connection. */
   readonly lost: Set<string>;
   /** What a node of `dsys test` has published about itself. */
   published: PublishedState | null;
@@ -39,18 +39,18 @@ export class ClusterState {
   t = 0;
   readonly nodes = new Map<string, ObservedNode>();
   readonly faults = new Map<string, FaultEvent>();
-  /** For Redis clients; null: there is none, or it was stopped. */
+  /** The Redis gateway, or null if there is none or it was stopped. */
   gateway: Pick<GatewayEvent, 'address' | 'condition'> | null = null;
   /** null: all nodes talk to each other. */
   topology: Topology | null = null;
-  /** By group: who was elected last, even if it has ended since. */
+  /** The most recently elected leader of each group, even if it no longer leads. */
   readonly elected = new Map<number, { readonly node: string; readonly term: number }>();
 
   get isPbft(): boolean {
     return this.opening?.consensus === 'pbft';
   }
 
-  /** The nodes are a user's program. dsys knows of them only what they or their adapter report. */
+  /** True if the nodes are a user's program, of which dsys knows only what they or their adapter report. */
   get isForeign(): boolean {
     return this.opening?.partitions === 0;
   }
@@ -116,7 +116,7 @@ export class ClusterState {
         const { replicas } = this.#nodeOf(event.node);
         if (role === 'none') replicas.delete(group);
         else replicas.set(group, { role, term, leader });
-        // In a PBFT cluster, the view alone says who is the primary, so any node knows it.
+        // In a PBFT cluster, the view determines the primary, so the event of any node names it.
         const elected = this.isPbft ? leader : role === 'leader' ? event.node : null;
         if (elected !== null && term > (this.elected.get(group)?.term ?? -1))
           this.elected.set(group, { node: elected, term });
@@ -145,7 +145,7 @@ export class ClusterState {
     }
   }
 
-  /** Changes of the copy do not change this state. */
+  /** Returns an independent copy. */
   clone(): ClusterState {
     const copy = new ClusterState();
     copy.opening = this.opening;
@@ -176,7 +176,7 @@ export class ClusterState {
     return newest;
   }
 
-  /** As its followers know it: the leader itself may have lost its memory since. */
+  /** The leader as its followers know it, because the leader itself may have lost its state since. */
   followedLeaderOf(group: number): { readonly node: string; readonly term: number } | null {
     let newest = this.leaderOf(group);
     for (const { replicas } of this.nodes.values()) {
@@ -226,7 +226,7 @@ export class ClusterState {
   }
 }
 
-/** After all events until `t`, which must be in order. */
+/** The state after all events up to `t`. The events must be sorted by time. */
 export function clusterStateAt(events: readonly TimelineEvent[], t: number): ClusterState {
   const clusterState = new ClusterState();
   for (const event of events) {
@@ -236,7 +236,7 @@ export function clusterStateAt(events: readonly TimelineEvent[], t: number): Clu
   return clusterState;
 }
 
-/** The fewest events that lead to a state. A timeline whose beginning was dropped starts with them. */
+/** A minimal list of events that rebuilds a state. It replaces the beginning of a timeline that was cut. */
 export function eventsOfState({
   opening,
   t,
@@ -273,7 +273,7 @@ interface Vocabulary extends Readonly<Record<Role, string>> {
   readonly term: string;
   /** For example `node1 leads in term 3`. */
   readonly leads: string;
-  /** How many nodes must agree. */
+  /** The word for the number of nodes that must agree. */
   readonly enough: string;
 }
 
@@ -298,10 +298,7 @@ const pbft: Vocabulary = {
   enough: 'quorum',
 };
 
-/**
- * The papers about Raft and PBFT have different words for the same things. What people read uses the words
- * of their cluster.
- */
+/** Raft and PBFT use different words for the same things, so texts use those of the cluster's protocol. */
 export function vocabularyOf(consensus: ConsensusName = 'raft'): Vocabulary {
   return consensus === 'pbft' ? pbft : raft;
 }

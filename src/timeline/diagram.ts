@@ -1,5 +1,5 @@
 // A timeline as a sequence diagram: a lane for each node or program, and a row for each message, fault,
-// change of state and log line. The page and `dsys explain` draw the same rows.
+// change of state and log line. The web UI and `dsys explain` draw the same rows.
 
 import { byNumber } from '../core/model/ids.ts';
 import type { MessageEvent, OperationEvent, RoleEvent } from '../database/events/node-events.ts';
@@ -35,17 +35,20 @@ export class Diagram {
   readonly #lanes = new Set<string>();
   /** For each node that is down or paused, the event that has made it so. */
   readonly #outages = new Map<string, TimelineEvent>();
-  /** True if the requests of clients are there as messages. */
+  /** True if the requests of clients appear as message events. */
   #hasRequests = false;
 
-  /** Clients, then nodes by their names. The programs of a simulation keep their order. */
+  /**
+   * The lanes in display order: clients, then nodes sorted by name. The programs of a simulation keep their
+   * own order.
+   */
   lanesOf({ opening, nodes }: ClusterState): readonly string[] {
     const order = opening?.programs ?? [clientLane, ...[...nodes.keys()].sort(byNumber)];
     const others = [...this.#lanes].filter((lane) => !order.includes(lane)).sort(byNumber);
     return [...order.filter((lane) => this.#lanes.has(lane)), ...others];
   }
 
-  /** `before`: the cluster just before the event. */
+  /** Adds the row of an event, if it has one. `before` is the state just before the event. */
   add(event: TimelineEvent, before: ClusterState): void {
     const isAboutPrograms = before.opening?.programs !== undefined;
     const content = isAboutPrograms ? ofProgramRun(event) : this.#contentOf(event, before);
@@ -108,7 +111,7 @@ export class Diagram {
     const cutting = [...faults.values()].filter(({ cuts }) => cuts.some(isThis));
     if (cutting.length > 0) return cutting;
     const outage = this.#outages.get(to);
-    // A paused node receives its messages later.
+    // A pause does not lose messages, because the node receives them later.
     if (outage?.kind === 'condition' && outage.condition !== 'paused') return [outage];
     return [...faults.values()].filter(
       ({ effect, disturbed }) => (effect?.kind ?? 'flaky') === 'flaky' && disturbed.some(isThis),
@@ -126,7 +129,7 @@ export function diagramOf(events: readonly TimelineEvent[]): Diagram {
   return diagram;
 }
 
-/** What the diagram shows of a row. Log lines and states stay as they are. */
+/** The label of a row in the diagram. Messages are summarized; log lines and states are shown unchanged. */
 export function labelOf({ to, text }: Row): string {
   return to === null ? text : summarizeMessage(text);
 }
@@ -142,7 +145,10 @@ export function lossText({ lostBy = [] }: Row): string {
 
 const ownRows = new WeakMap<OperationEvent, Row>();
 
-/** For an operation that the timeline does not have as a row. It is always the same one. */
+/**
+ * Creates a row for an operation that has none in the diagram. The same event always gives the same row
+ * object.
+ */
 export function rowOfOperation(event: OperationEvent): Row {
   const row = ownRows.get(event) ?? { t: event.t, event, ...ofOperation(event) };
   ownRows.set(event, row);
@@ -157,7 +163,7 @@ function inLane(from: string, kind: RowKind, text: string): Content {
 
 function ofOperation(event: OperationEvent): Content {
   const { node, client, outcome } = event;
-  // The names of the store's own clients are long keys.
+  // Omit the names of the store's own clients, which are long random strings.
   const text = `${client.startsWith('client') ? `${client}: ` : ''}${operationText(event)}`;
   if (node === null) return inLane(clientLane, 'client', text);
   if (outcome === 'unknown') return { kind: 'client', from: clientLane, to: node, text };
@@ -171,7 +177,7 @@ function ofFault(event: FaultEvent): Content {
   return inLane(node, 'recovery', `end of ${faultText(event)}`);
 }
 
-/** Of partitions, only the changes of their leaders. */
+/** The row for a role change. For partitions, only changes of the leader are shown. */
 function ofRole({ node, group, role, term }: RoleEvent, before: ClusterState): Content | null {
   const previous = before.nodes.get(node)?.replicas.get(group);
   if (previous?.role === role && previous.term === term) return null;
@@ -193,7 +199,7 @@ function storeMessageText({ what, group, index, term }: MessageEvent): string {
   return known === '' ? what : `${what} (${known})`;
 }
 
-/** The programs are under test, so the cluster behind them shows only who leads it. */
+/** In a run of `simulate`, the programs are under test, so the cluster's lane shows only who leads it. */
 function ofProgramRun(event: TimelineEvent): Content | null {
   if (event.kind === 'step') return ofStep(event);
   if (event.kind !== 'role' || event.group !== 0 || event.role !== 'leader') return null;

@@ -1,5 +1,5 @@
 // What happens in a cluster, as plain events on one clock. Live clusters, recorded runs and simulations
-// produce them; the page, `dsys top`, `dsys explain`, reports and traces only read them.
+// produce them; the web UI, `dsys top`, `dsys explain`, reports and traces only read them.
 //
 //   nodes (recorder.ts) ──┐
 //   processes, faults ────┼─► events, sorted by time ─► cluster-state.ts · format-event.ts · diagram.ts
@@ -18,20 +18,26 @@ import type { Passage } from './passage.ts';
 import type { ProgramActivity } from './program-events.ts';
 import type { ReplicaEvent } from './replica-event.ts';
 
-/** The first event. */
+/** The header of a timeline, which is its first event. */
 export interface TimelineHeader extends Moment {
   readonly kind: 'opening';
   readonly source: 'live' | 'recorded' | 'simulated';
   readonly cluster: string;
   /** Milliseconds since the epoch at t = 0; null in a simulation. */
   readonly epochMs: number | null;
-  /** 0: the nodes are a user's program, whose roles and keys are unknown. */
+  /**
+   * The number of partitions. 0 means that the nodes are a user's program, whose roles and keys are
+   * unknown.
+   */
   readonly partitions: number;
   /** Default: raft. */
   readonly consensus?: ConsensusName;
   /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
   readonly programs?: readonly string[];
-  /** For a history that tells only the order of its events: `t` is then their position, in thousandths. */
+  /**
+   * Set for a history that has only the order of its events and no times. `t` is then the position, in
+   * thousandths.
+   */
   readonly isUntimed?: true;
 }
 
@@ -46,7 +52,7 @@ export type NodeCondition =
   | 'crashed'
   | 'removed';
 
-/** What the process of a node does, seen from outside. */
+/** A change in the state of a node's process, as seen from outside. */
 export interface ConditionEvent extends AtNode {
   readonly kind: 'condition';
   readonly condition: NodeCondition;
@@ -64,13 +70,13 @@ export interface FaultEvent extends Moment {
   readonly effect?: Effect;
   /** Affected nodes. */
   readonly nodes: readonly string[];
-  /** Links that no message passes, by direction. */
+  /** The directed links that deliver no messages. */
   readonly cuts: readonly (readonly [from: string, to: string])[];
-  /** Links that lose or delay messages, by direction. */
+  /** The directed links that lose or delay some messages. */
   readonly disturbed: readonly (readonly [from: string, to: string])[];
 }
 
-/** The process that serves Redis clients. It is no member of the cluster. */
+/** The process that serves Redis clients. It is not a member of the cluster. */
 export interface GatewayEvent extends Moment {
   readonly kind: 'gateway';
   /** Such as `127.0.0.1:6379`. */
@@ -78,13 +84,16 @@ export interface GatewayEvent extends Moment {
   readonly condition: NodeCondition;
 }
 
-/** A scenario or lesson says something. */
+/** A scenario or lesson shows a piece of text. */
 export interface PassageEvent extends Moment {
   readonly kind: 'passage';
   readonly passage: Passage;
 }
 
-/** The verdict on a run. A violation is at the moment when it became visible, any other at the end. */
+/**
+ * The verdict on a run. The time of a violation is when it became visible; other verdicts are at the end of
+ * the run.
+ */
 export interface VerdictEvent extends Moment {
   readonly kind: 'verdict';
   readonly verdict: 'valid' | 'invalid' | 'unknown';
@@ -98,7 +107,10 @@ export interface VerdictEvent extends Moment {
   readonly witness: readonly WitnessOperation[];
   /** Operations that show when the data went wrong. They may repeat those of the witness. */
   readonly clues?: readonly Clue[];
-  /** For a test that has failed without a witness. `times`: those of the events that the sentences name. */
+  /**
+   * Explains a failed test that has no witness. `times` are the times of the events that the sentences
+   * mention.
+   */
   readonly explanation?: {
     readonly sentences: readonly string[];
     readonly times: readonly number[];
@@ -106,15 +118,18 @@ export interface VerdictEvent extends Moment {
 }
 
 export interface Clue extends WitnessOperation {
-  /** The write that was lost or repeated, the last right read, the first wrong one, or a later one. */
+  /**
+   * Why the operation matters: it is the lost or repeated write, the last correct read, the first wrong
+   * read, or a later read.
+   */
   readonly role: 'write' | 'right' | 'wrong' | 'result';
-  /** What it shows, as a sentence; may be empty. */
+  /** A sentence about what the operation shows; may be empty. */
   readonly remark: string;
 }
 
 export interface WitnessOperation extends OperationEvent {
   readonly text: string;
-  /** In the history. */
+  /** The operation's line in the history file. */
   readonly line: number;
   /** The JSON of the value that it wrote, and of the value that it returned. */
   readonly written: string | null;

@@ -1,5 +1,5 @@
-// Tells a timeline in plain sentences, with causes: `node3 was elected leader in term 4, because node1 was
-// killed`. Events that are too frequent or too small to tell have no sentence.
+// Describes a timeline in plain sentences, with causes: `node3 was elected leader in term 4, because node1
+// was killed`. Events that are too frequent or unimportant get no sentence.
 
 import { byNumber } from '../core/model/ids.ts';
 import type {
@@ -23,7 +23,10 @@ import { fieldOf, type StateEvent } from './program-events.ts';
 /** Events with the same topic become one sentence: `node1 and node3 believe that node2 is dead`. */
 interface Statement {
   readonly topic: string;
-  /** Sentences with the same state contradict each other, such as killed and started. */
+  /**
+   * The aspect that the sentence is about. Two sentences about the same one, such as killed and started,
+   * must keep their order.
+   */
   readonly state: string;
   readonly item: string;
   readonly compose: (items: readonly string[]) => string;
@@ -37,7 +40,10 @@ export interface EventLine {
   readonly event: TimelineEvent;
 }
 
-/** `before`: the cluster just before the event. null: not worth telling. */
+/**
+ * The sentence for an event, or null if it is not worth reporting. `before` is the state just before the
+ * event.
+ */
 export function sentenceOf(event: TimelineEvent, before: ClusterState): string | null {
   const told = toldOf(event, before);
   return told === null ? null : told.compose([told.item]);
@@ -51,11 +57,11 @@ interface Open extends Statement {
 const togetherMs = 500;
 const openMax = 32;
 
-/** Tells events one after the other, and puts those together that belong together. */
+/** Formats a sequence of events, and merges related ones into one sentence. */
 export class EventFormatter {
   #open: Open[] = [];
 
-  /** Returns a new line, or null: there is nothing to tell, or an earlier line says it now. */
+  /** Returns a new line, or null if the event is not worth reporting or was merged into an earlier line. */
   describe(event: TimelineEvent, before: ClusterState): EventLine | null {
     const told = toldOf(event, before);
     if (told === null) return null;
@@ -75,7 +81,10 @@ export class EventFormatter {
   }
 }
 
-/** True if `told` must come after this sentence: in an earlier one, it would change the meaning. */
+/**
+ * True if `told` must come after this sentence, because merging it into an earlier one would change the
+ * meaning.
+ */
 function isTurn({ state, item, items, line }: Open, told: Statement): boolean {
   if (told.state !== 'condition') return state === told.state && items.includes(told.item);
   const isElection = line.event.kind === 'role' && item === '';
@@ -109,7 +118,7 @@ function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
     case 'note':
       return single(event.node === null ? event.text : `${event.node} ${event.text}`);
     case 'passage':
-      // A step that is repeated is told each time.
+      // Each passage gets its own topic, so that a repeated step is reported each time.
       return { ...single(event.passage.text), topic: `passage ${event.t}` };
     case 'state':
       return ofState(event, before);
@@ -124,7 +133,7 @@ function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
   }
 }
 
-/** Also its state in one sentence. */
+/** Describes the gateway's condition in one sentence, both as an event and as a state. */
 export function gatewayText({
   address,
   condition,
@@ -163,7 +172,7 @@ export function withReason(text: string, { why }: ConditionEvent): string {
   return why === undefined ? text : `${text} with ${why}`;
 }
 
-/** For example `was killed`. null: not worth telling. */
+/** For example `was killed`. Returns null if the change is not worth reporting. */
 export function conditionText(condition: NodeCondition, previous?: NodeCondition): string | null {
   if (previous === condition) return null;
   return (condition === 'up' ? upWords(previous) : conditionWords[condition])?.[0] ?? null;
@@ -209,7 +218,7 @@ function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): S
   return { topic: 'candidate', state: 'candidate', item: node, compose };
 }
 
-/** Of all that a node publishes, only the beginning and the end of its leadership. */
+/** Reports a published state only if the node becomes the leader or stops being it. */
 function ofState({ node, fields }: StateEvent, before: ClusterState): Statement | null {
   const leads = fieldOf(fields, 'role')?.toLowerCase() === 'leader';
   if (leads === (before.nodes.get(node)?.replicas.get(0)?.role === 'leader')) return null;
@@ -218,7 +227,7 @@ function ofState({ node, fields }: StateEvent, before: ClusterState): Statement 
   return single(`${node} became the leader${term === null ? '' : ` in term ${term}`}`);
 }
 
-/** An adapter says only who leads, not why. */
+/** The sentence for a user's server. Its adapter reports only who leads, so there is no cause. */
 function ofServerRole(node: string, leads: boolean, led: boolean): Statement | null {
   if (leads === led) return null;
   if (led) return single(`${node} is no longer a leader`);
@@ -230,7 +239,7 @@ export function leadersText(nodes: readonly string[]): string {
   return `${listOf(nodes)} ${nodes.length === 1 ? 'leads' : 'lead'}`;
 }
 
-/** A PBFT cluster moves from view to view. Each has another primary, in a fixed order. */
+/** The sentence for a view change of a PBFT cluster, in which the nodes become the primary in turn. */
 function ofView(
   { node, role, term: view, leader }: RoleEvent,
   before: ClusterState,
@@ -278,12 +287,12 @@ function ofFault(event: FaultEvent): Statement | null {
   return single(effect === undefined ? `Fault: ${text}` : effectSentence(effect));
 }
 
-/** Killing a node, for example, also changes its condition. */
+/** True for faults that a condition event already reports, such as killing a node. */
 export function isImpliedByCondition({ effect }: FaultEvent): boolean {
   return effect !== undefined && ['kill', 'restart', 'pause'].includes(effect.kind);
 }
 
-/** Without details that only matter to a simulated network. */
+/** Describes a fault, without details that only matter to a simulated network. */
 export function faultText({ effect, text }: FaultEvent): string {
   if (effect === undefined) return text;
   if (effect.kind === 'partition') {
@@ -358,7 +367,7 @@ export function activityOf(
   const { client, level, outcome, why, node } = event;
   const result =
     outcome === 'ok' ? 'ok' : [outcome, why].filter((each) => each !== null).join(', ');
-  // Every node answers, and the name of a client is a long key.
+  // In PBFT, name the node instead of the client: every node responds, and client names are long keys.
   if (isPbft && node !== null) return `${node} answered ${what}: ${result}`;
   return `${client}: ${what}${level === null ? '' : ` at ${level}`}: ${result}`;
 }

@@ -5,13 +5,16 @@ import { shortened } from './program-events.ts';
 
 const listLengthMax = 24;
 const textLengthMax = 60;
-/** A string, which may lack its end, a bracket, a separator, or a run of other characters. */
+/**
+ * Matches one token: a string (possibly unterminated), a bracket, a separator, or a run of other
+ * characters.
+ */
 const tokens = /"(?:[^"\\]|\\.?)*"?|[[\]{},:]|[^"[\]{},:]+/gy;
 
 interface Field {
   name: string;
   json: string;
-  /** Of a list. */
+  /** The number of commas, if the value is a list. */
   commas: number;
 }
 
@@ -29,7 +32,10 @@ export function summarizeMessage(text: string): string {
   return `${text.slice(0, start)}${summary.join(', ')}${rest}`;
 }
 
-/** `length`: of the object; null: its end is missing. */
+/**
+ * Splits a JSON object into its fields. `length` is the length of the object, or null if its end is
+ * missing.
+ */
 function scanObject(text: string): { readonly fields: Field[]; readonly length: number | null } {
   const fields: Field[] = [];
   let depth = 0;

@@ -1,4 +1,5 @@
-// The page as one file that contains its events, for `--html`. It works without a server.
+// Builds the web UI as a single HTML file that contains its events, for `--html`. It works without a
+// server.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,9 +9,12 @@ import type { TimelineEvent } from './event.ts';
 import { type PageFacts, packEvents } from './packed-events.ts';
 import { startOf } from './verdict.ts';
 
-/** Of the packed events. The page around them has about 130 kB. */
+/** The maximum size of the packed events. The page around them adds about 130 kB. */
 const bytesMax = 1_700_000;
-/** What happens so close to a violation is always kept, unless even that is too much. */
+/**
+ * To fit the size limit, frequent events are kept only this close to the violation. Each distance is tried
+ * in turn.
+ */
 const nearMs = [60_000, 5000, 500];
 
 export function offlinePage(options: {
@@ -26,7 +30,7 @@ export function offlinePage(options: {
   return pageWith({ title, canRun: false, canReply: false, packed });
 }
 
-/** The page would follow a live cluster into the present. */
+/** Marks a live timeline as recorded, so that the page does not try to follow it into the present. */
 function asPast(event: TimelineEvent): TimelineEvent {
   return event.kind === 'opening' && event.source === 'live'
     ? { ...event, source: 'recorded' }
@@ -65,7 +69,7 @@ const placeholder = '{"facts":null}';
 /** The page that the build has made (.build/page.ts), with the facts that it starts with. */
 export function pageWith(facts: PageFacts): string {
   const page = readFileSync(join(packageRoot(), 'dist', 'viewer.html'), 'utf8');
-  // `<` could end the element that contains the facts.
+  // Escape `<`, which could close the HTML element that contains the JSON.
   const json = JSON.stringify(facts).replaceAll('<', '\\u003c');
   return page.replace(placeholder, () => json);
 }

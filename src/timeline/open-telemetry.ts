@@ -31,11 +31,11 @@ export interface TraceExport {
   }[];
 }
 
-/** Values of the protocol. */
+/** These numbers are defined by OTLP. */
 const kinds = { internal: 1, server: 2 } as const;
 const statuses = { ok: 1, error: 2 } as const;
 
-/** Ids contain the time, so that later exports have others. */
+/** Converts operations to traces. Their ids include the time, so that they differ between exports. */
 export function tracesOf(events: readonly TimelineEvent[]): TraceExport {
   const opening = events.find((event) => event.kind === 'opening');
   const writer = new SpanWriter(opening?.epochMs ?? 0);
@@ -90,7 +90,7 @@ class SpanWriter {
     this.#add(node, { name: what, kind: kinds.server, from: t - ms, to: t, attributes, status });
   }
 
-  /** From the moment when the replica has the entry until the client gets its response. */
+  /** Adds a span from when the replica stored the entry until the client got its response. */
   addEntry({ node, group, index, t }: EntryEvent, answeredAt: number): void {
     const attributes = [
       attribute('dsys.partition', String(group)),

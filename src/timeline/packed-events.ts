@@ -1,11 +1,14 @@
-// Events as columns, in which form the page gets them: all times one after the other, then all names, and
-// so on. That takes about a fifth of the space of lines of JSON, and is read several times faster.
+// Packs events into columns for the web UI: all times, then all names, and so on. That takes about a fifth
+// of the space of JSON lines, and is several times faster to read.
 
 import type { TimelineEvent } from './event.ts';
 
 type Fields = Record<string, unknown>;
 
-/** Its values, or a list of different ones and for each row its position there. One value needs none. */
+/**
+ * A column is a plain list of values, or the distinct values and each row's index into them. With a single
+ * distinct value, the indexes are omitted.
+ */
 type Column =
   | readonly unknown[]
   | { readonly values: readonly unknown[]; readonly positions?: readonly number[] };
@@ -13,18 +16,21 @@ type Column =
 /** The events with the same fields. */
 interface Table<Each> {
   readonly fields: readonly string[];
-  /** Those of `program` in a message. Their columns follow the others. */
+  /** The fields of a message's `program`. Their columns come after the others. */
   readonly inner: readonly string[];
   readonly columns: Each[];
 }
 
 interface Packed {
   readonly tables: readonly Table<Column>[];
-  /** For each event its table. */
+  /** The index of each event's table. */
   readonly order: readonly number[];
 }
 
-/** Times are stored in microseconds, as the difference to the event before, or to the arrival. */
+/**
+ * Times are stored in microseconds, relative to the previous event, or (for send times) to the message's
+ * arrival.
+ */
 export function packEvents(events: readonly TimelineEvent[]): string {
   const tables: Table<unknown[]>[] = [];
   const known = new Map<string, number>();
@@ -111,7 +117,7 @@ export interface PageFacts {
   readonly title: string;
   /** Can the page run commands? */
   readonly canRun: boolean;
-  /** Does a lesson wait for its buttons? */
+  /** True if a lesson is waiting for the user to reply with the page's buttons. */
   readonly canReply: boolean;
   /** The whole timeline, packed; null: the server sends it. */
   readonly packed: string | null;

@@ -1,5 +1,5 @@
-// What a scenario or lesson says while it plays, passage by passage. The terminal prints passages, and the
-// page shows them beside the cluster.
+// The texts that a scenario or lesson shows while it runs, as a sequence of passages. The terminal prints
+// passages, and the page shows them beside the cluster.
 //
 //   title ─► (prose | step)… ─► question ─► answer ─► step… ─► verdict ─► … ─► task ─► checked
 
@@ -15,7 +15,7 @@ export interface StepPassage {
   readonly verb: string;
   /** What was done and what came of it, for example `get cart through node2: milk`. */
   readonly text: string;
-  /** What that shows; may be empty. */
+  /** An explanation of what the step shows; may be empty. */
   readonly why: string;
 }
 
@@ -27,12 +27,12 @@ export interface QuestionPassage {
 
 export interface VerdictPassage {
   readonly kind: 'verdict';
-  /** The choice that the cluster has proved. */
+  /** The correct choice, which the cluster has just demonstrated. */
   readonly text: string;
   /** null: nobody has answered. */
   readonly isRight: boolean | null;
   readonly why: string;
-  /** The place in a paper. */
+  /** A reference to the section of a paper for further reading. */
   readonly read: string;
 }
 
@@ -63,10 +63,10 @@ export type Passage =
   | TaskPassage
   | CheckedPassage;
 
-/** Whoever plays waits for it. */
+/** Receives each passage. The scenario or lesson waits for the returned promise before it continues. */
 export type PassageListener = (passage: Passage) => void | Promise<void>;
 
-/** What stands before the text of a verdict. */
+/** The words that introduce a verdict, such as `Right.` */
 export function openingOf(passage: VerdictPassage | CheckedPassage): string {
   if (passage.kind === 'checked') return passage.isSolved ? 'Solved.' : 'Not yet.';
   if (passage.isRight === null) return 'The answer:';

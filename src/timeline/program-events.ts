@@ -10,7 +10,7 @@ export interface LogEvent extends Moment {
   readonly stack?: Stack;
 }
 
-/** The code at a place. It comes before the first event whose stack has that place. */
+/** The source code at a location. This event precedes the first event whose stack contains that location. */
 export interface SourceEvent extends Moment {
   readonly kind: 'source';
   readonly place: string;
@@ -27,7 +27,7 @@ export interface StateEvent extends Moment {
 
 export type PublishedState = readonly (readonly [name: string, text: string])[];
 
-/** Which nodes a broadcast workload has told to talk to each other, unless that is all with all. */
+/** The neighbors that a broadcast workload has assigned to each node. Not used if all nodes are neighbors. */
 export interface Topology {
   readonly shape: 'grid' | 'line' | 'tree';
   readonly neighbors: Readonly<Record<string, readonly string[]>>;
@@ -54,7 +54,7 @@ export interface StepEvent extends Moment {
   readonly stack: Stack;
 }
 
-/** All nodes of the simulated cluster together. */
+/** The single lane that represents all nodes of the simulated cluster. */
 export const clusterLane = 'the cluster';
 
 export type ProgramActivity = LogEvent | SourceEvent | StateEvent | TopologyEvent | StepEvent;

@@ -1,14 +1,14 @@
-// The timeline of a run of `simulate`: the steps of its programs, and the cluster behind them. Its time is
-// that of the steps in the terminal, so it begins when the programs do, after the cluster has started.
+// Builds the timeline of a run of `simulate`: the steps of its programs, and the cluster behind them. Its
+// times match the steps in the terminal, so it begins when the programs start, after the cluster is up.
 
 import { clusterStateAt, eventsOfState } from './cluster-state.ts';
 import type { TimelineEvent } from './event.ts';
 import { clusterLane } from './program-events.ts';
 
 export function programTimeline(parts: {
-  /** With the opening, and on the clock of the cluster. */
+  /** The cluster's events, including the header, with times on the cluster's clock. */
   readonly cluster: readonly TimelineEvent[];
-  /** When the programs began, on that clock. */
+  /** When the programs began, on the cluster's clock. */
   readonly startMs: number;
   readonly programs: readonly string[];
   readonly steps: readonly TimelineEvent[];
@@ -17,7 +17,8 @@ export function programTimeline(parts: {
   const [opening, ...initial] = eventsOfState(clusterStateAt(cluster, startMs));
   if (opening?.kind !== 'opening') return steps;
   const later = cluster.filter(({ t }) => t > startMs);
-  // Programs that only use Redis know nothing of the nodes behind it, unless a fault hits them.
+  // Hide the nodes if the programs never talk to them directly (they may only use Redis) and no fault hits
+  // them.
   const isInvolved =
     steps.some((step) => step.kind === 'step' && [step.from, step.to].includes(clusterLane)) ||
     cluster.some(({ kind }) => kind === 'fault');
@@ -30,7 +31,10 @@ export function programTimeline(parts: {
   ].sort((a, b) => a.t - b.t);
 }
 
-/** The title of the page. `node:test` does not tell the name of a test, so its file stands for it. */
+/**
+ * Adds the test's name to the title of the page. `node:test` does not expose that name, so the file name is
+ * used instead.
+ */
 export function withTestName(
   events: readonly TimelineEvent[],
   caller: { readonly test: string; readonly args: readonly string[] } | null,

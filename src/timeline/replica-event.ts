@@ -1,5 +1,5 @@
-// What a replica holds of a key, as an event, and the words for its parts. The terminal and the page use
-// the same words.
+// An event with a replica's state of one key, and the functions that format it. The terminal and the web UI
+// share them.
 
 import type { LoggedEntry, ReplicaState, TextValue, Write } from '../core/model/replica-view.ts';
 

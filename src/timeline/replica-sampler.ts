@@ -1,14 +1,20 @@
-// Chooses the keys whose replicas a timeline shows, and turns samples of these replicas into events. Whoever
-// watches or records a cluster takes the samples; the nodes keep nothing for it.
+// Chooses the keys whose replicas a timeline shows, and turns samples of these replicas into events. The
+// process that watches or records the cluster takes the samples; the nodes store nothing for this.
 
 import type { ReplicaState } from '../core/model/replica-view.ts';
 import type { TimelineEvent } from './event.ts';
 import type { ReplicaEvent } from './replica-event.ts';
 
 const usedMax = 8;
-/** Several pages may show the same cluster. */
+/**
+ * The maximum number of selected keys. There can be several, because several pages may show the same
+ * cluster.
+ */
 const selectedMax = 4;
-/** A load with ever new keys must not replace a key before anybody has seen it. */
+/**
+ * A key is sampled for at least this long, so that a workload with many new keys does not replace it before
+ * it is seen.
+ */
 const keptMsMin = 2000;
 
 interface Sampled {
@@ -18,7 +24,7 @@ interface Sampled {
 }
 
 export class ReplicaSampler {
-  /** Both have the latest key last. */
+  /** Both sets are ordered with the most recent key last. */
   readonly #used = new Set<string>();
   readonly #selected = new Set<string>();
   readonly #sampled = new Map<string, Sampled>();
@@ -36,7 +42,7 @@ export class ReplicaSampler {
     for (const key of event.keys) addLatest(this.#used, key, usedMax);
   }
 
-  /** Somebody looks at this key, so it is sampled even if it is not used. */
+  /** Marks a key that a user is looking at, so that it is sampled even if no client uses it. */
   select(key: string): void {
     addLatest(this.#selected, key, selectedMax);
   }

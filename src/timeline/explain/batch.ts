@@ -1,5 +1,5 @@
 // Explains the latest write of a key in a PBFT cluster: its place in the order, the votes of the nodes, and
-// their responses. The client believes a response that more nodes have given than may lie.
+// their responses. The client accepts a response once f + 1 nodes have given it.
 //
 //   client ─ put ─► all nodes · node1 ─ pre-prepare ─► the others · prepare · commit ─ ok ─► client
 
@@ -46,7 +46,7 @@ export function explainBatch(
   };
 }
 
-/** As the first node has recorded it, which is usually the primary. */
+/** The latest executed write of the key, as recorded by the first node that saw it, usually the primary. */
 function latestWrite(events: readonly TimelineEvent[], key: string): EntryEvent | undefined {
   const writes = events.filter(
     (event): event is EntryEvent => event.kind === 'entry' && event.keys.includes(key),
@@ -81,12 +81,12 @@ function isExecutionOf(event: TimelineEvent, { t, index }: EntryEvent): boolean 
   return event.kind === 'applied' && event.index >= index && event.t >= t;
 }
 
-/** Otherwise another batch may have taken its place in a later view. */
+/** True if the entry's batch was executed. If not, another batch may have replaced it in a later view. */
 function isExecuted(events: readonly TimelineEvent[], entry: EntryEvent): boolean {
   return events.some((event) => isExecutionOf(event, entry));
 }
 
-/** The first response of each node after the request had its place. */
+/** The first response of each node after the request was ordered. */
 function responsesTo(
   events: readonly TimelineEvent[],
   { t, client, what, keys }: EntryEvent,
@@ -100,7 +100,10 @@ function responsesTo(
   return [...first.values()];
 }
 
-/** A node sends its votes to all others, so each is shown once, at the node that has sent it. */
+/**
+ * The diagram steps of a batch. A node sends each vote to all others, but it is shown only once, at its
+ * sender.
+ */
 function stepsOfBatch(
   events: readonly TimelineEvent[],
   { t: proposed, group, index }: EntryEvent,
@@ -124,7 +127,7 @@ function stepsOfBatch(
   return [...steps.values()];
 }
 
-/** Only what was recorded: a busy node may have done more. */
+/** Describes the recorded votes. A busy node may have sent votes that it did not record. */
 function voteSentences(
   events: readonly TimelineEvent[],
   entry: EntryEvent,
@@ -145,7 +148,9 @@ function voteSentences(
   ];
 }
 
-/** Nodes record the true answer, also when they are corrupt and send another one. */
+/**
+ * Describes the responses. A corrupt node records its true response, even though it sends a different one.
+ */
 function responseSentences(
   answers: readonly OperationEvent[],
   clusterState: ClusterState,
@@ -160,7 +165,7 @@ function responseSentences(
   ];
 }
 
-/** The name of a client is its public key. The beginning is enough to tell it from others. */
+/** A client's name is its public key, whose first characters are enough to identify it. */
 function clientOf({ client }: EntryEvent): string {
   return `client ${client?.slice(0, 8)}`;
 }

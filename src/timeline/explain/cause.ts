@@ -1,5 +1,5 @@
-// What has led to a violation: the faults, the changes of the leader and the lost messages that concern the
-// operations that contradict each other. It reports what was recorded, and does not guess at the bug.
+// Finds what led to a violation: the faults, the changes of the leader and the lost messages that concern
+// the operations that contradict each other. It reports what was recorded, and does not guess at the bug.
 //
 //   verdict ─► witness.ts ─► spread.ts ─► outages.ts ─► leadership.ts ─► findings, and their rows
 //              operations    the value    faults        leaders
@@ -19,7 +19,10 @@ import { causeOfUndecided } from './undecided.ts';
 import { causeInOperations } from './violation.ts';
 import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
 
-/** A broken protocol or invariant has no operations, so it is shown with the rows just before it. */
+/**
+ * A protocol or invariant violation has no witness operations, so this many rows before it are shown
+ * instead.
+ */
 const endingRows = 12;
 
 /** True if `causeOf` has something to say. */
@@ -55,7 +58,10 @@ function causeOfFailedTest(
   return { findings, rows, failing: new Set(), outages: [] };
 }
 
-/** The search of `simulate` has already left out every fault that the failure does not need. */
+/**
+ * Explains a failure of `simulate`. Shrinking has already removed all faults that the failure does not
+ * need.
+ */
 function causeInSteps(all: readonly Row[]): Cause {
   const rows = all.filter(({ event }) => event.kind === 'step' && event.isRelevant);
   const findings = rows.flatMap((row) => {
@@ -98,11 +104,11 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
     isReduced: opening?.source === 'simulated',
     droppers: new Set(spread?.findings.flatMap(({ row }) => row?.lostBy ?? [])),
   });
-  // The store must survive the crash of a node, but that of a user's program ends its test.
+  // A crash explains a failure only for a user's program. The store is expected to survive crashes.
   const crash = witness.length === 0 && isForeign ? explainCrash(past) : null;
   const facts = [
     ...(crash?.findings ?? []),
-    // Of a history file, the faults are not known.
+    // A history file has no nodes and its faults are unknown, so do not claim that there were none.
     ...(outages.length === 0 && nodes.size > 0
       ? [noFault(Math.min(spanOf(first).start, crash?.findings[0]?.t ?? t))]
       : []),
@@ -110,7 +116,7 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
     ...told.flatMap(({ findings }) => findings),
     ...(spread?.findings ?? []),
   ];
-  // Without a fault, the elections are all that can explain it.
+  // If there was no fault, only elections can explain the violation, so include all of them.
   const since = outages.length === 0 ? 0 : Math.min(...facts.map((finding) => finding.t));
   const findings = [
     ...facts,
@@ -148,7 +154,7 @@ function spreadFindings(
     nodes,
     reader: last.node,
   });
-  // The summary holds until the last operation, and is told just before it.
+  // Place the summary just before the last operation, because it describes the state up to then.
   const t = Math.max(request.t, startOf(last) - 0.001);
   const findings = [
     ...losses.map(({ row, text }) => findingAt(row, text, 'fault')),

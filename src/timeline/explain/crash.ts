@@ -3,11 +3,11 @@
 import type { Row } from '../diagram.ts';
 import { type Finding, findingAt } from './findings.ts';
 
-/** Room for an error with its stack trace. */
+/** Enough log rows for an error with its stack trace. */
 const rowsMax = 24;
 const errorLine = /^\W*[\w.$]*(error|exception)\b.*:|\bpanic|\bfatal\b/i;
 
-/** null: no node has crashed. */
+/** Explains the last crash of a node. Returns null if no node has crashed. */
 export function explainCrash(
   past: readonly Row[],
 ): { readonly findings: readonly Finding[]; readonly rows: readonly Row[] } | null {
@@ -20,7 +20,8 @@ export function explainCrash(
   const own = past
     .slice(0, at)
     .filter(({ from, to, isLost }) => from === node || (to === node && !isLost));
-  // Messages that arrive while it prints its error are no longer read.
+  // Start from the node's last sent message: it no longer reads messages that arrive while it prints its
+  // error.
   const sent = own.findLastIndex(({ from, to }) => from === node && to !== null);
   const since = own.slice(sent + 1);
   const received = since.find(({ to }) => to === node);

@@ -10,7 +10,7 @@ import type { Explanation } from './explain.ts';
 import { type Round, roundsOf, sentencesOfRound, stepsOfRound } from './rounds.ts';
 import type { DiagramStep } from './steps.ts';
 
-/** `subject`: a node, or `leader`. null: the nodes do not remember that this node has been the leader. */
+/** `subject` is a node name or `leader`. Returns null if no recorded event shows that node as the leader. */
 export function explainElection(
   subject: string,
   events: readonly TimelineEvent[],
@@ -40,7 +40,10 @@ function stateAfter(events: readonly TimelineEvent[]): ClusterState {
   return clusterState;
 }
 
-/** The first event of each term that has a leader. Every node of a PBFT cluster knows the primary. */
+/**
+ * The first event of each term that has a leader. In a PBFT cluster, the event of any node names the
+ * primary.
+ */
 function leadershipsOf(events: readonly TimelineEvent[], isPbft: boolean): readonly RoleEvent[] {
   const found: RoleEvent[] = [];
   for (const event of events.filter(isControlRole)) {
@@ -54,7 +57,10 @@ function isControlRole(event: TimelineEvent): event is RoleEvent {
   return event.kind === 'role' && event.group === 0;
 }
 
-/** A node that is paused or was replaced may still believe that it leads. */
+/**
+ * True if the last elected node still leads and is running. A paused or replaced node may only believe that
+ * it leads.
+ */
 function hasLeader({ elected, nodes }: ClusterState): boolean {
   const node = nodes.get(elected.get(0)?.node ?? '');
   return node?.replicas.get(0)?.role === 'leader' && node.condition !== 'paused';
@@ -82,7 +88,10 @@ function explainVictory({ won, previous, before, events }: Change): Explanation 
   );
 }
 
-/** `won` may come from the history of the cluster, whose times are less exact than those of the node. */
+/**
+ * The time and votes of a victory, from the node's own record if possible, because the time of `won` may be
+ * less exact.
+ */
 function victoryOf(
   won: RoleEvent,
   events: readonly TimelineEvent[],
@@ -96,7 +105,9 @@ function victoryOf(
   return { t: won.t, votes: null };
 }
 
-/** Without the rounds of nodes that gave up and followed this leader again. */
+/**
+ * The rounds since the previous leader, except those of nodes that gave up and followed that leader again.
+ */
 function roundsAfter(
   previous: RoleEvent | undefined,
   events: readonly TimelineEvent[],
@@ -110,7 +121,10 @@ function roundsAfter(
   );
 }
 
-/** A node without a majority asks again and again. Only its first and its last attempt are told. */
+/**
+ * Describes the rounds. A node without a majority keeps trying, so only its first and last attempts are
+ * shown.
+ */
 function describeRounds(
   rounds: readonly Round[],
   events: readonly TimelineEvent[],

@@ -1,6 +1,6 @@
 // Explains what happened to a key or to one operation: where the key is stored, who led its partition, the
 // path of the latest write, and why an operation failed. Everything comes from the timeline, except the
-// present state of the key, which the caller asks for.
+// present state of the key, which the caller provides.
 
 import { quorumOf } from '../../core/model/configuration.ts';
 import type { EntryEvent, OperationEvent } from '../../database/events/node-events.ts';
@@ -24,7 +24,7 @@ export interface Explanation {
   readonly sentences: readonly string[];
   /** In order of time. */
   readonly steps: readonly DiagramStep[];
-  /** When the operation began: the zero of the steps. */
+  /** When the operation began. The times of the steps are shown relative to it. */
   readonly began: number | null;
 }
 
@@ -102,7 +102,7 @@ export function explainFailure(
   const steps = [
     ...stepsOfAttempts(answers),
     ...(entry === undefined ? [] : stepsOfEntry(events, entry)).filter(
-      // Later, another entry has its position.
+      // Skip the later steps of an entry that was replaced, because they belong to its replacement.
       ({ t }) => t <= ended || (entry !== undefined && isKept(events, entry)),
     ),
     ...stepsOfFailure(events, { group, from: began, until: ended }),
@@ -126,8 +126,8 @@ function inOrder(steps: readonly DiagramStep[]): readonly DiagramStep[] {
 }
 
 /**
- * False: the leader of a later term did not have the entry. Nodes always record the first entry of a
- * term: it is at or before the position of an entry that was replaced.
+ * False if a leader of a later term replaced the entry. Nodes always record the first entry of a term, and
+ * its index is at or before that of any entry that it replaced.
  */
 function isKept(events: readonly TimelineEvent[], { group, index, term }: EntryEvent): boolean {
   return !events.some(
@@ -136,7 +136,10 @@ function isKept(events: readonly TimelineEvent[], { group, index, term }: EntryE
   );
 }
 
-/** A transaction writes only when its outcome is committed, which may be another entry. */
+/**
+ * True if the entry's write took effect. A transaction writes only when its outcome is committed, which may
+ * be in another entry.
+ */
 function isCommitted(
   events: readonly TimelineEvent[],
   { group, index, what, transaction }: EntryEvent,
@@ -161,13 +164,16 @@ function operationOf(
 ): OperationEvent | undefined {
   return events.findLast((event): event is OperationEvent => {
     if (event.kind !== 'operation' || !keys.some((key) => event.keys.includes(key))) return false;
-    // A write at `one` is answered before it is merged.
+    // A write at `one` gets its response before it is merged.
     if (what === 'merge') return event.level === 'one' && event.what !== 'get' && event.t <= t;
     return event.client === client && (event.index === index || event.what === 'transact');
   });
 }
 
-/** Reads do not carry the name of their client, so their time decides. */
+/**
+ * True if the event is an attempt of the failed operation. Reads have no client name, so they are matched
+ * by time.
+ */
 function belongsTo(
   event: OperationEvent,
   { client, began, ended, what }: FailedOperation,
@@ -195,7 +201,10 @@ function writeSentence(entry: EntryEvent, operation: OperationEvent | undefined)
   return `Its latest recorded write is entry ${index} of term ${term}: ${how}${writer}.`;
 }
 
-/** Only what was recorded: a node that was busy or restarted may have done more. */
+/**
+ * Describes which replicas stored and applied the entry. A busy or restarted node may have done more than
+ * it recorded.
+ */
 function ackSentences(steps: readonly DiagramStep[], { replicas }: KeyFacts): readonly string[] {
   const having = (what: DiagramStep['did']): readonly string[] =>
     replicas.filter((node) => steps.some(({ from, did }) => from === node && did === what));
@@ -247,8 +256,8 @@ interface Failure {
 }
 
 /**
- * Why an operation failed: the state of the partition's leader and replicas at that time. Sentences, the
- * most important one first. Empty: the timeline shows nothing unusual.
+ * Explains why an operation failed, from the state of the partition's leader and replicas at that time.
+ * Returns sentences, the most important first, or none if the timeline shows nothing unusual.
  */
 function causesOf(failure: Failure): readonly string[] {
   const { failed, events } = failure;
@@ -265,7 +274,7 @@ function causesOf(failure: Failure): readonly string[] {
 
 const ended: readonly string[] = ['killed', 'paused', 'stopped', 'crashed'];
 
-/** The leader was killed or paused during the operation. */
+/** Reports if the leader was killed or paused during the operation. */
 function lostLeader({ failed, facts, events }: Failure): readonly string[] {
   const before = clusterStateAt(events, failed.began).followedLeaderOf(facts.partition)?.node;
   const lost = events.findLast(
@@ -282,7 +291,7 @@ function lostLeader({ failed, facts, events }: Failure): readonly string[] {
   return [`${lost.node}, the ${leader}, was ${wordOf(lost.condition)} ${ms} ms after the request.`];
 }
 
-/** A fault cuts a node off from so many replicas that it has no quorum. */
+/** Reports the faults that cut a node off from so many replicas that it has no quorum. */
 function separated({ facts }: Failure, clusterState: ClusterState): readonly string[] {
   const { replicas } = facts;
   const quorum = quorumOf(clusterState.isPbft ? 'pbft' : 'raft', replicas.length);
@@ -313,7 +322,7 @@ function stopped({ facts: { replicas } }: Failure, { nodes }: ClusterState): rea
   return [`${listOf(states)}, so ${others}.`];
 }
 
-/** Silence and forged messages look like a node that is down. */
+/** Reports corrupt nodes, whose silence or forged messages look like a node that is down. */
 function corrupt({ faults }: ClusterState): readonly string[] {
   const nodes = [...faults.values()].flatMap(({ effect }) =>
     effect?.kind === 'corrupt' ? [scopeOf(effect)] : [],
@@ -321,7 +330,7 @@ function corrupt({ faults }: ClusterState): readonly string[] {
   return nodes.length === 0 ? [] : [`Corrupt at that time: ${listOf(nodes)}.`];
 }
 
-/** A transaction had locked the key and was not finished. */
+/** Reports an unfinished transaction that had locked the key. */
 function locked({ failed, facts, events }: Failure): readonly string[] {
   const inPartition = events.filter(
     (event): event is EntryEvent =>
@@ -341,7 +350,7 @@ function locked({ failed, facts, events }: Failure): readonly string[] {
   ];
 }
 
-/** What changed afterwards. */
+/** Reports the next leader that was elected after the operation began. */
 function elected({ failed, facts, events }: Failure): readonly string[] {
   const next = events.find(
     (event) =>

@@ -8,14 +8,14 @@ export interface Cause {
   readonly findings: readonly Finding[];
   /** The part of the diagram that shows them. */
   readonly rows: readonly Row[];
-  /** Those of the rows that belong to the operation or the step that has failed. */
+  /** The rows that belong to the failed operation or step. */
   readonly failing: ReadonlySet<Row>;
   /** The faults among the findings, unless they are steps of a program. */
   readonly outages: readonly Outage[];
 }
 
 export interface Finding {
-  /** null: it sums up several rows. */
+  /** The row that shows the finding, or null if it summarizes several rows. */
   readonly row: Row | null;
   readonly t: number;
   readonly text: string;

@@ -11,10 +11,13 @@ interface Change {
   readonly role: string;
 }
 
-/** Before the operation, and after it. */
+/** The maximum number of elections that are shown before the operation, and again after it. */
 const electionsMax = 3;
 
-/** `since`: earlier elections are left out. `group`: the Raft group of the operation's key. */
+/**
+ * Finds the leader changes around an operation. Elections before `since` are omitted. `group` is the Raft
+ * group of its key.
+ */
 export function leaderFindings(
   rows: readonly Row[],
   operation: Pick<WitnessOperation, 't' | 'node'>,
@@ -26,7 +29,8 @@ export function leaderFindings(
   );
   const before = elections.filter(({ row }) => row.t <= operation.t).slice(-electionsMax);
   const after = elections.filter(({ row }) => row.t > operation.t).slice(0, electionsMax);
-  // A former leader gives up the writes that the new one does not have.
+  // Also report if the operation's node stepped down, because it then discards the writes that the new
+  // leader lacks.
   const next = changes.find(({ row }) => row.from === operation.node && row.t > operation.t);
   const demotions = next?.role === '' && next.row.kind === 'state' ? [next.row] : [];
   return [
@@ -47,7 +51,10 @@ function changesIn(rows: readonly Row[], group: number): readonly Change[] {
   });
 }
 
-/** null: the row does not tell. */
+/**
+ * The leader role that a row reports, an empty string if the node does not lead, or null if the row says
+ * nothing about it.
+ */
 function roleIn({ event, text }: Row, group: number): string | null {
   if (event.kind === 'condition') return event.condition === 'killed' ? '' : null;
   if (event.kind === 'role' && event.group === group) return event.role === 'leader' ? text : '';

@@ -18,7 +18,7 @@ export function outagesIn(rows: readonly Row[]): readonly Outage[] {
   for (const row of rows) {
     if (row.kind !== 'fault' && row.kind !== 'recovery') continue;
     const { event } = row;
-    // These are effects of a fault or of a bug.
+    // Skip these conditions: they are effects of a fault or a bug, not faults themselves.
     if (
       event.kind === 'condition' &&
       ['suspect', 'unreachable', 'crashed'].includes(event.condition)
@@ -48,7 +48,7 @@ interface Span {
 const outagesMax = 4;
 
 interface Concern extends Readonly<Record<'first' | 'last', Span>> {
-  /** Those of the two operations. */
+  /** The nodes that handled the two operations. */
   readonly nodes: readonly (string | null | undefined)[];
   /** The starts of the faults that have dropped a message between them. */
   readonly droppers: ReadonlySet<TimelineEvent>;
@@ -56,7 +56,10 @@ interface Concern extends Readonly<Record<'first' | 'last', Span>> {
   readonly isReduced: boolean;
 }
 
-/** `first` and `last`: the times of the two operations that contradict each other. */
+/**
+ * Selects the faults that may explain a violation. `first` and `last` are the times of the two
+ * contradicting operations.
+ */
 export function relevantOutages(
   all: readonly Outage[],
   { first, last, nodes, droppers, isReduced }: Concern,
@@ -66,7 +69,7 @@ export function relevantOutages(
     past.filter(({ start, end }) => start.t <= span.end && (end === null || end.t >= span.start));
   const certain = past.filter(({ start }) => droppers.has(start.event));
   const active = [...certain, ...during(first), ...during(last)];
-  // One of the few faults of a reduced run can matter long after its end.
+  // A shrunk run has few faults, and each can matter long after it ended, so keep them all.
   if (isReduced && certain.length === 0 && past.length <= outagesMax) return past;
   const later = past.filter(({ start }) => start.t > first.end);
   const atNodes = later.filter(({ start }) => nodes.includes(start.from));

@@ -1,6 +1,6 @@
-// Explains one request to a program under test. dsys cannot look into the program, so it shows the
-// messages that can have carried the request: the chain from it to its response, in which each is sent
-// after the one before has arrived.
+// Explains one request to a program under test. dsys cannot look inside the program, so it shows the
+// messages that may have carried the request: a chain from the request to its response, in which each
+// message is sent after the previous one arrived.
 
 import type { MessageEvent } from '../../database/events/node-events.ts';
 import { clusterStateAt } from '../cluster-state.ts';
@@ -61,7 +61,7 @@ export function explainRequest(
 
 const sentAt = ({ t, program }: MessageEvent): number => program?.sentAt ?? t;
 
-/** Those whose senders can have known of the request. */
+/** The messages whose senders could have known of the request when they sent them. */
 function causedBy(
   request: MessageEvent,
   messages: readonly MessageEvent[],
@@ -74,7 +74,7 @@ function causedBy(
   });
 }
 
-/** Those whose receivers can have passed them on to the response. */
+/** The messages that could have influenced the response, directly or through other messages. */
 function leadingTo(
   answer: MessageEvent,
   messages: readonly MessageEvent[],

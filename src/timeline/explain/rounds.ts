@@ -1,5 +1,5 @@
-// The rounds of an election. In a round, one node asks the others for their votes or pre-votes, and each
-// of them decides. Every reason that is told here was recorded by the node that made the decision.
+// The rounds of an election. In a round, one node asks the others for their votes or pre-votes, and each of
+// them decides. Every reason that is reported here was recorded by the node that made the decision.
 
 import { assertNever } from '../../core/model/assert.ts';
 import type { Campaign, Verdict, VoteRule } from '../../core/raft/contract.ts';
@@ -14,7 +14,7 @@ export interface Round {
   readonly candidate: string;
   readonly term: number;
   readonly pre: boolean;
-  /** null: only the voters remember the round. */
+  /** The candidate's record of the round, or null if only the voters recorded it. */
   readonly campaign: Campaign | null;
   /** By voter. */
   readonly answers: Map<string, VoteResponse>;
@@ -23,7 +23,7 @@ export interface Round {
 interface VoteResponse {
   readonly t: number;
   readonly isGranted: boolean;
-  /** null: only the candidate remembers the response. */
+  /** The voter's record of its decision, or null if only the candidate recorded the response. */
   readonly verdict: Verdict | null;
 }
 
@@ -50,11 +50,14 @@ function addVerdict(rounds: Round[], t: number, voter: string, verdict: Verdict)
   );
   if (round === undefined)
     rounds.push({ t, candidate, term, pre, campaign: null, answers: new Map([[voter, answer]]) });
-  // A request may arrive twice. As for the candidate, a yes counts whatever follows it.
+  // A request may arrive twice. Keep a granted vote whatever follows, as the candidate does.
   else if (!round.answers.get(voter)?.isGranted) round.answers.set(voter, answer);
 }
 
-/** A voter that was stopped or restarted since then has forgotten its verdict. */
+/**
+ * Adds a response from the candidate's records, because a voter that has stopped or restarted has lost its
+ * own.
+ */
 function addReceivedResponse(rounds: readonly Round[], message: MessageEvent): void {
   const { t, node, from, what, term } = message;
   if (!/^(pre)?vote-/.test(what)) return;
@@ -121,7 +124,7 @@ function reasonOfCampaign({ reason, leader }: Campaign): string {
   }
 }
 
-/** `it`: the word for the voter. */
+/** Explains a voter's decision. `it` is the pronoun that the sentence uses for the voter. */
 function reasonOfVerdict(verdict: Verdict, voter: string, it: string): string {
   const { rule, candidate, term, ownTerm, votedFor, leader } = verdict;
   switch (rule) {
@@ -185,7 +188,7 @@ const labels: Readonly<Record<VoteRule, string>> = {
   'goes-first': 'no: goes first',
 };
 
-/** Requests that nobody is known to have received have no arrow. */
+/** The diagram steps of a round. A request gets an arrow only if it is known to have arrived. */
 export function stepsOfRound({ t, candidate, term, pre, answers }: Round): readonly DiagramStep[] {
   const what = pre ? 'pre-vote' : 'vote';
   const text = `${what} for term ${term}?`;

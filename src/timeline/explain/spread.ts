@@ -8,7 +8,7 @@ import { listOf } from '../format-event.ts';
 export interface Write {
   /** As JSON. */
   readonly value: string;
-  /** The node that a client has given it to, and when. */
+  /** The node that received the write from a client, and when. */
   readonly node: string;
   readonly t: number;
 }
@@ -19,11 +19,14 @@ interface Spread {
   readonly deliveries: ReadonlyMap<string, Row>;
   /** The lost messages with the value to nodes that have never received it. */
   readonly losses: readonly Row[];
-  /** Messages to such nodes that may have had the value, because only their beginning was recorded. */
+  /**
+   * Messages to nodes without the value that may have contained it, because only their beginning was
+   * recorded.
+   */
   readonly uncertain: readonly Row[];
 }
 
-/** The names of fields that hold numbers of the protocol, which can be equal to the value by chance. */
+/** Matches field names such as `term` or `index`, whose numbers may equal the value by coincidence. */
 const counters = /(term|index|idx|commit|seq|id|version|ballot|round|length|count|time|key)\w*":$/i;
 
 export interface ExplainedSpread {
@@ -37,7 +40,7 @@ export interface ExplainedSpread {
 const lossesMax = 3;
 const deliveriesMax = 4;
 
-/** `reader`: the node that should have had the value. */
+/** Describes how a written value spread between the nodes. `reader` is the node that should have had it. */
 export function explainSpread(
   write: Write,
   rows: readonly Row[],
@@ -97,7 +100,7 @@ const inPart = 'but long messages are recorded only in part';
 /** For example `8 reached n3 and n4, but not n1 and n2.` */
 function reachText(spread: Spread, nodes: readonly string[]): string {
   const { write, deliveries, losses, uncertain } = spread;
-  // The program may send its values in another form.
+  // No message contains the value, but the program may send it in another form.
   if (deliveries.size + losses.length === 0) {
     const none = `No recorded message from ${write.node} to another node contains ${write.value}`;
     return uncertain.length === 0 ? `${none}.` : `${none}, ${inPart}.`;
@@ -120,7 +123,7 @@ export function namesOf(nodes: readonly string[]): string {
   return listOf([...sorted.slice(0, namesMax - 1), `${sorted.length - namesMax + 1} others`]);
 }
 
-/** The first lost message of each link, those to `preferred` first. */
+/** The first lost message of each link. Messages to `preferred` come first. */
 function firstLosses({ losses }: Spread, preferred: string | null): readonly Row[] {
   const byLink = new Map(losses.toReversed().map((row) => [linkOf(row), row]));
   const rank = ({ to }: Row): number => Number(to !== preferred);

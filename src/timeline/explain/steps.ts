@@ -18,7 +18,7 @@ export interface DiagramStep {
 
 /** The lane of the client. No node can have this name, because of the space. */
 export const clientLane = 'the client';
-/** In place of a lane, for what concerns all of them. */
+/** A pseudo lane for rows that concern all lanes. */
 export const allLanes = 'all lanes';
 
 /** A position in the log of a partition. */
@@ -71,7 +71,8 @@ export function stepsOfEntry(
       event.term === term,
   );
   if (added?.kind !== 'entry') return [];
-  // If the leader was too busy to record its entry, this is the entry of a follower.
+  // If the leader was too busy to record its entry, `added` is a follower's, so find the append that
+  // brought it.
   const cause = events.find(
     (event) =>
       event.kind === 'message' &&
@@ -111,7 +112,7 @@ function stepOf(
   return event.what === 'appended' ? { t, from, to, text: `stored ${index}`, did: 'stored' } : null;
 }
 
-/** What happened to nodes and links in this time: it may explain a failure. */
+/** The steps for what happened to nodes and links in this period, which may explain a failure. */
 export function stepsOfFailure(
   events: readonly TimelineEvent[],
   { group, from, until }: { readonly group: number; readonly from: number; readonly until: number },
@@ -164,7 +165,7 @@ export interface FailedOperation {
   readonly message: string;
 }
 
-/** A failed write, with the position that it got on the way. */
+/** A failed write, with its log entry if it got one. */
 export interface Outcome {
   readonly failed: FailedOperation;
   readonly entry: EntryEvent | undefined;

@@ -17,24 +17,25 @@ export interface Suspects {
   readonly chosen: readonly Suspect[];
   /** False if none is active during the operations, or in the time in which the data went wrong. */
   readonly overlaps: boolean;
-  /** How many more there are. */
+  /** The number of further suspects that were left out. */
   readonly more: number;
 }
 
 export type Told = WitnessOperation & Partial<Pick<Clue, 'role' | 'remark'>>;
 
 const suspectsMax = 5;
-/** A fault is recorded a moment after it has begun. */
+/** A fault is recorded slightly after it begins, so times are compared with this tolerance. */
 const toleranceMs = 5;
-/** Servers reconnect, repeat requests and change their leaders for a while after a fault. */
+/** For this long after a fault, servers may still reconnect, retry requests and change leaders. */
 const recoveryMs = 3000;
 const nameLengthMax = 40;
 
-/** `operations`: in the order of their calls. Invariant: at least one. */
+/** Chooses the faults that may have caused a violation. `operations` must be in call order, and not empty. */
 export function suspectsAmong(all: readonly Outage[], operations: readonly Told[]): Suspects {
   const [right, wrong] = ['right', 'wrong'].map((role) => operations.find((e) => e.role === role));
   const writes = operations.filter(({ role }) => role === 'write');
-  // A long cycle overlaps almost every fault. And once the data is wrong, later faults are no cause.
+  // Narrow the operations down: a long cycle overlaps almost every fault, and faults after the first wrong
+  // read cannot be the cause.
   const clues = operations.filter(({ role }) => role !== undefined);
   const involved = wrong ? [...writes, wrong] : clues.length > 0 ? clues : operations;
   const last = wrong ?? lastOf(involved);
@@ -48,7 +49,8 @@ export function suspectsAmong(all: readonly Outage[], operations: readonly Told[
   );
   const active = distinct([...between, ...during]);
   const sources = writes.length > 0 ? writes : involved.filter((each) => each !== last).slice(-2);
-  // A write that reads have returned was not lost by the fault after it, and a repeated one needs no other.
+  // Later faults matter only if no read saw the write. A write that was repeated is explained by the faults
+  // during it.
   const needsLater = right === undefined && (wrong === undefined || active.length === 0);
   const later = needsLater ? sources.flatMap((each) => faultsAfter(past, each, operations)) : [];
   const found = distinct([...active, ...later]);
@@ -66,7 +68,10 @@ function activeIn(outages: readonly Outage[], from: number, until: number): read
   return outages.filter(({ start, end }) => start.t <= until && (end === null || end.t >= from));
 }
 
-/** The first one, and the first that stops a node of the operations, which can then forget what it had. */
+/**
+ * The first fault after the operation, and the first that stops one of the involved nodes, which may then
+ * lose data.
+ */
 function faultsAfter(
   past: readonly Outage[],
   operation: Told,
@@ -86,7 +91,10 @@ function faultsAfter(
   ];
 }
 
-/** The last one that had ended before the violation showed: if it is recent and new, or the only one. */
+/**
+ * The last fault that ended before the violation showed, if it is recent and not listed yet, or if there is
+ * no other suspect.
+ */
 function recentFault(
   past: readonly Outage[],
   last: Told | undefined,

@@ -1,5 +1,6 @@
-// What became of a workload that has no verdict, in a run whose messages are not recorded: the request since
-// which a node has served no other, the faults around it, and the last state of each node.
+// Explains a workload that ended without a verdict, in a run whose messages are not recorded. It shows
+// since which request a node has been failing, the faults around that time, and the last state of each
+// node.
 
 import type { OperationEvent } from '../../database/events/node-events.ts';
 import type { ObservedNode } from '../cluster-state.ts';
@@ -58,13 +59,13 @@ export function causeOfUndecided({ t }: VerdictEvent, run: RunDiagram): Cause {
 }
 
 function hasSucceeded({ event }: Request): boolean {
-  // A comparison that fails is a response of a working node.
+  // A failed compare-and-set counts as a success, because the node responded correctly.
   return event.outcome === 'ok' || (event.what === 'cas' && event.outcome === 'failed');
 }
 
 /**
- * The requests of one node after its last success, and the same for its reads and its writes alone. A kind
- * that has never succeeded there does not count, because a follower may refuse it.
+ * The failed requests of one node since its last success: for all requests, for reads alone and for writes
+ * alone. A kind that never succeeded at this node is ignored, because a follower may always refuse it.
  */
 function finalFailures(own: readonly Request[]): readonly (readonly Request[])[] {
   const isRead = ({ event }: Request): boolean => event.what === 'read';
@@ -78,7 +79,7 @@ function beginOf({ t, event }: Row): number {
   return event.kind === 'operation' ? startOf(event) : t;
 }
 
-/** Those that were active at that time, or else the last one before it. */
+/** The faults that were active during a request, or else the last one before it. */
 function faultsAround(all: readonly Outage[], row: Row): readonly Outage[] {
   // A request without a response has no end, and a fault just after its call can have hit it.
   const isOpen = row.event.kind === 'operation' && row.event.outcome === 'unknown';

@@ -1,4 +1,4 @@
-// What has led to a violation in a run whose messages are not recorded, such as one on real servers. It
+// Finds what led to a violation in a run whose messages are not recorded, such as one on real servers. It
 // begins at the operations of the violation, and adds the faults and the changes of the leader around them.
 
 import type { Row } from '../diagram.ts';
@@ -10,7 +10,7 @@ import { outagesIn, outageText } from './outages.ts';
 import { type Suspects, suspectsAmong, type Told } from './suspects.ts';
 import { explainOperation, groupOf, type RunDiagram, rowsOfOperation } from './witness.ts';
 
-/** Of a longer witness, such as a cycle, the sentences tell only the two ends. */
+/** If a witness has more operations than this, such as a long cycle, only its two ends are described. */
 const toldMax = 5;
 
 export function causeInOperations(verdict: VerdictEvent, run: RunDiagram): Cause {
@@ -34,7 +34,7 @@ export function causeInOperations(verdict: VerdictEvent, run: RunDiagram): Cause
     missedWriteOf(verdict.witness) ??
     operations[0] ??
     last;
-  // Without a fault, the elections are all that can explain it.
+  // If there was no fault, only elections can explain the violation, so include all of them.
   const since = outages.length === 0 ? 0 : Math.min(...facts.map(({ t }) => t));
   const findings = [
     ...facts,
@@ -66,7 +66,7 @@ function faultFindings(
   run: RunDiagram,
 ): readonly Finding[] {
   const start = Math.min(...operations.map(startOf));
-  // Of a history file, the faults are not known.
+  // A history file has no nodes and its faults are unknown, so do not claim that there were none.
   if (chosen.length === 0) return run.stateAt(Infinity).nodes.size > 0 ? [noFault(start)] : [];
   const latest = Math.max(...chosen.map(({ outage }) => outage.start.t));
   const others = `${more} more ${more === 1 ? 'fault was' : 'faults were'} active in this time.`;

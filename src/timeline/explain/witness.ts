@@ -1,4 +1,4 @@
-// Finds an operation of a violation in the diagram, and tells in which situation its node has handled it.
+// Finds an operation of a violation in the diagram, and describes the state of the node that handled it.
 
 import type { ClusterState } from '../cluster-state.ts';
 import { type Row, rowOfOperation } from '../diagram.ts';
@@ -25,7 +25,7 @@ export function groupOf(operation: WitnessOperation | undefined, run: RunDiagram
   return isPartitioned ? run.groupOf(key, partitions) : 0;
 }
 
-/** Its request and its response, or else one row for the whole operation. */
+/** The rows of an operation's request and response, or else one row for the whole operation. */
 export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[]): readonly Row[] {
   const { client, t, outcome, written, returned } = operation;
   const name = client.replace('client ', 'c');
@@ -34,7 +34,8 @@ export function rowsOfOperation(operation: WitnessOperation, rows: readonly Row[
   const exchanges = near
     .filter(({ event }) => event.kind === 'message' && event.from === name)
     .map((request) => near.filter((row) => requestOf(row) === requestOf(request)).slice(0, 2));
-  // In simulated time, a client can make several requests in one millisecond.
+  // Also compare the value, because in simulated time a client can make several requests in one
+  // millisecond.
   const isSame = (exchange: readonly Row[]): boolean =>
     exchange.some(({ text }) => text.includes(`:${written ?? returned}`));
   const distanceOf = ([request, response]: readonly Row[]): number =>
@@ -94,7 +95,10 @@ export function explainOperation(
   return { findings, states: [...(after.state === undefined ? [] : [after.state]), ...effect] };
 }
 
-/** Several things can happen in one simulated millisecond, so the order of the rows decides. */
+/**
+ * The node's situation at a row. It goes by row order, because several things can happen in one simulated
+ * millisecond.
+ */
 function situationAt(row: Row, node: string, run: RunDiagram, group: number): Situation {
   const at = run.rows.indexOf(row);
   const past = at === -1 ? run.rows.filter(({ t }) => t <= row.t) : run.rows.slice(0, at);
