@@ -22,7 +22,7 @@ export type Input =
   | { readonly kind: 'tick'; readonly ticks: number; readonly wallMs: number }
   /** The physical clock again, before requests are processed: an idle node rarely gets a tick. */
   | { readonly kind: 'clock'; readonly wallMs: number }
-  /** The time of the whole cluster is now so far ahead of its physical clocks. */
+  /** `dsys advance` has moved the cluster's time this far ahead of the physical clocks. */
   | { readonly kind: 'advance'; readonly aheadMs: number }
   | { readonly kind: 'message'; readonly from: NodeId; readonly message: PeerMessage }
   | { readonly kind: 'request'; readonly connection: ConnectionId; readonly request: Request }
@@ -73,11 +73,11 @@ export interface Bootstrap {
   readonly clusterId: ClusterId;
   readonly members: readonly Member[];
   readonly settings: Settings;
-  /** What every initial member supports (model/control-row.ts). */
+  /** The feature level that all initial members support (model/control-row.ts). */
   readonly featureLevel: number;
   /** Default: last write wins. */
   readonly conflicts?: ConflictRules;
-  /** Present: the nodes agree by PBFT. The Ed25519 public key of each member, in hexadecimal digits. */
+  /** Set only for a PBFT cluster: the Ed25519 public key of each member, in hexadecimal. */
   readonly pbft?: Readonly<Record<NodeId, string>>;
 }
 

@@ -27,7 +27,7 @@ export interface GroupMessage {
 /** Sent by every node to every peer in each heartbeat period, on behalf of all its idle groups. */
 export interface Alive {
   readonly kind: 'alive';
-  /** The physical clock of the sender, now and then (clocks/hlc.ts). */
+  /** The sender's physical clock (see clocks/hlc.ts). Only some heartbeats include it. */
   readonly wallMs?: number | undefined;
 }
 

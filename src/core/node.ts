@@ -33,10 +33,10 @@ import { PreferredLeaders } from './replicas/leadership.ts';
 import { Detector, Liveness } from './replicas/liveness.ts';
 import { type Replica, Replicas } from './replicas/replica.ts';
 
-/** Every tenth heartbeat tells the peers what the clock of this node shows. */
+/** Every tenth heartbeat carries this node's clock to the peers. */
 const heartbeatsPerClock = 10;
 
-/** What most parts of a node need, and the parts that implement the consistency levels. */
+/** Creates the parts that most of a node shares, and those that implement the consistency levels. */
 function partsOf(node: NodeOptions) {
   const { self, members, bounds = limits } = node;
   const replicas = new Replicas();
@@ -92,7 +92,10 @@ export class Node {
   #releasable: ReadonlyMap<GroupId, LogIndex> | null = null;
   #ticksSinceHeartbeat = 0;
   #heartbeats = 0;
-  /** The longest planned sleep at the last tick. Members may have joined or left since. */
+  /**
+   * The longest sleep that was planned at the last tick. It is remembered because it depends on the
+   * members, which may change.
+   */
   #sleepTicks: number = limits.aliveTicks;
 
   constructor(options: NodeOptions) {
@@ -220,7 +223,7 @@ export class Node {
     return { persist, state, addressBook, messages, replies, events, decisions };
   }
 
-  /** Up to where each log may be removed, as far as that changed since the last call; else null. */
+  /** The index up to which each log may be removed, or null if nothing has changed since the last call. */
   takeReleasable(): ReadonlyMap<GroupId, LogIndex> | null {
     const releasable = this.#releasable;
     this.#releasable = null;
@@ -277,7 +280,7 @@ export class Node {
   #activate(replica: Replica): void {
     this.#awake.add(replica);
     replica.touch();
-    // Otherwise a peer that is never connected would keep the group awake.
+    // Report unconnected peers as down, or a peer that never connects would keep the group awake.
     for (const peer of this.#parts.liveness.peers) {
       if (!this.#parts.liveness.connected(peer)) replica.raft.onPeerDown(peer);
     }
@@ -308,7 +311,7 @@ export class Node {
     else this.#dueSoon.delete(replica);
   }
 
-  /** What this node does as the leader of the group is over. */
+  /** Ends the work that this node did as the group's leader. */
   #onFollowing(replica: Replica): void {
     const { calls, turns, transactions } = this.#parts;
     if (replica.dropped || replica.hasLeftGroup) calls.onRemoved(replica);
@@ -317,7 +320,10 @@ export class Node {
     transactions.onFollowing(replica);
   }
 
-  /** Timeouts of elections and requests count ticks, so they do not notice it. */
+  /**
+   * Applies a jump of the cluster's clock. Election and request timeouts count ticks, so they are not
+   * affected.
+   */
   #onAdvance(aheadMs: number): void {
     const { clock, time, leases } = this.#parts;
     const byMs = aheadMs - time.aheadMs;
@@ -363,7 +369,7 @@ export class Node {
     this.#ticksSinceHeartbeat += ticks;
     if (this.#ticksSinceHeartbeat < this.#parts.liveness.heartbeats.aliveTicks) return;
     this.#ticksSinceHeartbeat = 0;
-    // Most heartbeats are equal, so that the host needs to encode them only once.
+    // Only some heartbeats carry the clock. The others are identical, so the host encodes them only once.
     const wallMs = this.#physicalMs;
     const alive: PeerMessage =
       this.#heartbeats % heartbeatsPerClock === 0 ? { kind: 'alive', wallMs } : { kind: 'alive' };

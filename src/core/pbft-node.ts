@@ -49,9 +49,9 @@ import { type ClientReply, Outbox, Unsaved } from './replicas/durability.ts';
 /** The digest of a state, kept up to date row by row (foundation/wire/seals.ts). */
 export interface Digester {
   change(rows: Iterable<StateRow>, removed: readonly RemovedRow[]): void;
-  /** Of all rows, and of the number of commands that led to them. */
+  /** The digest of all rows and of the number of applied commands. */
   value(applied: LogIndex): Digest;
-  /** How many there are. */
+  /** The number of rows. */
   readonly rows: number;
 }
 
@@ -66,7 +66,10 @@ interface Caller {
   readonly id: number;
 }
 
-/** Answers that are kept for clients whose own request arrives late. */
+/**
+ * Limits the responses that are kept for clients whose request reaches this node only after it was
+ * executed.
+ */
 const answersMax = 4096;
 const answerBytesMax = 8 << 20;
 
@@ -82,7 +85,7 @@ export class PbftNode {
   #applied: LogIndex;
   /** The last batch that was executed. */
   #executed: LogIndex;
-  /** Where the state is that was last handed to the host. */
+  /** The position of the state that was last handed to the host for saving. */
   #saved: { readonly executed: LogIndex; readonly applied: LogIndex };
   readonly #callers = new Map<string, Caller>();
   readonly #answers = new Map<string, Result>();
@@ -116,7 +119,7 @@ export class PbftNode {
       self,
       members: this.#members,
       seals,
-      // With twice the margin, honest nodes agree although their clocks differ.
+      // Allow twice the usual clock margin here, so that honest nodes agree although their clocks differ.
       mayBeOrdered: (request) =>
         validateOrdered(request) === null &&
         seals.isAuthentic(request) &&
@@ -158,7 +161,7 @@ export class PbftNode {
       case 'drain':
         this.#isDraining = true;
         return;
-      // The members are fixed, no log is written, and nothing expires.
+      // These inputs do not apply: the members are fixed, no log is written, and nothing expires.
       case 'advance':
       case 'members':
       case 'removed':
@@ -242,7 +245,7 @@ export class PbftNode {
   #newPartition(): Partition {
     const { bootstrap, bounds = limits } = this.#options;
     const resolver = resolverWith(bootstrap.conflicts ?? {});
-    // Snapshots are too frequent for packed rows.
+    // Do not pack rows, because that slows down snapshots, which PBFT takes often.
     const partition = new Partition({ group: onlyPartition, resolver, bounds, packs: false });
     partition.setReplicas(this.#members);
     return partition;
@@ -277,7 +280,8 @@ export class PbftNode {
       const reply = { connection, reply: { id, result: known } };
       this.#unsaved.hold({ messages: [], replies: [reply] });
     } else if (!this.#isDraining) {
-      // A client that hears nothing asks again. A node alone cannot say that a write failed.
+      // If too many callers wait, drop the oldest without a response; its client will retry. A single node
+      // cannot say that a write failed.
       const [oldest] = this.#callers.keys();
       if (oldest !== undefined && this.#callers.size >= limits.pendingRequestsMax)
         this.#callers.delete(oldest);
@@ -295,7 +299,7 @@ export class PbftNode {
     return isInTime ? null : refuse({ ...clientClockAhead, ...facts });
   }
 
-  /** A write from the far future would make all others look old. */
+  /** False for a write with a timestamp far in the future, which would make all other writes look old. */
   #isInTime({ session }: Request, aheadMsMax: number): boolean {
     return session === null || session.issuedAt.wallMs <= this.#wallMs + aheadMsMax;
   }
@@ -338,7 +342,7 @@ export class PbftNode {
     this.#pbft.onCheckpoint(sequence, summary, this.#copyOf(this.#partition));
   }
 
-  /** The history of the cluster (`dsys events`) has the primary of each view. */
+  /** Reports the primary of each view to the cluster's history (`dsys events`). */
   #reportPrimary(): void {
     const { view, primary, isChanging } = this.#pbft.view();
     if (isChanging || view === this.#reportedView) return;
@@ -358,7 +362,9 @@ export class PbftNode {
     }
   }
 
-  /** No node has writes of its own, so all of them have passed every tombstone. */
+  /**
+   * Purges all tombstones. PBFT nodes have no tentative writes, so all of them have passed every tombstone.
+   */
   #purge(): void {
     const index = this.#applied;
     for (const node of this.#members) {
@@ -380,13 +386,16 @@ export class PbftNode {
     return { applied: this.#applied, chunks: partition.snapshotChunks() };
   }
 
-  /** Takes over the state of another node, which may have lied. */
+  /**
+   * Installs a state that was copied from another node, after checking its digest, because that node may
+   * have lied.
+   */
   #install(installation: Installation): void {
     const { proof, applied, rows } = installation;
     const { sequence, digest } = proof.statement;
     const digester = this.#options.newDigester();
     digester.change(rows, []);
-    // The missing batches may have arrived in the meantime.
+    // Also skip the state if the missing batches have arrived and were executed in the meantime.
     const isTrue = digester.value(applied) === digest && digester.rows === rows.length;
     if (!isTrue || sequence <= this.#executed) {
       this.#pbft.onInstalled(installation, null);
@@ -405,7 +414,10 @@ export class PbftNode {
     this.#outbox.event('snapshot-installed', onlyPartition, { index: applied, term: 0 });
   }
 
-  /** The view is stored every time, together with the place in the order that the stored state has. */
+  /**
+   * Saves changed rows. The view row is always included, because it records up to which batch the stored
+   * state is applied.
+   */
   #save({ clear, rows, removed }: PartitionChanges): void {
     const { executed, applied: index } = this.#saved;
     const configuration = { voters: this.#members, votersOutgoing: [], learners: [] };

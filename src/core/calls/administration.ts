@@ -29,7 +29,10 @@ export class Administration {
     this.#liveness = liveness;
   }
 
-  /** This node leads the control group, whose replica this is. */
+  /**
+   * Starts a change of the cluster. This node must lead the control group, and `replica` is its replica of
+   * it.
+   */
   start(call: Call, operation: AdminOperation, replica: Replica): void {
     if (replica.machine.kind !== 'control') return;
     const { control } = replica.machine;
@@ -40,8 +43,8 @@ export class Administration {
       return;
     }
     const command = commandOf(operation);
-    // A command that would be refused need not enter the log, and one that older builds cannot read
-    // must not.
+    // Validate before proposing. A refused command need not enter the log, and one that older versions
+    // cannot read must not.
     const expected = control.foresee(command);
     if (expected.kind === 'refused') {
       this.#calls.refuse(call, replica, expected);
@@ -56,7 +59,10 @@ export class Administration {
   }
 }
 
-/** What only a node can see: which members are running. null: no objection. */
+/**
+ * Checks the operation against which members are running, which the log does not know. Returns the
+ * objection, or null.
+ */
 function objectionTo(
   operation: AdminOperation,
   row: ControlRow,
@@ -87,15 +93,16 @@ function commandOf(operation: AdminOperation): MembershipCommand {
   }
 }
 
-/** After a jump of time, a holder needs a moment to notice that it has lost its lock. */
+/** After a clock jump, a holder gets this many ticks to notice that it has lost its lock. */
 const noticeTicks = 20;
 
 type Of<Kind extends LockOperation['kind']> = Extract<LockOperation, { kind: Kind }>;
 
 /**
- * Locks and leases for clients, on the leader of the control group. Time is only in its memory: a lease is
- * due when it was not renewed for its whole duration, and a new leader starts to count again. So a lease
- * never ends while its client, which counts from when it sent the last renewal, still relies on it.
+ * Manages locks and leases on the leader of the control group. Expiry times are kept only in the leader's
+ * memory: a lease expires when it was not renewed for its whole TTL, and a new leader restarts the count.
+ * So a lease never ends while its client, which counts from when it sent the last renewal, still relies on
+ * it.
  */
 export class Leases {
   readonly #calls: Calls;
@@ -104,7 +111,7 @@ export class Leases {
   readonly #clock: HybridClock;
   /** When each lease ends, unless it is renewed. */
   readonly #due = new Map<LogIndex, number>();
-  /** Leases whose end is proposed: they cannot be renewed any more. */
+  /** Leases whose end has been proposed, and which can no longer be renewed. */
   readonly #ending = new Set<LogIndex>();
   /** When the lock of each expired holder is granted again, by token. */
   readonly #openAt = new Map<LogIndex, number>();
@@ -117,7 +124,7 @@ export class Leases {
     this.#clock = clock;
   }
 
-  /** This node leads the control group, whose replica this is. */
+  /** Starts a lock operation. This node must lead the control group, and `replica` is its replica of it. */
   start(call: Call, operation: LockOperation, replica: Replica): void {
     switch (operation.kind) {
       case 'lease-begin': {
@@ -156,13 +163,16 @@ export class Leases {
     if (control?.machine.kind !== 'control') return;
     const { raft, point } = control;
     if (!raft.isLeader) this.#onFollowing(control);
-    // Before that, the leader may not know all leases.
+    // Wait until an entry of this term is applied, because until then the leader may not know all leases.
     else if (point.term === raft.term) this.#endDue(control);
   }
 
-  /** The time of the whole cluster has jumped, also for the clients, so nobody has renewed anything. */
+  /**
+   * Applies a jump of the cluster's clock. It jumps for the clients too, so no lease was renewed in the
+   * skipped time.
+   */
   advance(ticks: number): void {
-    // Leases that have begun since the last tick get their time first.
+    // First give an expiry time to the leases that have begun since the last tick.
     this.tick(0);
     this.#now += ticks;
     for (const { holder } of this.#locks?.locks.rows() ?? []) {
@@ -173,14 +183,17 @@ export class Leases {
     this.tick(0);
   }
 
-  /** False while a lease is about to end, or a lock to open. */
+  /** False while the end of a lease is being proposed, or a lock is about to be granted again. */
   get isSettled(): boolean {
     const opensSoon = ({ cooling }: LockRow): boolean =>
       cooling !== null && (this.#openAt.get(cooling) ?? 0) <= this.#now + noticeTicks;
     return this.#ending.size === 0 && ![...(this.#locks?.locks.rows() ?? [])].some(opensSoon);
   }
 
-  /** The time counts from now, before leadership is confirmed: a later leader counts from later. */
+  /**
+   * Renews a lease. Counting from now, before leadership is confirmed, is safe: a later leader would count
+   * from even later.
+   */
   #renew(call: Call, { lease }: Of<'lease-renew'>, replica: Replica): void {
     const row = this.#locks?.leases.get(String(lease));
     if (row !== undefined && !this.#ending.has(lease)) {
@@ -197,9 +210,9 @@ export class Leases {
     const holder = () => this.#locks?.holderOf(name) ?? null;
     const isOver = () => after === null || (holder()?.token ?? 0) !== after;
     const answer = (): Result => ({ kind: 'holder', holder: holder() });
-    // Confirmed, so that the response is not older than the question.
+    // Confirm leadership before responding, so that the response is not older than the request.
     const next = () => this.#reads.ask({ call, replica, writers: () => [], answer });
-    // Nothing has changed.
+    // At the deadline, respond with the unchanged holder.
     const atDeadline = () => this.#calls.answer(call, answer());
     if (isOver()) next();
     else this.#calls.wait(call, { for: 'holder', replica, isOver, next, atDeadline });
@@ -277,7 +290,10 @@ export class Leases {
   }
 }
 
-/** The time of this node is as old as its last tick, and an idle node sleeps between them. */
+/**
+ * Converts a TTL to ticks. The margin is needed because a node's time is that of its last tick, and an idle
+ * node sleeps between ticks.
+ */
 function ticksOf(ms: number): number {
   return Math.ceil(ms / limits.tickMs) + limits.aliveTicksLarge;
 }

@@ -30,9 +30,9 @@ export interface ApplierOptions {
   readonly saver: StateSaver;
   readonly transactions: TransactionCalls;
   readonly turns: Turns;
-  /** Reads were confirmed or lost. */
+  /** Called when reads were confirmed or lost. */
   readonly onReads: (replica: Replica, output: RaftOutput) => void;
-  /** The control group's row may have changed. */
+  /** Called when the control group's row may have changed. */
   readonly onRow: (row: ControlRow, index: LogIndex) => void;
 }
 
@@ -110,7 +110,7 @@ export class Applier {
   }
 }
 
-/** null: the entry is not a command. */
+/** Applies an entry to a partition. Returns null if the entry is not a command. */
 function applyToPartition(
   partition: Partition,
   { index, term, payload }: Entry,
@@ -121,7 +121,7 @@ function applyToPartition(
   return partition.apply({ index, term }, command);
 }
 
-/** null: the entry is not a command. */
+/** Applies an entry to the control group. Returns null if the entry is not a command. */
 function applyToControl(control: Control, { index, payload }: Entry): ControlResult | null {
   if (payload.kind !== 'command') return null;
   const { command } = payload;

@@ -29,21 +29,23 @@ export type Caller =
 /** The result of an applied entry. null: it was not a command. */
 type Outcome = ApplyResult | ControlResult | null;
 
-/** What calls wait for, and what `next` is told when it has happened. */
+/** The events that a call can wait for, each with the value that `next` receives when it happens. */
 interface News {
-  /** Room for a write on its way into the log. */
+  /** The write queue has room for another write. */
   readonly room: undefined;
   /** The entry with the index `id` is applied here. */
   readonly entry: { readonly entry: Entry; readonly outcome: Outcome };
-  /** The disk has a write with consistency `one`. */
+  /** A write with consistency `one` is durable on this node. */
   readonly disk: undefined;
-  /** The round of heartbeats `id` has confirmed that this node led at this index; null: it has not. */
+  /**
+   * The heartbeat round `id` has confirmed that this node was the leader at this index; null if it failed.
+   */
   readonly confirmation: LogIndex | null;
   /** The index of a confirmed read is applied, and so are the transactions that change its response. */
   readonly state: undefined;
   /** Every replica has applied a write. */
   readonly copies: undefined;
-  /** Every replica has proved that it is as far as a read. */
+  /** Every replica has confirmed that it has applied the index of a read. */
   readonly proofs: undefined;
   /** No transaction uses the key or the lock. */
   readonly key: undefined;
@@ -55,7 +57,7 @@ interface News {
   readonly change: undefined;
   /** A client has released a lock, or taken it. */
   readonly holder: undefined;
-  /** Another node answers the request. */
+  /** The node to which the request was forwarded responds. */
   readonly answer: undefined;
 }
 
@@ -64,13 +66,17 @@ type Event = keyof News;
 /** `effect` is 'none' unless stated otherwise. */
 type Refused = Omit<RefusalFacts, 'reach' | 'effect'> & Partial<Pick<RefusalFacts, 'effect'>>;
 
-/** What the caller hears when the event does not come. */
+/** The refusals that a caller gets when the event that its call waits for does not happen. */
 interface Ending {
-  /** This node no longer leads the group. Absent: the call goes on waiting. */
+  /** The refusal if this node stops leading the group. If absent, the call keeps waiting. */
   readonly notLeading?: Refused;
-  /** The effect when this node has left the group. Absent: the call hears `notLeading`. */
+  /**
+   * The effect to report if this node leaves the group. If absent, the call gets the `notLeading` refusal.
+   */
   readonly left?: Refusal['effect'];
-  /** The time is over. Absent: whoever waits knows more, and says it in `atDeadline`. */
+  /**
+   * The refusal at the deadline. If absent, the code that waits provides its own response in `atDeadline`.
+   */
   readonly deadline?: Refused;
 }
 
@@ -85,14 +91,15 @@ const keyInUse: Ending = {
   },
 };
 
-/** `{reach}` stands for the replicas that can be reached. */
+/** In these messages, `{reach}` is replaced by a description of the reachable replicas. */
 const unconfirmed: Ending = {
   deadline: { reason: 'timeout', message: 'leadership was not confirmed in time: {reach}' },
 };
 
 const endings: { readonly [Each in Event]: Ending } = {
   room: { deadline: { reason: 'overloaded', message: 'too many writes are waiting on this node' } },
-  // The next leader may commit the entry, and then it is applied here as well.
+  // Keep waiting after losing leadership: the next leader may commit the entry, and it is then applied here
+  // too.
   entry: {
     left: 'unknown',
     deadline: {
@@ -110,9 +117,9 @@ const endings: { readonly [Each in Event]: Ending } = {
   },
   confirmation: unconfirmed,
   state: unconfirmed,
-  // The write is committed, but who has it will be decided elsewhere.
+  // The write is committed, but a node that has left the group cannot find out which replicas have it.
   copies: { left: 'unknown' },
-  // Only a leader knows what the others have applied. The new one can answer the read.
+  // Only a leader knows what the others have applied, so send the client to the new leader.
   proofs: {
     notLeading: {
       reason: 'not-leader',
@@ -141,28 +148,28 @@ const endings: { readonly [Each in Event]: Ending } = {
   answer: {},
 };
 
-/** What an applied entry, or a snapshot, may have brought. */
+/** The events that can happen when an entry or a snapshot is applied. */
 const stateEvents = ['state', 'key', 'turn', 'change', 'holder'] as const;
 /**
- * What the Raft machine has begun goes on when the caller has its response: with consistency `all`, the other
- * replicas are told at once what is committed.
+ * Waits for these events continue even after the caller has its response, so that with consistency `all`
+ * the other replicas still learn at once what is committed.
  */
 const raftEvents: ReadonlySet<Event> = new Set(['entry', 'confirmation', 'state']);
 /**
- * What only other clients bring. Calls that wait for it have a limit of their own, so that they do not keep
- * out the requests that they wait for.
+ * Events that only another client can cause. Calls that wait for them have a separate limit, so that they
+ * cannot crowd out the requests that they are waiting for.
  */
 const clientEvents: ReadonlySet<Event> = new Set(['turn', 'change', 'holder']);
 
 export interface Wait<For extends Event> {
   readonly for: For;
-  /** null: a group that has no replica here. */
+  /** null if this node has no replica of the group. */
   readonly replica: Replica | null;
-  /** Which entry, round or transaction. */
+  /** The index of the entry, the number of the round, or the name of the transaction to wait for. */
   readonly id?: number | string;
-  /** False: the call goes on waiting. */
+  /** Checked when the event happens. If it returns false, the call keeps waiting. */
   readonly isOver?: () => boolean;
-  /** Absent: whoever waits hears of it in another way. */
+  /** Continues the call. Absent if the code that waits is notified in another way. */
   readonly next?: (news: News[For]) => void;
   /** Answers the call when the time is over. */
   readonly atDeadline?: () => void;
@@ -177,9 +184,9 @@ export class Call {
   /** Attempts forwarded to other nodes that may still take effect. */
   unresolved = 0;
   answered = false;
-  /** It waits for other clients, or has done so. */
+  /** True once the call has waited for another client, for example for a lock. */
   isPatient = false;
-  /** null when it is answered, except for `raftEvents`. */
+  /** What the call waits for. Reset to null when it is answered, except for `raftEvents`. */
   waiting: Waiting | null = null;
 
   constructor(request: Request, caller: Caller, deadline: Tick) {
@@ -201,7 +208,7 @@ export class Calls {
   readonly #liveness: Liveness;
   readonly #bounds: Pick<Bounds, 'pendingRequestsMax'>;
   readonly #byDeadline = new Map<number, Set<Call>>();
-  /** No deadline is earlier. */
+  /** A lower bound for the deadlines of all calls. */
   #nextDeadline = Number.POSITIVE_INFINITY;
   /** Started since the last tick. */
   #recent: Call[] = [];
@@ -221,7 +228,7 @@ export class Calls {
     return this.#open;
   }
 
-  /** The open calls that this node works on. */
+  /** The number of open calls, without those that wait for other clients. */
   get working(): number {
     return this.#open - this.#patient;
   }
@@ -258,7 +265,10 @@ export class Calls {
     else this.#stopWaiting(call);
   }
 
-  /** `about`: the replica, or what is known of the group when it has no replica here. */
+  /**
+   * Refuses a call. `about` is the group's replica, or what is known of the group if it has no replica
+   * here.
+   */
   refuse(call: Call, about: Replica | Reach | null, refused: Refused): void {
     const reach = about !== null && 'raft' in about ? reachOf(about, this.#liveness) : about;
     this.answer(call, refuse({ effect: 'none', ...refused, reach: reach ?? nowhere }));
@@ -271,7 +281,7 @@ export class Calls {
     return true;
   }
 
-  /** Ends what the call has waited for before. */
+  /** Makes the call wait for an event, instead of whatever it was waiting for before. */
   wait<For extends Event>(call: Call, wait: Wait<For>): void {
     this.#stopWaiting(call);
     if (call.answered ? !raftEvents.has(wait.for) : this.#isRefused(call, wait.for)) {
@@ -311,7 +321,8 @@ export class Calls {
       replica,
       id: result.index,
       next: ({ entry, outcome }) => {
-        // With another term the proposal can never commit (log matching; Raft paper, section 5.3).
+        // If the entry has another term, the proposal was replaced and can never commit (Raft paper,
+        // section 5.3).
         if (entry.term === result.term && outcome !== null) onApplied(outcome as Of, entry.index);
         else {
           const message = 'another leader took over before this was replicated';
@@ -322,7 +333,7 @@ export class Calls {
     });
   }
 
-  /** It has happened: goes on with all calls that wait for it. */
+  /** Continues all calls that wait for this event. */
   wake<For extends Event>(
     replica: Replica,
     event: For,
@@ -344,7 +355,7 @@ export class Calls {
     for (const event of stateEvents) this.wake(replica, event, undefined);
   }
 
-  /** The outcome of the entries that a snapshot covers is not known here. */
+  /** Expires the calls whose entries a snapshot covers, because their outcome is not known here. */
   onSnapshotInstalled(replica: Replica): void {
     for (const { call, wait } of this.#waitingAt(replica)) {
       if (wait.for === 'entry' && Number(wait.id) <= replica.appliedIndex) this.expire(call);
@@ -352,18 +363,22 @@ export class Calls {
     this.onState(replica);
   }
 
-  /** This node does not lead the group, or no longer. `only`: for the calls that wait for this. */
+  /**
+   * Called when this node is not, or no longer, the group's leader. `only` limits it to the calls that wait
+   * for that event.
+   */
   onFollowing(replica: Replica, only?: Event): void {
     for (const each of this.#waitingAt(replica)) {
       if (only !== undefined && each.wait.for !== only) continue;
       const { notLeading } = endings[each.wait.for];
-      // What waits without a quorum never ends, and must not block the writes of other groups.
+      // Release what the call holds: without a quorum its wait may never end, and must not block the writes
+      // of other groups.
       if (notLeading === undefined) end(each);
       else this.refuse(each.call, replica, notLeading);
     }
   }
 
-  /** This node left the group, and will hear nothing more. */
+  /** Refuses the waiting calls when this node has left the group, because it will receive no more entries. */
   onRemoved(replica: Replica): void {
     for (const { call, wait } of this.#waitingAt(replica)) {
       const { left: effect, notLeading } = endings[wait.for];
@@ -375,7 +390,7 @@ export class Calls {
     if (replica.dropped) this.#waiting.delete(replica);
   }
 
-  /** The node is stopping: ends the calls that wait for this as if their time were over. */
+  /** Ends the calls that wait for this event as if they had timed out. Used when the node is stopping. */
   expireAll(event: Event): void {
     for (const replica of [...this.#waiting.keys()]) {
       for (const { call, wait } of this.#waitingAt(replica))
@@ -456,9 +471,10 @@ export class Calls {
   }
 
   /**
-   * After an idle or paused period a node counts many ticks at once. They passed before it read the
-   * newest requests, so only the last tick counts against their deadlines. A busy node counts few at once.
-   * Then deadlines may be a little early, so that the client still waits for the response.
+   * Extends the deadlines of the newest calls. After being idle or paused, a node counts many ticks at
+   * once, but these passed before it read those requests, so only the last tick should count. A busy node
+   * counts few ticks at once and skips this: its deadlines are then slightly early, while the client is
+   * still waiting.
    */
   #extendRecent(ticks: number): void {
     const recent = this.#recent;
@@ -486,7 +502,7 @@ export class Calls {
   }
 }
 
-/** There are so many entries that their index alone is the key. */
+/** The map key of a wait. Waits for entries are the most frequent, so their key is just the index. */
 function keyOf(event: Event, id: number | string | undefined): string | number {
   if (id === undefined) return event;
   return event === 'entry' ? id : `${event} ${id}`;
@@ -504,9 +520,9 @@ export function isChange({ operation, session }: Request): boolean {
 }
 
 /**
- * A refusal describes the last attempt only. While an earlier attempt may still take effect on another
- * node, "no effect" becomes "unknown", except when the log itself decided: it decides the same for
- * every attempt.
+ * Corrects the effect in a refusal, which describes only the last attempt. While an earlier attempt may
+ * still take effect on another node, "none" becomes "unknown". Refusals that the log decided are exempt,
+ * because they are the same for every attempt.
  */
 function withHonestEffect({ request, unresolved }: Call, result: Result): Result {
   if (result.kind !== 'refused' || !isChange(request) || unresolved === 0) return result;

@@ -21,11 +21,14 @@ const idsPerIncarnation = 2 ** 32;
 interface Forwarded {
   readonly call: Call;
   readonly route: Route;
-  /** One id per attempt, so that a response tells the outcome of that attempt. */
+  /** The request ids of the attempts. Each has its own, so that a response can be matched to its attempt. */
   readonly ids: number[];
   /** The attempt that is waited for; null while no leader is known. */
   current: { readonly id: number; readonly target: NodeId } | null;
-  /** Only one hint is followed per retry period: nodes that name each other must not cause a storm. */
+  /**
+   * True if a leader hint was followed in this retry period. One is the limit, so that nodes that name each
+   * other cause no storm.
+   */
   followed: boolean;
 }
 
@@ -34,7 +37,7 @@ interface ForwardingOptions {
   readonly liveness: Liveness;
   readonly outbox: Outbox;
   readonly incarnation: Incarnation;
-  /** This node became the leader while the call waited. */
+  /** Called if this node becomes the leader while the call waits. */
   readonly executeHere: (call: Call) => void;
 }
 
@@ -66,7 +69,7 @@ export class Forwarding {
     if (result.kind === 'refused') {
       const { reason, effect, leader } = result.refusal;
       if (effect === 'none') forwarded.call.unresolved -= 1;
-      // A late refusal of an earlier attempt does not matter, unless it is what the log decided.
+      // Ignore a late refusal of an earlier attempt, unless it is final.
       if (forwarded.current?.id !== id && !isFinal(result.refusal)) return;
       const asked = forwarded.current?.target;
       forwarded.current = null;
@@ -101,7 +104,7 @@ export class Forwarding {
   }
 
   #follow(forwarded: Forwarded, hint: NodeId | null): void {
-    // A leader that transfers leadership to this node names it before this node leads.
+    // A leader that transfers leadership to this node names it as the leader before it has been elected.
     const isEarly = hint === this.#options.liveness.self && !forwarded.route.isHere;
     if (forwarded.followed || isEarly) return;
     forwarded.followed = true;
@@ -117,7 +120,8 @@ export class Forwarding {
       return;
     }
     const { call } = forwarded;
-    // A write at `one` has no memory in the log: a second attempt could be a second write.
+    // Never resend a write at `one`: it has no session in the log, so a second attempt could be a second
+    // write.
     if (call.unresolved > 0 && call.request.consistency === 'one' && isChange(call.request)) return;
     if (leader === liveness.self) {
       this.#executeIfLeader(forwarded);
@@ -133,7 +137,10 @@ export class Forwarding {
     outbox.send(leader, { kind: 'forward', request });
   }
 
-  /** Others may name this node as the leader before it has become one. */
+  /**
+   * Executes the call here if this node leads. Other nodes may name it as the leader before it has become
+   * one.
+   */
   #executeIfLeader(forwarded: Forwarded): void {
     const { call, route } = forwarded;
     if (!route.isHere) {
@@ -172,11 +179,11 @@ function viaThisNode(result: Result, via: NodeId): Result {
   return result.kind === 'written' || result.kind === 'read' ? { ...result, via } : result;
 }
 
-/** Attempts of one peer that may arrive out of order and still be told from duplicates. */
+/** How far out of order a peer's attempts may arrive and still be distinguished from duplicates. */
 const windowMax = 1024;
 
 interface Arrivals {
-  /** A peer numbers its attempts upwards, also after a restart. */
+  /** The highest id so far. A peer's ids always increase, even across restarts. */
   newest: number;
   /** All ids above newest - windowMax, and some older ones that are removed now and then. */
   readonly seen: Set<number>;
@@ -189,7 +196,7 @@ interface Arrivals {
 export class ForwardArrivals {
   readonly #byPeer = new Map<NodeId, Arrivals>();
 
-  /** False: this attempt arrived before, or is too old to tell. */
+  /** Returns false if this attempt has arrived before, or is too old to check. */
   admit(from: NodeId, id: number): boolean {
     const arrivals = this.#of(from);
     const { seen } = arrivals;
@@ -197,12 +204,15 @@ export class ForwardArrivals {
     if (id <= oldest() || seen.has(id)) return false;
     seen.add(id);
     arrivals.newest = Math.max(arrivals.newest, id);
-    // Not on every arrival, because it visits the whole window.
+    // Prune only occasionally, because it visits the whole window.
     if (seen.size > 2 * windowMax) for (const each of seen) if (each <= oldest()) seen.delete(each);
     return true;
   }
 
-  /** A new data directory under the same name counts from the beginning. */
+  /**
+   * Forgets a peer's ids, because a new data directory under the same name starts counting from the
+   * beginning.
+   */
   forget(peer: NodeId): void {
     this.#byPeer.delete(peer);
   }
@@ -263,19 +273,24 @@ export class Route {
     return `this node has no replica of ${nameOfGroup(this.#group)}; ${reached}`;
   }
 
-  /** The node that was asked named this leader. A replica learns of it by itself. */
+  /**
+   * Notes the leader that another node has named. Not needed with a local replica, which learns the leader
+   * itself.
+   */
   learn(leader: NodeId): void {
     if (this.#held === null) this.#learned = leader;
   }
 
-  /** The node does not lead and knows no leader, or it is gone: try the next one. */
+  /** Moves on to the next node, because this one is down, or is not the leader and knows none. */
   skip(node: NodeId): void {
     if (this.#held !== null || node !== this.leader) return;
     if (this.#learned === null) this.#skipped += 1;
     this.#learned = null;
   }
 
-  /** This node may leave the group while a call waits. */
+  /**
+   * The local replica, or null if there is none or this node has left the group while the call was waiting.
+   */
   get #held(): Replica | null {
     const replica = this.#replica;
     return replica === null || replica.dropped || replica.hasLeftGroup ? null : replica;

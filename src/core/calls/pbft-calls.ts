@@ -48,8 +48,8 @@ interface Peer {
 }
 
 /**
- * Queries that a node of a PBFT cluster answers from its own state. Its only order appears as the control
- * group and as partition 1, with the primary as leader and the view as term.
+ * Answers the queries that a PBFT node serves from its own state. The single PBFT log is shown both as the
+ * control group and as partition 1, with the primary as the leader and the view as the term.
  */
 export class PbftStatusQueries {
   readonly #options: NodeOptions;
@@ -183,7 +183,7 @@ export class PbftStatusQueries {
     });
   }
 
-  /** It never changes. */
+  /** The state of the control group, which never changes in a PBFT cluster. */
   get #row(): ControlRow {
     const { members, settings, featureLevel } = this.#options.bootstrap;
     return {
@@ -207,7 +207,7 @@ function leaderOf({ view }: PbftFacts): NodeId | null {
 /** All keys belong to one partition. */
 export const onlyPartition = groupId(1);
 
-/** What is wrong with the request; null: nothing. */
+/** Returns what is wrong with the request, or null if it is valid. */
 export function validateOrdered(request: Request): string | null {
   const { operation, consistency, fence } = request;
   if (!isOf(operation, 'read', 'write') || operation.kind === 'conflicts')
@@ -244,7 +244,9 @@ export function executeOrdered(request: Request, options: ExecutionOptions): Res
   }
 }
 
-/** The time is the client's, which has signed it, so a lying primary cannot choose it. */
+/**
+ * Executes a write with the timestamp that the client has signed, so that a lying primary cannot choose it.
+ */
 function write({ session }: Request, operation: WriteOperation, options: ExecutionOptions): Result {
   const { partition, self: via, index } = options;
   assert(session !== null, 'a write without a session is refused');

@@ -1,5 +1,4 @@
-// What clients read: values and lists of keys, in turns when their transactions compete for a key, and the
-// changes that they watch.
+// Serves the reads of clients: values, scans, turns for transactions that compete for a key, and watches.
 
 import type { Partition } from '../data/partition.ts';
 import type { KeyRow } from '../model/applied-state.ts';
@@ -23,7 +22,7 @@ interface ReadRequest {
   readonly operation: ReadOperation;
 }
 
-/** Something that may be answered once leadership is confirmed. */
+/** A read that can be answered once leadership is confirmed. */
 interface Question {
   readonly call: Call;
   readonly replica: Replica;
@@ -57,12 +56,13 @@ export class Reads {
     this.#liveness = liveness;
   }
 
-  /** This node leads the partition. */
+  /** Starts a read. This node must lead the partition. */
   start(read: ReadRequest): void {
     const { call, replica, partition, operation } = read;
     const { fence } = call.request;
     if (fence !== undefined && partition.transactions.fences.markOf(fence.name) < fence.token) {
-      // An earlier holder must not write after this read.
+      // First record the fence in the log, so that an earlier holder of the lock cannot write after this
+      // read.
       this.#writes.raise(call, replica, fence, () => this.start(read));
       return;
     }
@@ -74,7 +74,9 @@ export class Reads {
     });
   }
 
-  /** This node leads the group: starts a round of heartbeats, or refuses the call. */
+  /**
+   * Starts a round of heartbeats to confirm leadership, or refuses the call. This node must lead the group.
+   */
   ask(question: Question): void {
     const { call, replica } = question;
     if (this.#calls.refuseWithoutQuorum(call, replica)) return;
@@ -100,7 +102,10 @@ export class Reads {
     for (const ticket of output.lostReads) this.#calls.wake(replica, 'confirmation', null, ticket);
   }
 
-  /** `writers`: the transactions to wait for; null: not known before the index is applied. */
+  /**
+   * Continues a confirmed read. `writers` are the transactions to wait for, or null until the index has
+   * been applied.
+   */
   #onConfirmed(
     question: Question,
     index: LogIndex,
@@ -108,7 +113,7 @@ export class Reads {
   ): void {
     const { call, replica, answer } = question;
     const isApplied = replica.appliedIndex >= index;
-    // A transaction that comes later may be ordered after this read.
+    // Wait only for the transactions that were open at first. Later ones can be ordered after this read.
     const open = isApplied ? stillOpen(replica, writers ?? question.writers) : null;
     if (open === null || open.length > 0) {
       const next = () => this.#onConfirmed(question, index, open);
@@ -163,9 +168,9 @@ function writersOf({ transactions }: Partition, operation: ReadOperation): reado
 }
 
 interface Turn {
-  /** The version of the key that its holder reads; 0: the key does not exist. */
+  /** The version of the key that the client with the turn reads; 0 if the key does not exist. */
   readonly version: number;
-  /** A client may have died, or need no transaction any more. */
+  /** When the turn expires, in case its client has died or no longer needs the transaction. */
   readonly endsAt: Tick;
 }
 
@@ -187,7 +192,7 @@ export class Turns {
     this.#reads = reads;
   }
 
-  /** This node leads the partition: reads the key when it is the caller's turn. */
+  /** Reads the key when it is the caller's turn. This node must lead the partition. */
   start(read: ReadRequest, key: string): void {
     const { call, replica, partition } = read;
     const isOver = () => this.#turns.get(replica)?.has(key) !== true;
@@ -239,7 +244,7 @@ export class Turns {
   }
 }
 
-/** Has a transaction that read this version been decided, or has it locked the key? */
+/** True if the entry commits or prepares a transaction that has read this version of the key. */
 function hasUsed({ payload }: Entry, key: string, version: number): boolean {
   if (payload.kind !== 'command' || !hasPart(payload.command)) return false;
   return payload.command.part.reads.some((read) => read.key === key && read.version === version);
@@ -286,10 +291,10 @@ export class Watches {
     } else this.#check(request, after);
   }
 
-  /** There are no matching changes up to `checked`. */
+  /** Looks for changes after `checked`, up to which there are known to be no matching ones. */
   #check(request: WatchRequest, checked: LogIndex): void {
     const { call, replica, partition, operation } = request;
-    // A snapshot has replaced the state since.
+    // A snapshot has replaced the state since the last check, so start over.
     if (checked < partition.changes.floor) {
       this.start(request);
       return;

@@ -1,5 +1,5 @@
-// Describes what a replica holds of a key (model/replica-view.ts). Nothing is kept for this purpose: it is
-// read from the replica when somebody asks.
+// Describes a replica's state of one key (model/replica-view.ts). It is read from the replica on demand;
+// nothing is stored for it.
 
 import type { KeyRow } from '../model/applied-state.ts';
 import type { Command } from '../model/command.ts';
@@ -37,7 +37,7 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
   };
 }
 
-/** Without a log or unmerged writes. */
+/** A view of only the stored row, without a log or unmerged writes. */
 export function viewOfRow(
   row: Pick<KeyRow, 'value' | 'version' | 'siblings'> | null,
   { role, term, commitIndex, lastIndex }: Position,

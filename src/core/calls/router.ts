@@ -104,7 +104,8 @@ export class Router {
   /** Forwards the call if the client wants that, or tells the client which node to ask. */
   #passOn(call: Call, route: Route): void {
     const { forwarding, liveness, calls } = this.#options;
-    // A leader that is about to leave the group is no copy, and would pass the request on to itself.
+    // Do not forward to this node itself. That would happen on a leader that is about to leave the group,
+    // and no longer counts as a copy.
     if (call.request.forward && !route.isHere) {
       forwarding.start(call, route);
       return;
@@ -151,7 +152,10 @@ export class Router {
     );
   }
 
-  /** Refused until the write is merged, so that the client asks again. */
+  /**
+   * Merges a write from a removed node. The call is refused until the write is merged, so that the client
+   * retries.
+   */
   #handIn(call: Call, replica: Replica, write: TentativeWrite): void {
     const { calls, tentativeWrites } = this.#options;
     if (replica.machine.kind !== 'data') return;
@@ -182,13 +186,14 @@ export class Router {
     return groupId(1 + (this.#options.hash(key) % this.#options.partitions));
   }
 
-  /** What is wrong with the request itself; null when nothing is. */
+  /** Returns the refusal for an invalid or unsupported request, or null. */
   #faultOf(request: Request, operation: GroupOperation) {
     const { partitions, replicas, featureLevelAtBirth } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
     const fault = validateRequest(request, operation, { partitions, groupOf });
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
-    // A joining node has no state of the control group yet, but the level is never lowered.
+    // A joining node has no control state yet. The initial level is a safe fallback, because levels never
+    // decrease.
     const level = replicas.controlRow?.featureLevel ?? featureLevelAtBirth;
     if (!needsCoordination(request)) return null;
     const isLarge = isLargeTransaction(operation);
@@ -210,8 +215,8 @@ interface Partitioning {
 }
 
 /**
- * What is wrong with a request itself. The client library checks the same before it sends anything; these
- * checks protect the log from other clients. null: nothing is wrong.
+ * Returns what is wrong with a request, or null if it is valid. The client library makes the same checks
+ * before sending; these protect the log from other clients.
  */
 export function validateRequest(
   request: Request,
@@ -255,7 +260,10 @@ function faultInGroup(group: GroupId, { partitions }: Partitioning): string | nu
   return `${nameOfGroup(group)} is not a partition; there are partitions 1 to ${partitions}`;
 }
 
-/** Parts in order, keys in the right part and at most once: the locks rely on that. */
+/**
+ * Checks that the parts are sorted, and that each key is in the right part at most once. The locks rely on
+ * that.
+ */
 function faultInTransaction(
   { parts }: TransactOperation,
   partitioning: Partitioning,

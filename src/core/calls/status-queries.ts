@@ -25,7 +25,7 @@ import type { TransactionCalls } from './transaction-calls.ts';
 export interface StatusQueriesOptions {
   readonly self: NodeId;
   readonly incarnation: Incarnation;
-  /** As the host knew them when the node started. */
+  /** The members that the host knew when the node started. */
   readonly members: readonly Member[];
   readonly replicas: Replicas;
   readonly liveness: Liveness;
@@ -149,7 +149,7 @@ export class StatusQueries {
   }
 }
 
-/** A joining node knows no members yet; a client would believe a response without any. */
+/** The refusal of a joining node. It knows no members yet, and a client would believe an empty list. */
 function notJoinedYet(): Result {
   const message = 'this node is joining and has not heard from the control group yet';
   return refuse({ reason: 'unavailable', effect: 'none', message, reach: nowhere });

@@ -14,9 +14,12 @@ import type { Durability, Outbox } from '../replicas/durability.ts';
 import type { Replica, StateMachine } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
 
-/** An offer is repeated after this long, until its merge is applied here. */
+/** A write is offered to the leader again after this long, until its merge is applied here. */
 const offerTicks = 20;
-/** Writes per offer: fits into one frame even with small writes; large ones are limited by bytes. */
+/**
+ * The maximum number of writes in one offer, so that it fits into a frame. Large writes are also limited by
+ * bytes.
+ */
 const offerWritesMax = 256;
 
 export interface TentativeRequest {
@@ -54,7 +57,7 @@ export class TentativeWrites {
     return this.#writes;
   }
 
-  /** A journal restored from disk still has writes to offer, unless the log has merged them. */
+  /** Takes over a journal that was restored from disk, whose unmerged writes must be offered again. */
   adopt(replica: Replica, journal: Journal): void {
     if (journal.pendingCount === 0) return;
     this.#pending.add(replica);
@@ -123,7 +126,7 @@ export class TentativeWrites {
     const { partition } = replica.machine;
     for (const write of writes) {
       if (partition.hasMerged(write.dot) || replica.isProposed(nameOf(write.dot))) continue;
-      // The write is acknowledged, so it must be merged whatever the clock of its node said.
+      // The write was acknowledged, so it is merged even if its timestamp is too far ahead for this clock.
       this.#options.clock.update(write.hlc);
       const result = replica.propose({ kind: 'merge', write }, nameOf(write.dot));
       if (result.kind !== 'proposed') return;
@@ -158,7 +161,7 @@ export class TentativeWrites {
       outbox.send(leader, { kind: 'propose-merge', group: replica.group, writes });
   }
 
-  /** The sum of everything that this node has seen. */
+  /** The value of a counter, including all increments that this node has seen. */
   #numberOf({ journal, partition, operation }: TentativeRequest): number | null {
     const value = journal.read(operation.key, partition)?.value ?? null;
     return value === null ? null : parseDecimal(value);
@@ -174,7 +177,7 @@ export class TentativeWrites {
   }
 }
 
-/** What a single replica cannot do, because it depends on the others. */
+/** Returns why a single replica cannot execute this write alone, or null if it can. */
 function faultOf({ operation, partition, journal }: TentativeRequest): string | null {
   if (operation.kind !== 'increment') {
     return operation.ifVersion === null ? null : 'conditions need consistency quorum or all';

@@ -48,14 +48,14 @@ interface Led {
 export class TransactionCalls {
   readonly #options: TransactionCallsOptions;
   readonly #led = new Map<Replica, Led>();
-  /** Selects the next replica of a partition whose leader is not known here. */
+  /** A counter for trying the replicas of a partition in turn when its leader is not known here. */
   #turn = 0;
 
   constructor(options: TransactionCallsOptions) {
     this.#options = options;
   }
 
-  /** True while a transaction needs the time to pass. */
+  /** True while some transaction has a running timer, so that the node needs every tick. */
   get isBusy(): boolean {
     for (const { coordinator, partition } of this.#led.values()) {
       if (!coordinator.isIdle || !partition.transactions.locks.isEmpty) return true;
@@ -76,7 +76,7 @@ export class TransactionCalls {
     );
   }
 
-  /** This node leads the anchor, the partition of the first part. */
+  /** Starts a transaction. This node must lead its anchor, which is the partition of the first part. */
   start({ call, replica, parts, session }: TransactionRequest): void {
     const { calls, clock, writes } = this.#options;
     const led = this.#ledOf(replica);
@@ -196,7 +196,8 @@ export class TransactionCalls {
         return;
       case 'resolve': {
         const { anchor, outcome } = message;
-        // There is nothing to drop, and nobody waits for a response.
+        // Ignore the abort of a transaction that is not prepared here: there is nothing to undo, and no
+        // response is expected.
         const isKnown = partition.transactions.isPrepared(transactionName(txn));
         if (outcome === 'aborted' && !isKnown) return;
         this.#proposeOnce(led, { kind: 'resolve', txn, anchor, outcome, hlc: clock.now() });
@@ -227,7 +228,7 @@ export class TransactionCalls {
     return { wallMs: time.latestMs, hlc: clock.now() };
   }
 
-  /** True if the command is in the log now. */
+  /** Proposes the command unless it is already pending. Returns true if it is in the log now. */
   #proposeOnce(led: Led, command: Extract<TransactionCommand, { txn: SessionRef }>): boolean {
     const name = `${command.kind} ${transactionName(command.txn)}`;
     return led.replica.isProposed(name) || led.replica.propose(command, name).kind === 'proposed';
@@ -262,7 +263,7 @@ export class TransactionCalls {
       participant: new Participant(),
     };
     this.#led.set(replica, led);
-    // An earlier leader may not have told everybody.
+    // Announce the committed outcomes again, because an earlier leader may not have told every partition.
     for (const { txn, others } of partition.transactions.decided.rows()) {
       coordinator.onDecided(txn, 'committed', others);
     }
@@ -283,7 +284,10 @@ export class TransactionCalls {
     }
   }
 
-  /** A node that has the partition; another one each time, because any may be down. */
+  /**
+   * Picks a node that has the partition. It picks a different one each time, because any of them may be
+   * down.
+   */
   #holderOf(group: GroupId): NodeId | null {
     const row = this.#options.replicas.controlRow;
     const holders = row === null ? [] : desiredRow(row, group).voters;

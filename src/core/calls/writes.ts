@@ -37,7 +37,7 @@ export class Writes {
   readonly #time: ClusterTime;
   readonly #bounds: WriteBounds;
   readonly #queue: WriteQueue;
-  /** Of writes that wait because a transaction uses their key. */
+  /** The total size of the writes that wait because a transaction has locked their key. */
   #lockedBytes = 0;
 
   constructor(
@@ -60,7 +60,7 @@ export class Writes {
   /** Refuses the call when this leader cannot accept a change by a client now. */
   refuseChange(call: Call, replica: Replica, { issuedAt }: SessionRef): boolean {
     if (this.#calls.refuseWithoutQuorum(call, replica)) return true;
-    // Later issue times would leave no room for later timestamps.
+    // Refuse a client whose clock is far ahead, because it would leave no room for later timestamps.
     const latestMs = Math.max(this.#clock.wallMs, this.#clock.last.wallMs);
     if (issuedAt.wallMs <= latestMs + limits.issuedAheadMsMax) return false;
     this.#calls.refuse(call, replica, clientClockAhead);
@@ -71,7 +71,7 @@ export class Writes {
   start(request: WriteRequest): void {
     const { call, replica, operation, session } = request;
     if (this.refuseChange(call, replica, session)) return;
-    // The log would refuse it anyway.
+    // Do not propose a write of a locked key, because the state machine would refuse it anyway.
     if (isLocked(request)) this.#waitForLock(request);
     else {
       const size = commandSize({ kind: 'write', operation, session, hlc: zeroTimestamp });
@@ -79,7 +79,10 @@ export class Writes {
     }
   }
 
-  /** Refuses earlier holders of a lock from now on, so that its present holder can read. */
+  /**
+   * Records a fence in the log, so that earlier holders of the lock are refused from then on. A fenced read
+   * needs this first.
+   */
   raise(call: Call, replica: Replica, fence: Fence, onRaised: () => void): void {
     const isOver = () => transactionsOf(replica)?.locks.blocks(fence) !== true;
     const retry = () => this.raise(call, replica, fence, onRaised);
@@ -209,7 +212,7 @@ class WriteQueue {
   readonly #waiting: QueuedWrite[] = [];
   #proposedBytes = 0;
   #waitingBytes = 0;
-  /** A write that is begun may end at once, because this node no longer leads: that must not nest. */
+  /** Prevents recursion in `end`: a write that it begins may end at once if this node no longer leads. */
   #isEnding = false;
 
   constructor(calls: Calls, bounds: WriteBounds) {
@@ -231,7 +234,7 @@ class WriteQueue {
     }
   }
 
-  /** A write that was begun is over, whatever became of it. */
+  /** Frees the room of a write that has ended, whatever its outcome, and begins waiting writes. */
   end(size: number): void {
     this.#proposedBytes -= size;
     if (this.#isEnding) return;
@@ -246,7 +249,7 @@ class WriteQueue {
     this.#isEnding = false;
   }
 
-  /** One write is let in whatever its size. */
+  /** If nothing is being proposed, one write is always admitted, whatever its size. */
   #hasRoomFor({ size }: QueuedWrite): boolean {
     const bytes = this.#proposedBytes;
     return bytes === 0 || bytes + size <= this.#bounds.proposedBytesMax;
@@ -264,7 +267,7 @@ interface Committed {
   readonly index: LogIndex;
   /** The committed version of a write; null for a read. */
   readonly written: Version | null;
-  /** Called when all replicas have the index. Reads the state of that moment. */
+  /** Builds the result when all replicas have the index, from the state at that moment. */
   readonly result: (acks: readonly NodeId[]) => Result;
 }
 
@@ -282,7 +285,10 @@ export class AllReplicas {
     this.#liveness = liveness;
   }
 
-  /** The call's index is committed and applied here, and this node leads the group. */
+  /**
+   * Starts waiting for all replicas. The call's index must be committed and applied here, and this node
+   * must lead.
+   */
   start(committed: Committed): void {
     committed.replica.raft.broadcastCommit();
     this.#check(committed);
@@ -299,7 +305,7 @@ export class AllReplicas {
     const { call, replica, written, result } = committed;
     const isLeading = replica.raft.isLeader || written !== null;
     const missing = this.#missing(committed);
-    // Waiting for a replica that is down would only use up the deadline.
+    // Give up at once if a replica is down, because waiting would only use up the deadline.
     const down = missing.filter((node) => !this.#liveness.reachable(node));
     if (isLeading && missing.length === 0) this.#calls.answer(call, result(replica.voters));
     else if (isLeading && down.length > 0) this.#giveUp(committed, down);
@@ -313,7 +319,10 @@ export class AllReplicas {
     }
   }
 
-  /** For a read every replica must also be reachable now: an earlier acknowledgement proves nothing. */
+  /**
+   * The voters that lack the index. For a read, an unreachable voter counts as missing even if it
+   * acknowledged earlier.
+   */
   #missing({ replica, index, written }: Committed): readonly NodeId[] {
     if (!replica.raft.isLeader) return replica.voters;
     const applied = new Map(replica.raft.progressOf().map((p) => [p.node, p.appliedIndex]));
@@ -343,7 +352,7 @@ export class AllReplicas {
 }
 
 const checkTicks = 10;
-/** Per partition and check. */
+/** The maximum number of expiries that are proposed for one partition in one check. */
 const proposalsMax = 1024;
 
 /** Proposes to delete the values whose time has passed, in the partitions that this node leads. */
@@ -368,7 +377,7 @@ export class Expirations {
 
   #check(replica: Replica): void {
     const { machine } = replica;
-    // The values are looked at again when the last proposal is applied.
+    // Skip a partition until its last proposed expiry has been applied.
     if (machine.kind !== 'data' || replica.isProposed('expire')) return;
     const { partition } = machine;
     if (!partition.hasExpiries) return;

@@ -51,7 +51,7 @@ export class HybridClock {
     return accepted;
   }
 
-  /** For timestamps that must be accepted, because they are in a log that this node applies. */
+  /** Raises the clock without a check. Used for timestamps in the log, which every replica must accept. */
   raise(to: Timestamp): void {
     this.#last = laterOf(this.#last, to);
   }
@@ -78,9 +78,9 @@ export class ClusterTime {
   readonly #own: { readonly wallMs: number };
   readonly #peers: () => readonly NodeId[];
   readonly #readings = new Map<NodeId, Reading>();
-  /** Since the start. Unlike the clocks, ticks never jump. */
+  /** Ticks since the node started. Unlike the clocks, they never jump. */
   #ticks = 0;
-  /** The sum of all jumps. Peers tell their clocks without it, so a jump needs no messages. */
+  /** The sum of all clock jumps. Peers report their clocks without it, so a jump needs no messages. */
   aheadMs = 0;
   /** What the clock of this node showed right after the last jump. */
   landedMs = 0;
@@ -103,7 +103,7 @@ export class ClusterTime {
     return this.#clocks.sort((a, b) => b - a)[this.#majority - 1] ?? 0;
   }
 
-  /** A majority of all clocks is not later than this time, as far as they are known. */
+  /** A time that a majority of the clocks has not passed, as far as they are known. */
   get latestMs(): number {
     const clocks = this.#clocks.sort((a, b) => a - b);
     return clocks[Math.min(this.#majority, clocks.length) - 1] ?? this.#own.wallMs;

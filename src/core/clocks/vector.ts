@@ -1,12 +1,11 @@
-// Version vectors and dots (Preguiça et al. 2012). A vector is a set of write events, written down
-// as the highest counter per origin. Vectors are immutable; results have their origins in code unit
-// order, so that equal vectors are equal bytes; an argument that is the result already is returned
-// itself.
+// Version vectors and dots (Preguiça et al. 2012). A vector is a set of write events, written down as the
+// highest counter per origin. Vectors are immutable; results have their origins in code unit order, so that
+// equal vectors are equal bytes; if an argument already equals the result, it is returned without a copy.
 
 import { compareIds, type Dot, logOrigin, type Origin, type VersionVector } from '../model/ids.ts';
 export const emptyVector: VersionVector = Object.freeze({});
 
-/** The highest counter of `origin` in `vector`; 0 when there is none (nor anything inherited). */
+/** The highest counter of `origin` in `vector`, or 0 if there is none. Inherited properties are ignored. */
 export function counterOf(vector: VersionVector, origin: Origin): number {
   const counter: unknown = vector[origin];
   return typeof counter === 'number' ? counter : 0;
@@ -84,7 +83,10 @@ function build(origins: Origin[], counter: (origin: Origin) => number): VersionV
   return vector;
 }
 
-/** The common case, a key that only the log has written: one small object of one shape. */
+/**
+ * A vector for the common case of a key that only the log has written. One fixed shape keeps the object
+ * small.
+ */
 export function logVector(counter: number): VersionVector {
   return { log: counter } as VersionVector;
 }

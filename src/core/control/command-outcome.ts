@@ -10,15 +10,12 @@ export interface CommandOutcome {
   readonly result: ControlResult;
 }
 
-/**
- * The outcome of a command: the next row, and the response to the client. Every replica computes both
- * from the log alone.
- */
+/** The response to a command of the control group. */
 export type ControlResult =
-  /** Also when nothing had to be changed, so that commands may be repeated. */
+  /** Success, even if nothing had to change, so that commands can be repeated safely. */
   { readonly kind: 'done' } | ControlRefusal;
 
-/** Nothing was changed. */
+/** The command was refused, and nothing was changed. */
 export interface ControlRefusal {
   readonly kind: 'refused';
   readonly reason: Extract<

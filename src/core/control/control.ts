@@ -57,7 +57,7 @@ export class Control {
     };
   }
 
-  /** A new object after every change. */
+  /** The current state. Each change replaces the object. */
   get row(): ControlRow {
     return this.#row;
   }
@@ -96,7 +96,7 @@ export class Control {
 
   snapshotChunks(): StateRow[][] {
     const { leases, locks } = this.locks;
-    // A lock may have a long queue.
+    // Each lock gets its own chunk, because it may have a long queue.
     return [[this.#row], [...leases.rows()], ...Array.from(locks.rows(), (row) => [row])];
   }
 
@@ -262,7 +262,10 @@ function byDepartedNode(a: { readonly node: NodeId }, b: { readonly node: NodeId
   return compareIds(a.node, b.node);
 }
 
-/** The name now belongs to a different data directory, so the intended member has left. */
+/**
+ * Detects a command for an earlier member of the same name: if the data directory differs, the intended
+ * member has already left.
+ */
 function otherDirectory({ members }: ControlRow, command: MemberDepartingCommand): string | null {
   const { node, storageId } = command;
   const member = members.find((each) => each.node === node);
@@ -280,7 +283,10 @@ function unknown(row: ControlRow, node: NodeId): CommandOutcome | null {
   return refused(row, 'member-unknown', `${found}: the members are ${names}`);
 }
 
-/** A lost member does not count, because it might be the only one that cannot be upgraded. */
+/**
+ * Refuses a departure that the cluster's feature level does not support. A lost member's own level is
+ * ignored, because it might be the only one that cannot be upgraded.
+ */
 function unsupported(
   row: ControlRow,
   { node, how }: MemberDepartingCommand,
@@ -291,9 +297,9 @@ function unsupported(
 }
 
 /**
- * A member that leaves needs enough others to hand its data to, unless it is forced. The data of a
- * lost member is gone anyway, and refusing would only prevent its replacement. The last member can
- * never leave.
+ * Refuses a departure that would leave too few members to take over the data, unless it is forced. A lost
+ * member may always leave: its data is gone anyway, and refusing would only prevent its replacement. The
+ * last member can never leave.
  */
 function needed(
   row: ControlRow,
@@ -359,11 +365,9 @@ function wrongTimeout(row: ControlRow, timeoutMs: number | null): CommandOutcome
 }
 
 /**
- * The feature level of the cluster (model/control-row.ts). It is raised when every member has
- * announced a higher one, and never lowered.
- *
- * The highest level that all members have announced. Members that have not started yet count as 0.
- * Lost members are ignored, since they can neither be upgraded nor, on a low level, be removed.
+ * The highest feature level that all members have announced (model/control-row.ts). Members that have not
+ * started yet count as 0. Lost members are ignored, because they cannot be upgraded, and at a low level
+ * cannot be removed either.
  */
 export function announcedLevel(row: ControlRow): number {
   const { members, departures } = row;
@@ -373,7 +377,10 @@ export function announcedLevel(row: ControlRow): number {
   return Math.min(...levels);
 }
 
-/** Ignored until every member has announced the level. It is proposed again then. */
+/**
+ * Raises the feature level. The command is ignored until every member has announced that level, and is then
+ * proposed again.
+ */
 function onFeatureLevelRaised(row: ControlRow, command: FeatureLevelRaisedCommand): CommandOutcome {
   const { level } = command;
   if (level <= row.featureLevel || level > announcedLevel(row)) return done(row);
@@ -401,7 +408,7 @@ function missingFeatureWithout(
   return announcedLevel(others) >= features[feature] ? null : missingFeature(row, feature);
 }
 
-/** 0 before the first start. */
+/** The feature level that a member has announced; 0 before its first start. */
 function levelOf({ incarnations }: ControlRow, node: NodeId): number {
   return incarnations.find((each) => each.node === node)?.featureLevel ?? 0;
 }

@@ -30,7 +30,7 @@ interface Moment {
 export class LockTable {
   readonly leases = new RowTable<LeaseRow>(({ id }) => String(id));
   readonly locks = new RowTable<LockRow>(({ name }) => name);
-  /** The locks that each lease holds or awaits; at most one. */
+  /** The name of the lock that each lease holds or waits for. A lease has at most one. */
   readonly #lockOf = new Map<LogIndex, string>();
 
   apply(command: LockCommand, index: LogIndex): ControlResult {

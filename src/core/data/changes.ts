@@ -1,6 +1,6 @@
-// The latest changes of a partition, for watchers. They are only kept in memory, and are complete after
-// the log index `floor`. All partitions of a node share one limit: when half of it is used, every partition
-// drops what it had before the last time.
+// Keeps the latest changes of a partition in memory, for watchers. They are complete after the log index
+// `floor`. All partitions of a node share one memory limit: each time that half of it has been added, every
+// partition drops its older generation of changes.
 
 import { type LogIndex, logIndex } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
@@ -14,16 +14,16 @@ export interface ChangeFilter {
 }
 
 export interface ChangeRange extends ChangeFilter {
-  /** Must not be before `floor`. */
+  /** Returns changes after this index, which must not be before `floor`. */
   readonly after: LogIndex;
-  /** Everything up to this index was added. */
+  /** All changes up to this index have been added. */
   readonly upTo: LogIndex;
   readonly bytesMax: number;
 }
 
 export class Changes {
   readonly #memory: ChangeMemory;
-  /** Both in log order. */
+  /** Two generations of changes, both in log order. */
   #older: Change[] = [];
   #newer: Change[] = [];
   #floor = logIndex(0);
@@ -91,7 +91,7 @@ export class Changes {
 export class ChangeMemory {
   readonly #bytesMax: number;
   readonly #users = new Set<Changes>();
-  /** What was added since the last time that changes were dropped. */
+  /** The bytes that were added since changes were last dropped. */
   #bytes = 0;
 
   constructor({ changeBytesMax }: ChangeBounds = limits) {
@@ -125,7 +125,7 @@ function matches({ key }: Change, { what, text }: ChangeFilter): boolean {
   return what === 'key' ? key === text : key.startsWith(text);
 }
 
-/** Objects and version vectors. */
+/** The estimated size of a change's objects and version vector. */
 const overheadBytes = 256;
 
 function sizeOf({ key, value }: Change): number {

@@ -272,7 +272,7 @@ const slabBytes = 2048;
 /** Larger values get their own buffer, so that little space is wasted at the end of a slab. */
 const sharedBytesMax = slabBytes >> 2;
 
-/** Nothing else writes to slabs, so a slice of one needs no copy. */
+/** All slabs. Only this module writes to them, so a value that is already in one needs no copy. */
 const slabs = new WeakSet<object>();
 let slab = new Uint8Array(slabBytes);
 let used = slabBytes;

@@ -27,7 +27,7 @@ import { decideMerge } from './merges.ts';
 import type { Partition } from './partition.ts';
 
 export interface JournalOptions {
-  /** Belongs to this start of the node. */
+  /** The origin of this node's new writes, which is different for each incarnation. */
   readonly origin: Origin;
   /**
    * The last counter of a dropped journal of the same incarnation: its dots must not be used again,
@@ -45,7 +45,7 @@ export interface Acceptance {
   readonly appliedAt: LogIndex;
   /** What the client has seen; null: everything that this node has. */
   readonly context?: VersionVector | null;
-  /** An increment; `value` is null. */
+  /** Set for an increment, whose `value` is null. */
   readonly delta?: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export type MergedState = Pick<Partition, 'read' | 'merged' | 'resolver'>;
 
 /** A tentative write has no position in the log yet. */
 const noPosition = { index: logIndex(0), term: term(0) };
-/** A node has applied all purges that came before the write. */
+/** No purge can conflict with a node's own write, because the node has applied all purges before it. */
 const nothingPurged = logIndex(0);
 
 /** The pending writes of a key, applied to the replica's row. */
@@ -183,7 +183,7 @@ export class Journal {
     return settled;
   }
 
-  /** As settle, for writes that the leader has merged after this node left the group. */
+  /** Like `settle`, for writes that the leader has merged after this node left the group. */
   settleDots(dots: readonly Dot[]): Dot[] {
     const settled: Dot[] = [];
     for (const { origin, counter } of dots) {
@@ -263,7 +263,10 @@ export function tentativeVersion(write: TentativeWrite): Version {
   return { ...noPosition, vector: withDot(write.context, write.dot), hlc: write.hlc };
 }
 
-/** A read can return a new object for the same row. Siblings can differ although the versions are equal. */
+/**
+ * Compares rows by content, because a read can return a new object for the same row. Rows with siblings
+ * never count as equal.
+ */
 function isSameRow(a: KeyRow | null | undefined, b: KeyRow | null): boolean {
   if (a === b) return true;
   if (!a || !b || a.siblings !== undefined || b.siblings !== undefined) return false;

@@ -37,7 +37,7 @@ export interface KeysOptions {
   readonly resolver: Resolver;
   readonly bounds: ConflictBounds & Pick<Bounds, 'vectorOriginsMax'>;
   readonly changeMemory: ChangeMemory;
-  /** Many keys take less memory, but snapshots take longer. Default true. */
+  /** Whether to pack rows, which saves memory with many keys but makes snapshots slower. Default true. */
   readonly packs?: boolean;
 }
 
@@ -46,7 +46,7 @@ interface Execution {
   /** Log time: greater than that of every earlier write. */
   readonly hlc: Timestamp;
   readonly operation: WriteOperation;
-  /** null: never; undefined: the time of the key stays. */
+  /** When the value expires. null means never, and undefined keeps the key's current expiry time. */
   readonly expiresAt: number | null | undefined;
   /** The name of the transaction, if the write belongs to one. */
   readonly txn: string | null;
@@ -141,7 +141,7 @@ export class Keys {
     this.#purgedUpTo = machine.purgedUpTo;
   }
 
-  /** Siblings have a row of their own. */
+  /** Stores a row's siblings in their own table, and returns the row without them. */
   #withoutSiblings(row: KeyRow): ItemRow {
     if (row.siblings === undefined) {
       if (this.siblings.count > 0) this.siblings.delete(row.key);
@@ -163,7 +163,8 @@ export class Keys {
     this.items.put(after);
     this.tombstones.note({ before, after });
     const { key, value, version } = after;
-    // Otherwise a merge has lost, and only the vector has changed.
+    // If the index is older, this was a merge that lost: only the vector has changed, which watchers do not
+    // see.
     if (version.index === at.index) {
       this.expiries.onWritten(key, version.index, expiresAt);
       this.changes.add({ key, value, version, txn });
@@ -172,13 +173,13 @@ export class Keys {
   }
 }
 
-/** An increment keeps the time of the key. */
+/** The expiry time that a write sets. An increment returns undefined, which keeps the key's current one. */
 export function expiryOf(operation: WriteOperation, wallMs = 0): number | null | undefined {
   if (operation.kind === 'increment') return undefined;
   return timeAfter(operation.kind === 'put' ? (operation.ttlMs ?? 0) : 0, wallMs);
 }
 
-/** null: no timeout. */
+/** The expiry time for a TTL, or null for a TTL of 0, which means that the value never expires. */
 export function timeAfter(ttlMs: number, wallMs: number): number | null {
   return ttlMs === 0 ? null : Math.min(wallMs + ttlMs, Number.MAX_SAFE_INTEGER);
 }
@@ -299,7 +300,7 @@ export class Items implements LiveKeys {
     for (const row of rows) this.#add(row);
   }
 
-  /** Adds a row that is not a change. */
+  /** Adds a row that was loaded, without marking it as changed. */
   #add(row: ItemRow): ItemRow {
     const owned = withOwnBytes(row);
     this.#replace(this.#rows.get(row.key) ?? null, owned);

@@ -32,7 +32,8 @@ import type { ChangedRows } from './rows.ts';
 
 export function decideMerge(question: MergeQuestion): MergeDecision {
   const { current, write, resolver } = question;
-  // An increment counts, even if a later one was merged before it, whose vector covers it.
+  // Handle increments first: each must be counted, even if a later one, whose vector covers it, was merged
+  // before it.
   if (write.delta !== undefined) return mergeIncrement(question, write.delta);
   if (current !== null && covers(current.version.vector, write.dot)) {
     return { outcome: 'known', item: null, conflict: null };
@@ -46,7 +47,7 @@ export interface Position {
   readonly term: Term;
 }
 
-/** Without its number, which the partition assigns. */
+/** A conflict without its number, which the partition assigns. */
 export type NewConflict = Omit<ConflictRow, 'kind' | 'number'>;
 
 export type MergeOutcome = 'replaced' | 'known' | 'won' | 'lost';
@@ -91,7 +92,10 @@ function mergeLatest(question: MergeQuestion): MergeDecision {
   return resolve({ ...question, current });
 }
 
-/** A purged delete may have won against this write, so it is recorded as a conflict. */
+/**
+ * Rejects a write to a key whose tombstone may have been purged. That delete may have won, so a conflict is
+ * recorded.
+ */
 function lostAgainstNothing({ write, at }: MergeQuestion): MergeDecision {
   const loser = { hlc: write.hlc, dot: write.dot, value: write.value };
   const winner = { dot: null, hlc: write.hlc, isDelete: true };
@@ -135,7 +139,7 @@ function withVector<Row extends ItemRow>(item: Row, vector: VersionVector): Row 
   return { ...item, version: { ...item.version, vector } };
 }
 
-/** What a resolver may consider. */
+/** What a resolver knows about each of two conflicting writes. */
 interface Contender {
   readonly hlc: Timestamp;
   readonly dot: Dot;
@@ -159,10 +163,9 @@ export const lastWriteWins: Resolver = {
 };
 
 /**
- * Decides which of two concurrent writes of a key wins. The decision may depend only on the two
- * writes, because every replica makes it independently.
- *
- * Some keys may have another policy.
+ * Creates the resolver that decides which of two concurrent writes of a key wins. `rules` select other
+ * policies for some keys. The decision may depend only on the two writes, because every replica makes it
+ * independently.
  */
 export function resolverWith(rules: ConflictRules): Resolver {
   return { ...lastWriteWins, policyOf: (key) => policyOf(rules, key) };
@@ -188,10 +191,8 @@ export function contenderOf(item: ItemRow): Contender {
 type Version = Omit<Sibling, 'value'> & { readonly value: Uint8Array | null };
 
 /**
- * Keys with the conflict policies `siblings` and `counter`: how a tentative write changes them when the
- * log merges it.
- *
- * Everything that the writer has not seen stays. The latest value comes first.
+ * Merges a tentative write into a key with the policy `siblings`. All values that the writer has not seen
+ * are kept, the latest first.
  */
 function mergeSibling(question: MergeQuestion): MergeDecision {
   const { current, write, at } = question;
@@ -228,7 +229,7 @@ function isLive(version: Version): version is Sibling {
   return version.value !== null;
 }
 
-/** Adds to whatever the key has: increments have no order. */
+/** Merges an increment by adding it to the current value, because the order of increments does not matter. */
 function mergeIncrement(question: MergeQuestion, delta: number): MergeDecision {
   const { current, write, at } = question;
   const before = current === null || current.value === null ? 0 : parseDecimal(current.value);
@@ -244,7 +245,10 @@ function mergeIncrement(question: MergeQuestion, delta: number): MergeDecision {
   return { outcome: 'replaced', item, conflict: null };
 }
 
-/** The key was overwritten with something that is not a number. */
+/**
+ * Records an increment as a lost conflict if it cannot be counted, for example because the value is not a
+ * number.
+ */
 function uncountable(
   { current, write, at }: MergeQuestion,
   delta: number,
@@ -433,7 +437,7 @@ export interface ConflictPage {
   readonly next: number | null;
 }
 
-/** At least one conflict, if there is any after `number`. */
+/** Returns the page of conflicts after `number`. It has at least one conflict if there is any. */
 export function conflictPage(
   rows: readonly ConflictRow[],
   number: number,
@@ -459,16 +463,16 @@ function conflictOf({ key, loser, winner }: ConflictRow, item: ItemRow | null): 
   const value = item?.value ?? null;
   const present = item === null ? null : dotOf(item);
   const isPresent = present?.origin === dot?.origin && present?.counter === dot?.counter;
-  // The tombstone of a delete is purged after a while.
+  // A winning delete counts as overwritten only if the key has a value, because its tombstone may have been
+  // purged.
   const isOverwritten = isDelete ? value !== null : !isPresent;
   return { key, loser, winner: { value: isOverwritten ? null : value, dot, hlc }, isOverwritten };
 }
 
 /**
- * Contexts come from clients, which may have read them from a different key or cluster.
- *
- * `context` without entries that nobody can have seen in this group: log positions after `at`, and
- * writes of other groups.
+ * Removes the entries from a context that nobody can have seen in this group: log positions after `at`, and
+ * writes of other groups. Contexts come from clients, which may have read them from a different key or
+ * cluster.
  */
 export function knownAt(context: VersionVector, group: GroupId, at: Position): VersionVector {
   return onlyOrigins(context, (origin, counter) =>
@@ -480,14 +484,12 @@ const minus = 0x2d;
 
 const zero = 0x30;
 
-/** "-9007199254740991" */
+/** The length of the longest safe integer, "-9007199254740991". */
 const bytesMax = 17;
 
 /**
- * Numbers stored as ASCII text: safe integers in the form that `formatDecimal` writes. Other forms,
- * such as "007", "1.0", "5\n" or "-0", are not numbers.
- *
- * Returns null when `bytes` are not such a number.
+ * Parses a safe integer in the form that `formatDecimal` writes. Returns null for anything else, including
+ * "007", "1.0", "5\n" and "-0".
  */
 export function parseDecimal(bytes: Uint8Array): number | null {
   const negative = bytes[0] === minus;

@@ -12,7 +12,7 @@ import { logIndex, logOrigin, term } from '../model/ids.ts';
 import { ownBytes } from './hash.ts';
 
 const blockBytes = 16_384;
-/** Larger values gain little. */
+/** Rows with larger values are not packed, because it would save little. */
 const packedValueBytesMax = 512;
 const uint32Max = 2 ** 32 - 1;
 
@@ -23,7 +23,7 @@ interface Block {
   readonly number: number;
   readonly bytes: Uint8Array;
   readonly view: DataView;
-  /** Of all rows in the block, in order, also of those that are no longer used. */
+  /** The keys of all rows in the block, in order, including rows that are no longer used. */
   readonly keys: string[];
   /** The end of the last row. */
   end: number;
@@ -112,7 +112,7 @@ export class PackedItems {
     return {
       kind: 'item',
       key,
-      // A slice would keep the whole block in memory.
+      // Copy the value, because a slice would keep the whole block in memory.
       value: ownBytes(value),
       version: {
         index,
@@ -144,7 +144,7 @@ export class PackedItems {
     this.#newest += 1;
     const block = newBlock(this.#newest);
     this.#blocks.set(block.number, block);
-    // Fills at most half of the new block.
+    // The moved rows fill at most half of the new block.
     if (newest !== undefined) this.#moveIfSparse(newest);
     return block;
   }
@@ -191,7 +191,7 @@ function sizeAt({ view }: Block, start: number): number {
 
 type OrdinaryRow = ItemRow & { readonly value: Uint8Array };
 
-/** A small value that only the log has written. */
+/** True for a row that can be packed: a small value that only the log has written. */
 function isOrdinary(row: ItemRow): row is OrdinaryRow {
   const { index, term, vector, hlc } = row.version;
   return (

@@ -159,7 +159,7 @@ export class Partition {
     return this.#keys.conflicts.next - 1;
   }
 
-  /** For watchers. */
+  /** The recent changes, for watchers. */
   get changes(): Changes {
     return this.#keys.changes;
   }
@@ -248,7 +248,7 @@ export class Partition {
 
   /** The oldest tombstone that waits for the watermark of this node; null when there is none. */
   oldestTombstoneNotPassedBy(node: NodeId): LogIndex | null {
-    // Purging is not urgent enough to load the stored tombstones.
+    // Do not load the tombstones that are still on disk: purging them is not urgent.
     return this.#keys.tombstones.oldestAfter(this.#owners.passedBy(node));
   }
 
@@ -352,7 +352,8 @@ export class Partition {
 
   #applyMerge(at: Position, { write }: MergeCommand): ApplyResult {
     const { follows = 0 } = write;
-    // The node offers it again.
+    // A write cannot be merged before the one that it follows, or while its key is locked. Its node offers
+    // it again.
     if (follows > 0 && !this.hasMerged({ ...write.dot, counter: follows })) return locked;
     if (this.transactions.locks.isLocked(write.key)) return locked;
     this.#advance(laterOf(this.#hlc, write.hlc));
@@ -384,7 +385,10 @@ export class Partition {
     return { kind: 'watermark', purged: this.#purge() };
   }
 
-  /** Purges at once: if all others have passed, nothing else would trigger it. */
+  /**
+   * Also purges at once, because if all other owners have passed the tombstones, nothing else would trigger
+   * it.
+   */
   #applyOwnerReleased({ node }: OwnerReleasedCommand): ApplyResult {
     if (this.#owners.release(node)) this.#touchMachine();
     return { kind: 'owner-released', purged: this.#purge() };

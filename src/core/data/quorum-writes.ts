@@ -69,7 +69,7 @@ function decidePutOrDelete(question: WriteQuestion, operation: PutOrDelete): Wri
   const context =
     isConditional || operation.context === null ? null : knownAt(operation.context, group, at);
   const value = operation.kind === 'put' ? ownBytes(operation.value) : null;
-  // What the writer has not seen, if it says what it has seen.
+  // If the writer sent a context, find a value that it has not seen, which is recorded as a conflict.
   const unseen = context === null ? undefined : versionsOf(current).find(isUnseenBy(context));
   return {
     ...written({ question, value, context: context ?? emptyVector, number: null }),
@@ -141,18 +141,18 @@ function liveVersion(current: ItemRow | null): Version | null {
   return current === null || current.value === null ? null : current.version;
 }
 
-/** Values that expire within the same second are found together. */
+/** Expiry times are indexed in slots of this length. */
 const slotMs = 1000;
 
 /**
- * When values expire. The leader proposes to delete a value after its time, so all replicas delete it at
- * the same place in the log; reads never consult a clock.
+ * Tracks when values expire. The leader proposes to delete a value after its expiry time, so all replicas
+ * delete it at the same position in the log. Reads never consult a clock.
  */
 export class Expiries {
   readonly table = new RowTable<ExpiryRow>(({ key }) => key);
   /** The keys by the second in which their values expire. Invariant: no set is empty. */
   readonly #slots = new Map<number, Set<string>>();
-  /** No slot is earlier. */
+  /** A lower bound for the slots in use. */
   #firstSlot = Number.POSITIVE_INFINITY;
 
   /** The key has a new value or was deleted. `at`: when it expires; null: never; undefined: as before. */
@@ -171,7 +171,7 @@ export class Expiries {
   /** When this value expires; undefined: never. */
   timeOf({ key, version }: Pick<KeyRow, 'key' | 'version'>): number | undefined {
     const row = this.table.count === 0 ? undefined : this.table.get(key);
-    // A tentative write has replaced the value that expires.
+    // If the version differs, a tentative write has replaced the value that had the TTL.
     return row?.version === version.index ? row.at : undefined;
   }
 
@@ -200,7 +200,8 @@ export class Expiries {
 
   #slotsUntil(last: number): readonly number[] {
     while (this.#firstSlot <= last && !this.#slots.has(this.#firstSlot)) {
-      // After a long time, or with a wrong clock, few slots are spread over many seconds.
+      // If there are fewer slots than seconds to visit (after a long time, or with a wrong clock), sort the
+      // slots instead.
       if (last - this.#firstSlot > this.#slots.size) {
         const slots = [...this.#slots.keys()].sort((a, b) => a - b);
         this.#firstSlot = slots[0] ?? Number.POSITIVE_INFINITY;
@@ -229,7 +230,7 @@ export class Expiries {
   }
 }
 
-/** For one look; the others follow when these are empty. */
+/** The maximum number of slots that one call visits. Later ones follow when these are empty. */
 const slotsMax = 3600;
 
 function slotOf(at: number): number {

@@ -117,9 +117,9 @@ export type DataRow =
   | MarkRow
   | ExpiryRow;
 
-/** Field names, numbers and lengths. */
+/** The estimated size of a row's field names, numbers and lengths. */
 const envelopeBytes = 192;
-/** An origin with its counter, or a dot. */
+/** The estimated size of an origin with its counter, or of a dot. */
 const originBytes = 48;
 const resultBytes = 128;
 

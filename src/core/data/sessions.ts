@@ -88,7 +88,7 @@ export class Sessions {
     return { expiredBefore: this.#expiredBefore, nextOrder: this.#nextOrder };
   }
 
-  /** What is known of this write. Counts as a use of the session. */
+  /** Looks up the stored result of a write, and marks its session as used. */
   recall(ref: SessionRef, hlc: Timestamp): SessionLookup {
     const known = this.find(ref);
     const session = this.#byClient.get(ref.clientId);
@@ -96,7 +96,7 @@ export class Sessions {
     return known;
   }
 
-  /** What is known of this write. Changes nothing. */
+  /** Looks up the stored result of a write, without changing anything. */
   find(ref: SessionRef): SessionLookup {
     const session = this.#byClient.get(ref.clientId);
     const result = session?.results.find(ref.seq) ?? null;
@@ -257,7 +257,7 @@ class SessionResults {
     return [...this.#entries];
   }
 
-  /** A single result is always kept. */
+  /** True if the results exceed a limit. A single result is always kept. */
   #isOver(count: number, bytes: number): boolean {
     if (count <= 1) return false;
     return count > this.#bounds.sessionResultsMax || bytes > this.#bounds.sessionResultBytesMax;

@@ -51,7 +51,7 @@ interface Vote {
   readonly kind: 'voted';
   readonly txn: SessionRef;
   readonly anchor: GroupId;
-  /** null: yes. */
+  /** Why the partition votes no, or null if it votes yes. */
   readonly no: AbortCause | null;
   readonly values: readonly ReadValue[];
 }
@@ -104,7 +104,10 @@ export class Transactions {
     this.fences.restore(mark, markFloor);
   }
 
-  /** May a single write change the key? Its fence raises the mark if it may. */
+  /**
+   * Checks whether a single write may change the key, and returns the obstacle or null. An accepted fence
+   * raises the lock's mark.
+   */
   admit(key: string, fence: Fence | null): 'locked' | 'fenced' | null {
     if (this.locks.isLocked(key)) return 'locked';
     if (fence === null) return null;
@@ -162,13 +165,16 @@ export class Transactions {
     return this.#vote(row, null);
   }
 
-  /** The vote, if it does not need the log; null: it does. */
+  /**
+   * Returns the vote if it can be given without a log entry, or null if the proposal must go through the
+   * log.
+   */
   foresee(proposal: Omit<PreparedRow, 'kind' | 'wallMs'>): Vote | null {
     const known = this.locks.table.get(transactionName(proposal.txn));
     if (known !== undefined) return this.#vote(known, null);
     const no = this.obstacleTo(proposal.part);
-    // A lock may be gone when the log gets there; only a snapshot, which is asked again soon, does not
-    // need to know that.
+    // A lock may be released before the entry is applied, so `locked` is not final. A snapshot read is the
+    // exception, because it is retried soon anyway.
     const isFinal = no !== null && (no.reason !== 'locked' || isSnapshot([proposal]));
     return isFinal ? this.#vote(proposal, no) : null;
   }
@@ -220,7 +226,7 @@ export class Transactions {
 
   /** The outcome in the anchor; null while it is open. Once there is one, it never changes. */
   decisionOn(txn: SessionRef): Decision | null {
-    // First, because the session may be evicted before the others have the outcome.
+    // Check this table first, because the session may be evicted before all partitions know the outcome.
     const row = this.decided.get(transactionName(txn));
     if (row !== undefined) return { outcome: 'committed', index: row.index, why: null };
     const known = this.#options.sessions.find(txn);
@@ -234,7 +240,7 @@ export class Transactions {
       case 'session-expired':
         return { outcome: 'gone', why: null, horizon: known.horizon };
       default:
-        // The client has used the number for something else.
+        // The client has used this sequence number for something other than a transaction.
         return { outcome: 'gone', why: null, horizon: zeroTimestamp };
     }
   }
@@ -288,7 +294,7 @@ export class Transactions {
 }
 
 const overloaded = because('overloaded');
-/** A transaction has its own conditions, and has seen everything that it replaces. */
+/** The writes of a transaction need no condition or context, because its reads were already validated. */
 const unconditional = { ifVersion: null, context: null } as const;
 
 /** Why the partition cannot vote for a transaction that it may have seen before. */
@@ -376,7 +382,7 @@ class Locks {
   }
 }
 
-/** Each key once. */
+/** The distinct keys that the part reads but does not write. */
 function keysOnlyRead({ reads, writes }: Part): Iterable<string> {
   const keys = new Set(reads.map(({ key }) => key));
   for (const { key } of writes) keys.delete(key);
@@ -424,7 +430,7 @@ class Fences {
   #forgetLowest(): void {
     let lowest: MarkRow | null = null;
     for (const row of this.table.rows()) {
-      // Two locks cannot have the same token, but a client could invent one.
+      // Break ties by name. Two locks cannot have the same token, but a client could invent one.
       const order =
         lowest === null ? -1 : row.token - lowest.token || (row.name < lowest.name ? -1 : 1);
       if (order < 0) lowest = row;

@@ -29,7 +29,7 @@ import {
 interface Belief {
   readonly state: BeliefState;
   readonly incarnation: MemberIncarnation;
-  /** The member that said so first. */
+  /** The member that first reported this state. */
   readonly by: NodeId;
 }
 
@@ -167,7 +167,10 @@ export class Beliefs {
     }
   }
 
-  /** Declares nobody dead until then: refutations may be waiting in this process's queues. */
+  /**
+   * Declares no member dead before this tick, because refutations may still be waiting in this process's
+   * queues.
+   */
   holdConvictions(untilTick: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.holdUntil(untilTick);
   }
@@ -193,8 +196,8 @@ export class Beliefs {
   }
 
   /**
-   * Beliefs from an earlier membership still outrank old rumours. A new disk under the same name
-   * counts its starts from the beginning, and refutes rumours about the old one.
+   * Adds a member. It keeps the incarnation from an earlier membership, so that old rumours are ignored. A
+   * new disk under the same name starts from 0, and refutes rumours about the old disk.
    */
   #welcome(node: NodeId, isNew: boolean): void {
     const nothing = { incarnation: memberIncarnation(0) };
@@ -227,7 +230,7 @@ export class Beliefs {
     const { node, state, incarnation, by } = rumour;
     this.#set(node, { state, incarnation, by });
     if (state === 'suspect') this.#suspicions.set(node, this.#suspicion(by, now));
-    // The first contact with a member is not worth a rumour.
+    // Do not gossip about the first contact with a member.
     if (belief.state !== 'unknown' || state !== 'alive') this.#gossip.add(rumour);
   }
 
@@ -280,7 +283,7 @@ function isConfirmation(belief: Belief, rumour: Rumour): boolean {
   return bothSuspect && belief.incarnation === rumour.incarnation;
 }
 
-/** null when others could learn nothing from it. */
+/** Converts a belief to a rumour, or null if others could learn nothing from it. */
 function rumourOf(node: NodeId, { state, incarnation, by }: Belief): Rumour | null {
   return state === 'unknown' || state === 'left' ? null : { node, state, incarnation, by };
 }
@@ -329,13 +332,16 @@ export class Gossip {
 }
 
 interface SuspicionLimits {
-  /** K; 0 when nobody else could confirm, so that the shortest timeout applies. */
+  /**
+   * The expected number of confirmations (K). 0 if nobody else could confirm, so that the shortest timeout
+   * applies.
+   */
   readonly expected: number;
   readonly min: number;
   readonly max: number;
 }
 
-/** Rounded down. */
+/** The timeout of a suspicion after this many confirmations, rounded down. */
 export function suspicionTimeout(
   confirmations: number,
   { expected, min, max }: SuspicionLimits,
@@ -385,7 +391,7 @@ export class Suspicion {
     return true;
   }
 
-  /** Not before `now`: a refutation may be waiting in a queue. */
+  /** Delays the conviction until at least `now`, because a refutation may be waiting in a queue. */
   holdUntil(now: number): void {
     this.#notBefore = Math.max(this.#notBefore, now);
   }

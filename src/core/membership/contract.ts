@@ -41,7 +41,7 @@ export interface BeliefChange {
   readonly before: BeliefState;
   readonly state: BeliefState;
   readonly incarnation: MemberIncarnation;
-  /** The member that said so first, as far as this one knows. */
+  /** The member that first reported this state, as far as this member knows. */
   readonly by: NodeId;
 }
 
@@ -107,7 +107,7 @@ export interface PingRequest extends Said {
 /** Sent by the target of a ping, and passed on to the member that requested the ping. */
 export interface Ack extends Said {
   readonly kind: 'ack';
-  /** That of the ping or of the request. */
+  /** The sequence number of the ping or ping request that is acknowledged. */
   readonly sequence: number;
 }
 
@@ -138,7 +138,7 @@ export type Bare =
 /** Refutations per start: enough for one a second for twelve days. */
 const refutationsMax = 2 ** 20;
 
-/** Incarnation numbers of members (SWIM, section 4.2). */
+/** The SWIM incarnation number (section 4.2) with which a member begins after this start. */
 export function incarnationAtStart(start: Incarnation): MemberIncarnation {
   return memberIncarnation(start * refutationsMax);
 }
@@ -184,21 +184,16 @@ export function transmissionsMax(members: number, multiplier: number): number {
   return multiplier * Math.ceil(Math.log10(members + 1));
 }
 
-/**
- * Comparing all beliefs becomes more expensive with more members, so it happens less often. Returns
- * by how much.
- */
+/** The factor by which full syncs become less frequent in a larger group, where they are more expensive. */
 export function syncScale(members: number): number {
   const small = 32;
   return members <= small ? 1 : 1 + Math.ceil(Math.log2(members) - Math.log2(small));
 }
 
 /**
- * How the durations of the failure detector grow with the size of the group. All are in ticks.
- *
- * How slow this process seems to be itself (Lifeguard, LHA-Probe); 0 is healthy. Each point adds a
- * base period and timeout, so that a slow member does not declare others dead. Answered probes
- * reduce it; failed probes, missing nacks, refuted suspicions and stalls increase it.
+ * How slow this process itself seems to be (Lifeguard, LHA-Probe); 0 is healthy. Each point adds one base
+ * period and timeout, so that a slow member does not declare others dead. Answered probes reduce the score;
+ * failed probes, missing nacks, refuted suspicions and stalls increase it.
  */
 export class LocalHealth {
   readonly #max: number;

@@ -66,7 +66,7 @@ export class Membership {
     this.#tryDeadAt = timing.deadProbeTicks;
   }
 
-  /** See contract.ts; 0 is healthy. */
+  /** The local health score (see contract.ts); 0 is healthy. */
   get localHealth(): number {
     return this.#health.score;
   }
@@ -206,7 +206,7 @@ export class Membership {
     this.#syncAt = this.#now + this.#timing.syncTicks * syncScale(this.#beliefs.living);
   }
 
-  /** Asks again in each period until a member has answered. */
+  /** Syncs with a random member, and repeats that in each period until one has answered. */
   #sync(): void {
     this.#syncAt = this.#now + this.#timing.probeTicks;
     const [partner] = this.#drawOf(this.#beliefs.inState('unknown', 'alive'));
@@ -219,7 +219,10 @@ export class Membership {
     this.#messages.push({ to, message: { kind: 'sync', incarnation, rumours, wantsAnswer } });
   }
 
-  /** A member that was only disconnected hears that it is considered dead, and refutes it. */
+  /**
+   * Pings a dead member. If it was only disconnected, it learns that it is considered dead, and refutes
+   * that.
+   */
   #tryDead(): void {
     this.#tryDeadAt = this.#now + this.#timing.deadProbeTicks;
     const [node] = this.#drawOf(this.#beliefs.inState('dead'));
@@ -237,7 +240,7 @@ export class Membership {
     this.#messages.push({ to, message: { incarnation, rumours, ...message } });
   }
 
-  /** Dead and removed members are not probed in turn. */
+  /** Applies changed beliefs to the prober, which skips dead and removed members. */
   #obeyChanges(): void {
     for (const change of this.#beliefs.takeChanges()) {
       const { node, state } = change;
@@ -248,7 +251,7 @@ export class Membership {
   }
 }
 
-/** Another member's word that somebody is dead counts as a suspicion: it may be wrong. */
+/** Downgrades another member's claim that a node is dead to a suspicion, because it may be wrong. */
 function asTold(rumour: Rumour): Rumour {
   return rumour.state === 'dead' ? { ...rumour, state: 'suspect' } : rumour;
 }

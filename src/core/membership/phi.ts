@@ -53,7 +53,7 @@ export interface ArrivalOptions {
   readonly samplesMax: number;
   /** Used before the first interval is known: two samples, a quarter of this apart. */
   readonly firstEstimate: number;
-  /** Avoids that a very regular sender is suspected after a tiny delay. */
+  /** A minimum for the deviation, so that a very regular sender is not suspected after a tiny delay. */
   readonly deviationMin: number;
   /** Silence that is always acceptable, added to the mean. */
   readonly acceptablePause: number;

@@ -14,8 +14,8 @@ interface Probe {
   readonly target: NodeId;
   readonly sequence: number;
   /**
-   * False when a lost connection caused the probe. It then says nothing about this member's own
-   * health.
+   * True for a regular probe. False if a lost connection caused it; it then says nothing about this
+   * member's own health.
    */
   readonly inTurn: boolean;
   timeoutAt: number;
@@ -131,7 +131,10 @@ export class Prober {
     this.#cutOff.delete(node);
   }
 
-  /** Asks other members at once. Those without a connection to the node answer at once too. */
+  /**
+   * Probes a disconnected node through other members at once. Those that have no connection to it also
+   * respond at once.
+   */
   onDisconnected(node: NodeId, now: number): void {
     this.#cutOff.add(node);
     this.#relays.onCutOff(node);
@@ -168,7 +171,9 @@ export class Prober {
     this.#settle(probe);
   }
 
-  /** No response can arrive any more. */
+  /**
+   * Fails a probe early if no ack can arrive: the target is disconnected and all helpers have sent a nack.
+   */
   #settle(probe: Probe): void {
     const { asked, nacks, target } = probe;
     if (asked !== null && nacks.size === asked.size && this.#cutOff.has(target)) this.#fail(probe);
@@ -252,7 +257,7 @@ export function draw(nodes: readonly NodeId[], count: number, random: Random): N
   return drawn.slice(0, count);
 }
 
-/** The nack must arrive before the other member's timeout. */
+/** A nack is sent after this share of the timeout, so that it arrives before the asking member gives up. */
 const nackShare = 0.8;
 
 interface Relay {
@@ -307,7 +312,7 @@ class Relays {
     this.#links.send(relay.asker, { kind: 'ack', sequence: relay.sequence });
   }
 
-  /** Members that asked for `target` need not wait. */
+  /** Sends nacks at once to the members that asked for a probe of `target`, which is now disconnected. */
   onCutOff(target: NodeId): void {
     for (const relay of this.#open.values()) if (relay.target === target) this.#nack(relay);
   }

@@ -52,7 +52,7 @@ export interface KeyRow extends ItemRow {
   readonly siblings?: readonly Sibling[];
 }
 
-/** The result of a write, so that the response can be repeated. */
+/** The stored result of a write, so that a retry gets the same response. */
 export type SessionResult =
   | { readonly kind: 'written'; readonly version: Version; readonly number: number | null }
   | {
@@ -60,7 +60,7 @@ export type SessionResult =
       readonly reason: 'condition-failed' | 'not-a-number' | 'fenced';
       readonly version: Version | null;
     }
-  /** The partition has voted for the transaction once, and never does it again. */
+  /** The partition has voted for the transaction, and must never vote for it again. */
   | { readonly kind: 'prepared' }
   /** The outcome of a transaction that this partition decided. */
   | { readonly kind: 'committed'; readonly index: LogIndex }
@@ -133,7 +133,7 @@ export interface MachineRow {
    * might have lost against one of them.
    */
   readonly purgedUpTo: LogIndex;
-  /** Locks without a mark have this one: the greatest mark that was forgotten. */
+  /** The mark of locks that have no row of their own, which is the greatest mark that was forgotten. */
   readonly markFloor: LogIndex;
 }
 
@@ -144,7 +144,7 @@ export interface PreparedRow {
   /** The partition that decides the outcome. */
   readonly anchor: GroupId;
   readonly part: Part;
-  /** The physical time of the proposal, from which values expire. */
+  /** The physical time of the proposal, from which the TTLs of its values are counted. */
   readonly wallMs: number;
 }
 
@@ -171,12 +171,12 @@ export interface ExpiryRow {
   readonly at: number;
 }
 
-/** Control group: a client that proves now and then that it is alive. `id` is a log index. */
+/** Control group: a lease, which its client renews to show that it is alive. `id` is a log index. */
 export interface LeaseRow {
   readonly kind: 'lease';
   readonly id: LogIndex;
   readonly ttlMs: number;
-  /** Names the client for people. */
+  /** A human-readable name of the client. */
   readonly client: string;
 }
 
@@ -185,13 +185,16 @@ export interface LockRow {
   readonly kind: 'lock';
   readonly name: string;
   readonly holder: LockHolder | null;
-  /** The token of a holder whose lease has expired; the next one must wait a little. */
+  /** The token of a holder whose lease has just expired. While it is set, the lock is not granted again. */
   readonly cooling: LogIndex | null;
   /** The leases that wait, in order. */
   readonly queue: readonly { readonly lease: LogIndex; readonly value: string }[];
 }
 
-/** PBFT: what the node must not forget, because it has signed it. Log positions count batches. */
+/**
+ * PBFT: the node's view, which must be stored because the node has signed messages in it. Log positions
+ * count batches.
+ */
 interface ViewRow {
   readonly kind: 'view';
   readonly view: Term;
@@ -202,7 +205,7 @@ interface ViewRow {
   readonly executed: LogIndex;
 }
 
-/** PBFT: the votes for one place in the order. */
+/** PBFT: the votes for one sequence number. */
 interface SlotRow {
   readonly kind: 'slot';
   readonly sequence: LogIndex;
@@ -216,7 +219,7 @@ interface SlotRow {
 export interface BatchRow {
   readonly kind: 'batch';
   readonly digest: Digest;
-  /** The last place that it was proposed for. */
+  /** The last sequence number that the batch was proposed for. */
   readonly sequence: LogIndex;
   readonly requests: Batch;
 }
@@ -337,6 +340,10 @@ export class RowTable<Row extends StateRow & RemovedRow> {
   }
 }
 
+/**
+ * The keys that a storage found after a restart. They are loaded when they are needed, so that the start is
+ * fast. A key that was taken belongs to the caller.
+ */
 export interface StoredItems {
   /** The number of keys with a value that were not taken. */
   readonly live: number;
@@ -348,15 +355,12 @@ export interface StoredItems {
   takeRest(): readonly ItemRow[];
 }
 
-/** For items that are already in memory. */
+/** Wraps items that are already in memory as `StoredItems`. */
 export function inMemoryItems(items: readonly ItemRow[]): StoredItems {
   return new ItemsInHand(items);
 }
 
-/**
- * The keys that a storage found after a restart. They are loaded when they are needed, so that the
- * start is fast. A key that was taken belongs to the caller.
- */
+/** An in-memory implementation of `StoredItems`. */
 class ItemsInHand implements StoredItems {
   readonly #rows: Map<string, ItemRow>;
   live: number;

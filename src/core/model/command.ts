@@ -26,7 +26,7 @@ export interface WriteCommand {
 
 export interface WriteOptions {
   readonly fence: Fence | null;
-  /** The physical time of the proposal, from which the value expires. */
+  /** The physical time of the proposal, from which the TTL is counted. */
   readonly wallMs: number;
 }
 
@@ -88,7 +88,7 @@ export interface CommitCommand {
   readonly hlc: Timestamp;
 }
 
-/** In the anchor: the transaction will never commit, unless it has. */
+/** In the anchor: aborts the transaction, unless it has already committed. */
 interface AbortCommand {
   readonly kind: 'abort';
   readonly txn: SessionRef;
@@ -108,7 +108,7 @@ interface RaiseCommand {
   readonly fence: Fence;
 }
 
-/** The time of the value has passed: deletes it, unless it has changed. */
+/** Deletes a value whose TTL has passed, unless the key has been written since. */
 export interface ExpireCommand {
   readonly kind: 'expire';
   readonly key: string;
@@ -196,7 +196,7 @@ export interface MemberRemovedCommand {
   readonly node: NodeId;
 }
 
-/** Control group; null: unchanged. */
+/** Control group: changes the settings. null leaves a setting unchanged. */
 export interface SettingsChangedCommand {
   readonly kind: 'settings-changed';
   readonly replicationFactor: number | null;
@@ -235,7 +235,7 @@ export type MembershipCommand =
 export type ControlCommand = MembershipCommand | LockCommand;
 export type Command = DataCommand | ControlCommand;
 
-/** Numbers, names and framing of any command. */
+/** The estimated size of the numbers, names and framing of any command. */
 const overheadBytes = 96;
 
 /** The approximate size of a command on the wire, in bytes. */

@@ -88,12 +88,7 @@ function sorted(nodes: ReadonlySet<NodeId>): readonly NodeId[] {
 
 type VoteResult = 'pending' | 'won' | 'lost';
 
-/**
- * Majorities, of one set of voters or of two (joint consensus; Ongaro's thesis, section 4.3). With
- * two sets, a decision needs a majority of both.
- *
- * Any two majorities of this size overlap.
- */
+/** The size of a majority of `size` voters. Any two majorities overlap. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
@@ -109,7 +104,10 @@ export function majorityIndex(
   return logIndex(falling[majority(voters.length) - 1] ?? 0);
 }
 
-/** Runs for every acknowledgement, so it avoids the copy that sorting would need. */
+/**
+ * Inserts into a list in descending order. This runs for every acknowledgement, so it avoids the copy that
+ * sorting needs.
+ */
 function insertFalling(falling: number[], index: number): void {
   let at = falling.length;
   for (let before = falling[at - 1]; before !== undefined && before < index; ) {
@@ -130,7 +128,7 @@ export function jointIndex(
   return logIndex(least);
 }
 
-/** An empty set has no objection. */
+/** The result of a vote in one set of voters. An empty set counts as won. */
 export function majorityVote(
   voters: readonly NodeId[],
   vote: (voter: NodeId) => boolean | undefined,
@@ -143,7 +141,9 @@ export function majorityVote(
   return yes + open >= needed ? 'pending' : 'lost';
 }
 
-/** Must be won in every set. */
+/**
+ * The result of a vote that needs a majority in every set (joint consensus; Ongaro's thesis, section 4.3).
+ */
 export function jointVote(
   sets: readonly (readonly NodeId[])[],
   vote: (voter: NodeId) => boolean | undefined,
@@ -167,12 +167,12 @@ export function liarsMax(nodes: number): number {
   return Math.floor((nodes - 1) / 3);
 }
 
-/** Any two groups of this size have an honest node in common. */
+/** The size of a PBFT quorum. Any two quorums have an honest node in common. */
 export function pbftQuorum(nodes: number): number {
   return nodes - liarsMax(nodes);
 }
 
-/** One node more would not make the cluster tolerate more. */
+/** True for 3f + 1 nodes with f ≥ 1. The sizes in between tolerate no more faulty nodes. */
 export function isPbftSize(nodes: number): boolean {
   return nodes >= 4 && nodes % 3 === 1;
 }

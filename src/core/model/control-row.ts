@@ -16,7 +16,7 @@ export interface ControlRow {
   readonly departures: readonly Departure[];
   /** The last removed members, oldest first, so that they can be told if they return. */
   readonly removed: readonly Member[];
-  /** What all members support. */
+  /** The feature level that all members support. */
   readonly featureLevel: number;
   readonly settings: Settings;
   /** Increases with every change of the desired placement. */
@@ -52,7 +52,7 @@ export interface Settings {
   readonly leaders?: Leaders;
 }
 
-/** A member of the cluster: its name, its data directory, and its addresses. */
+/** The addresses of a member's sockets. */
 export interface Addresses {
   /** `tcp://127.0.0.1:7400` */
   readonly peer: string;
@@ -60,6 +60,7 @@ export interface Addresses {
   readonly bulk: string;
 }
 
+/** A member of the cluster: its name, its data directory, and its addresses. */
 export interface Member {
   readonly node: NodeId;
   readonly storageId: StorageId;
@@ -69,7 +70,7 @@ export interface Member {
   readonly zone: string;
 }
 
-/** Append only: the meaning of a level never changes. */
+/** The feature levels. Only add new ones at the end: the meaning of a level never changes. */
 export const features = {
   /** Supported by every version. */
   baseline: 1,
@@ -79,7 +80,7 @@ export const features = {
   coordination: 3,
   /** Conflict policies other than last write wins. Chosen when a cluster is created. */
   policies: 4,
-  /** All partitions are on few sets of nodes. Chosen when a cluster is created. */
+  /** Partitions are placed on a few fixed sets of nodes (copysets). Chosen when a cluster is created. */
   sets: 5,
   /** Transactions with more than `smallTransactionKeysMax` keys. */
   largeTransactions: 6,
@@ -117,8 +118,8 @@ export type ConflictPolicy = (typeof conflictPolicies)[number];
 export type ConflictRules = Readonly<Record<string, ConflictPolicy>>;
 
 /**
- * What happens to two writes of a key, neither of which had seen the other. Chosen when the cluster is
- * created, because stored data depends on it.
+ * The conflict policy of a key, which decides what happens to concurrent writes. The rules are fixed when
+ * the cluster is created, because stored data depends on them.
  */
 export function policyOf(rules: ConflictRules, key: string): ConflictPolicy {
   let longest = -1;

@@ -73,7 +73,10 @@ export function mayWriteIn(group: GroupId, origin: Origin): boolean {
   return named === null || Number(named[1]) === group;
 }
 
-/** Enough to distinguish the data directories of one name. */
+/**
+ * The number of characters of the storage id in an origin, enough to distinguish the data directories of
+ * one node.
+ */
 const originStorageChars = 8;
 
 /** The origin of writes that were ordered by the log. Their counter is the log index. */
@@ -99,7 +102,10 @@ export interface Dot {
   readonly counter: number;
 }
 
-/** `index` 0: the key does not exist, or the write is not in the log yet. */
+/**
+ * The version of a stored value: its position in the log, what the writer had seen, and a time. `index` is
+ * 0 if the key does not exist, or if the write is not in the log yet.
+ */
 export interface Version {
   readonly index: LogIndex;
   readonly term: Term;
@@ -107,7 +113,6 @@ export interface Version {
   readonly hlc: Timestamp;
 }
 
-/** Versions of stored values: their position in the log, what the writer had seen, and a time. */
 export function compareTimestamps(a: Timestamp, b: Timestamp): number {
   return a.wallMs - b.wallMs || a.logical - b.logical;
 }

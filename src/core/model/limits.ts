@@ -56,7 +56,7 @@ export const limits = {
   relaysMax: 256,
   /** How often two members compare all their beliefs, in groups of up to 32. */
   syncTicks: 3000,
-  /** How often a dead member is probed, so that a group that was split finds together again. */
+  /** How often a dead member is probed, so that a group that was split can reunite. */
   deadProbeTicks: 1000,
   /** How long a removed member is remembered, so that old rumours do not bring it back. */
   leftTicks: 60_000,
@@ -67,9 +67,9 @@ export const limits = {
   /** Heartbeat intervals from which phi is computed: about 15 s. */
   arrivalsMax: 100,
 
-  /** In UTF-8. */
+  /** The maximum size of a key in UTF-8. */
   keyBytesMax: 4096,
-  /** Several values fit into one frame. */
+  /** Small enough for several values to fit into one frame. */
   valueBytesMax: 1 << 20,
   /** Larger frames are dropped before they are decoded. */
   frameBytesMax: 4 << 20,
@@ -78,9 +78,12 @@ export const limits = {
   appendBytesMax: 256 << 10,
   /** Larger appends use the bulk lane. */
   bulkBytesMin: 64 << 10,
-  /** Per follower and group. */
+  /** The maximum number of unacknowledged appends per follower and group. */
   appendsInFlightMax: 64,
-  /** Voters and learners. The control group has all members. */
+  /**
+   * The maximum number of voters and learners of a group. The control group contains all members of the
+   * cluster.
+   */
   groupMembersMax: 128,
   /** Removed members that the control group remembers. The row must fit into a frame. */
   removedMembersMax: 64,
@@ -91,17 +94,17 @@ export const limits = {
   /** Uncommitted entries per group. */
   uncommittedBytesMax: 16 << 20,
   /**
-   * Uncommitted client writes in all groups of a node. Heartbeats would wait behind more data.
-   * Further writes wait in a queue,
+   * The maximum size of uncommitted client writes in all groups of a node. Heartbeats would have to wait
+   * behind more data, so further writes are queued.
    */
   proposedBytesMax: 4 << 20,
-  /** which has this limit. */
+  /** The maximum size of the writes in that queue. */
   waitingBytesMax: 64 << 20,
-  /** Longer logs are compacted, */
+  /** A log with more entries or bytes than this is compacted. */
   logEntriesMax: 8192,
   logBytesMax: 16 << 20,
   /**
-   * but keep this many applied entries, so that a follower that is a little behind needs no
+   * Compaction keeps this many applied entries, so that a follower that is slightly behind needs no
    * snapshot.
    */
   logEntriesTrailing: 4096,
@@ -113,7 +116,10 @@ export const limits = {
   pendingReadsMax: 4096,
   /** Unconfirmed rounds per group. Further reads wait for the next round. */
   readRoundsInFlightMax: 4,
-  /** Client requests in progress on a node, and as many that wait for other clients. */
+  /**
+   * The maximum number of client requests in progress on a node. The same number may also wait for other
+   * clients.
+   */
   pendingRequestsMax: 16384,
   /** Tentative writes of a node that are not merged yet. */
   journalWritesMax: 65536,
@@ -125,7 +131,7 @@ export const limits = {
   sessionResultsMax: 4096,
   /** A session is stored as one row, which must fit into a frame. */
   sessionResultBytesMax: 1 << 20,
-  /** In log time. */
+  /** A session is evicted after it has been idle for this long, in log time. */
   sessionIdleMs: 60 * 60 * 1000,
   /** Conflicts that a group remembers for `dsys conflicts`. */
   conflictsMax: 256,
@@ -133,7 +139,10 @@ export const limits = {
   conflictBytesMax: 4 << 20,
   /** Above this number, origins that are no longer needed are removed from version vectors. */
   vectorOriginsMax: 32,
-  /** The maximum, even if more would be needed: contexts come from clients. */
+  /**
+   * The hard limit for the origins in a vector, even if more would be needed, because contexts come from
+   * clients.
+   */
   vectorOriginsCut: 64,
 
   /** How long others wait for a client whose turn it is to change a key. */
@@ -141,26 +150,26 @@ export const limits = {
   /** Keys of one transaction, and the size of its keys and values. */
   transactionKeysMax: 16_384,
   transactionBytesMax: 1 << 20,
-  /** Without the feature `largeTransactions`, and on etcd. */
+  /** The key limit of a transaction on etcd, and on clusters without the feature `largeTransactions`. */
   smallTransactionKeysMax: 128,
   /** Open transactions that lock keys of a group, and the size of what they write. */
   preparedMax: 1024,
   preparedBytesMax: 16 << 20,
   /** Committed transactions per group that other groups have not carried out yet. */
   decidedMax: 4096,
-  /** A coordinator gives up after this time, */
+  /** A coordinator aborts a transaction after this time. */
   transactionTicks: 50,
-  /** repeats its messages this often, */
+  /** How often a coordinator repeats its messages. */
   transactionRepeatTicks: 10,
-  /** and a partition asks for the outcome after this time. */
+  /** A partition that has voted asks for the outcome after this time. */
   transactionAskTicks: 20,
   /** Locks whose last token a partition remembers. */
   marksMax: 1024,
 
-  /** Of a lock, in UTF-8. */
+  /** The maximum sizes of a lock's name and value, in UTF-8. */
   lockNameBytesMax: 256,
   lockValueBytesMax: 4096,
-  /** How long a lock survives its silent holder. */
+  /** The range of a lease's TTL, which is how long a lock survives if its holder goes silent. */
   leaseMsMin: 1000,
   leaseMsMax: 60 * 60 * 1000,
   leasesMax: 4096,
@@ -184,7 +193,7 @@ export const limits = {
   issuedAheadMsMax: 30 * 24 * 60 * 60 * 1000,
   /** Replicas that the leaders of one node copy to new members at the same time. */
   movesMax: 4,
-  /** The size of their partitions. One copy is always allowed. */
+  /** The total size of the partitions that are copied at the same time. One copy is always allowed. */
   moveBytesMax: 16 << 20,
   /** A new member must have been reachable for this long to vote in the control group. */
   stableTicks: 1000,
@@ -195,9 +204,9 @@ export const limits = {
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
 
-  /** Applied state is saved at least this often, */
+  /** Applied state is saved at least this often. */
   stateSaveTicks: 20,
-  /** or after this many changed rows. */
+  /** Applied state is also saved as soon as this many rows have changed. */
   stateRowsMax: 8192,
   /** Unacknowledged bytes per peer. Further messages are dropped. */
   peerCreditBytes: 32 << 20,
@@ -252,9 +261,8 @@ export type Bounds = Pick<
 >;
 
 /**
- * UTF-8 lengths without the platform's encoder, which core may not use.
- *
- * A lone surrogate counts 3 bytes, as the replacement character.
+ * The length of a text in UTF-8, computed without the platform's encoder, which core may not use. A lone
+ * surrogate counts as 3 bytes, like the replacement character.
  */
 export function utf8Length(text: string): number {
   let bytes = 0;

@@ -67,7 +67,9 @@ export type ReadOperation =
   /** One page of the conflicts of a partition, oldest first, after the conflict `after`. */
   | { readonly kind: 'conflicts'; readonly group: GroupId; readonly after: number };
 
-/** Reads and writes keys of any partitions at one moment. Executed by the leader of the first part. */
+/**
+ * Reads and writes keys of any partitions atomically. Executed by the leader of the first part's partition.
+ */
 export interface TransactOperation {
   readonly kind: 'transact';
   /** Sorted by group, each group once. */
@@ -102,9 +104,12 @@ export type NodeQuery =
 export interface ReplicaQuery {
   readonly kind: 'replica';
   readonly group: GroupId;
-  /** Not `key`, which marks the operations that are routed by their key, and that faults may lose. */
+  /**
+   * The key. The field is not called `key`, because operations with that field are routed by it, and faults
+   * may drop them.
+   */
   readonly ofKey: string;
-  /** Of a longer value, only the beginning is returned. */
+  /** Longer values are truncated to this size. */
   readonly valueBytesMax: number;
 }
 
@@ -148,9 +153,9 @@ export type Operation =
   | AdminOperation;
 
 /**
- * Which operations are alike. Clients, nodes and the simulator ask for the family and not for names, so a
- * new operation needs a line here, a schema (foundation/wire/client-message.ts), and the code that
- * executes it.
+ * Groups the operations into families. Clients, nodes and the simulator check the family instead of the
+ * name, so a new operation needs a line here, a schema (foundation/wire/client-message.ts), and the code
+ * that executes it.
  */
 const families = {
   put: 'write',
@@ -219,7 +224,7 @@ export interface Request {
   readonly forward: boolean;
   /** The lock that the caller holds. For reads and writes of keys; transactions have their own. */
   readonly fence?: Fence;
-  /** Only in a PBFT cluster: covers everything above. */
+  /** Only in a PBFT cluster: the client's signature of all the fields above. */
   readonly seal?: ClientSeal;
 }
 
@@ -301,7 +306,7 @@ export type Result =
       readonly siblings?: readonly Uint8Array[];
       /** Milliseconds since the epoch. Absent: it does not expire. */
       readonly expiresAt?: number;
-      /** It is the caller's turn to change the key, for which it has asked. */
+      /** True if the caller asked for a turn, and it is now its turn to change the key. */
       readonly turn?: boolean;
     }
   | {
@@ -393,7 +398,7 @@ export interface Refusal {
     | 'member-needed'
     /** Some member runs an older version that does not support this. Effect none. */
     | 'feature-missing'
-    /** A later holder of the lock has been active. Effect none. */
+    /** A later holder of the lock has already used its token here. Effect none. */
     | 'fenced'
     /** The lease has ended. Effect none. */
     | 'lease-gone'
@@ -497,8 +502,8 @@ export interface TentativeWrite {
   /** Adds this to the value instead of replacing it; `value` is null. */
   readonly delta?: number;
   /**
-   * The counter of an earlier write of this node to the key, which this writer had not seen. It must be
-   * merged first: a version vector that has this write would cover it.
+   * The counter of an earlier write of this node to the key, which this writer had not seen. That write
+   * must be merged first, or a version vector that contains this one would wrongly cover it.
    */
   readonly follows?: number;
 }

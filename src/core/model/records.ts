@@ -24,7 +24,7 @@ export type LogRecord =
   /** All data of the group was removed. Later records belong to a new replica. */
   | ({ readonly kind: 'group-dropped' } & GroupDrop);
 
-/** A group was dropped for the `life`th time. A new replica must respect `hardState`. */
+/** Records that this node dropped a group for the `life`th time. A new replica must respect `hardState`. */
 export interface GroupDrop {
   readonly group: GroupId;
   readonly life: number;
@@ -59,10 +59,10 @@ export interface RecoveredGroup {
   readonly life: number;
   /** null when the storage engine has no state of the group. */
   readonly point: AppliedPoint | null;
-  /** Without items. */
+  /** All rows except the items. */
   readonly rows: readonly StateRow[];
   readonly items: StoredItems;
-  /** At least that of the last drop. */
+  /** The term and vote, which are at least as new as those of the last drop. */
   readonly hardState: HardState;
   /** The entries are contiguous and follow `start`, which is not after the applied point. */
   readonly start: LogStart;
@@ -230,7 +230,10 @@ export class GroupReplay {
     return this.#joinTail(point);
   }
 
-  /** If the start is unknown, the log continues after the point or begins with its first entry. */
+  /**
+   * Joins a log whose start is unknown. It either continues after the applied point, or begins with its
+   * first entry.
+   */
   #joinTail(point: AppliedPoint): JoinedLog {
     const [first, ...rest] = this.#entries;
     if (first === undefined || first.index > point.index) {
@@ -239,7 +242,7 @@ export class GroupReplay {
     return this.#joined({ index: first.index, term: first.term }, rest, point);
   }
 
-  /** The term is at least that of every stored entry. */
+  /** Builds the result, raising the term if necessary to that of the newest stored entry. */
   #joined(start: LogStart, entries: readonly Entry[], point: AppliedPoint | null): JoinedLog {
     const seen = Math.max(start.term, entries.at(-1)?.term ?? 0, point?.term ?? 0);
     const hardState =
@@ -263,7 +266,10 @@ export class GroupReplay {
     this.#entries.push(entry);
   }
 
-  /** A start before the present one is a copy from the beginning of a later segment. */
+  /**
+   * Applies a `log-start` record. One that lies before the current start is only a copy at the head of a
+   * later segment.
+   */
   #restart(start: LogStart): void {
     if (start.index + 1 < this.#firstIndex) return;
     const known = this.#termAt(start.index);

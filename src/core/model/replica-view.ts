@@ -30,8 +30,8 @@ export type ReplicaView<Value> = Value & {
   readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
   readonly term: number;
   /**
-   * Of the value that a read at consistency `one` returns. Index 0: it comes from an unmerged write.
-   * null: the replica has neither a value nor a tombstone.
+   * The version of the value that a read at `one` returns. Index 0 means an unmerged write. null if the
+   * replica has neither a value nor a tombstone.
    */
   readonly version: { readonly index: number; readonly term: number } | null;
   /** Other values, which were written concurrently. */
@@ -55,11 +55,14 @@ export type Write<Value> = Value & {
 export type LoggedEntry<Value> = Write<Value> & {
   readonly index: number;
   readonly term: number;
-  /** The key that it writes. Of the keys of a transaction, the one that was asked for, or the first. */
+  /**
+   * The key that the entry writes. For a transaction, it is the requested key if present, or else the first
+   * one.
+   */
   readonly key: string | null;
 };
 
-/** Of all values in a view, except the present one, whose limit the caller chooses. */
+/** Values in a view are truncated to this size, except the current value, whose limit the caller chooses. */
 export const excerptBytes = 64;
-/** Of log entries, unmerged writes and siblings. */
+/** The maximum number of log entries, unmerged writes and siblings that a view lists. */
 export const listedMax = 8;

@@ -20,8 +20,8 @@ interface VoteOf<Kind> {
 }
 
 /**
- * `prepare`: in this view, the node accepts this batch at this place and no other. `commit`: it has proof
- * that a quorum does.
+ * `prepare`: in this view, the node accepts this batch and no other at this sequence number. `commit`: the
+ * node has proof that a quorum accepts it.
  */
 export type PbftVote = VoteOf<'prepare'> | VoteOf<'commit'>;
 
@@ -37,17 +37,20 @@ export interface Checkpoint {
 /** What a checkpoint says about the state. */
 export type StateSummary = Pick<Checkpoint, 'digest' | 'rows'>;
 
-/** The node takes no more part in earlier views. */
+/** The node asks for a new view, and takes no further part in earlier ones. */
 export interface ViewChange {
   readonly kind: 'view-change';
   readonly view: Term;
   /** The latest proved checkpoint; null: there is none yet. */
   readonly stable: Signed<Checkpoint> | null;
-  /** For each later place, the latest batch for which the node has seen a quorum of `prepare` votes. */
+  /**
+   * For each later sequence number, the latest batch for which the node has seen a quorum of `prepare`
+   * votes.
+   */
   readonly prepared: readonly Signed<PbftVote>[];
 }
 
-/** By the primary of the view: a quorum has joined it, and this is how it begins. */
+/** Sent by the primary of a view to prove that a quorum has joined it, and to say how the view begins. */
 export interface NewView {
   readonly kind: 'new-view';
   readonly view: Term;
@@ -65,6 +68,6 @@ export interface Signature {
 
 export interface Signed<Made extends Statement = Statement> {
   readonly statement: Made;
-  /** Of different nodes. */
+  /** At most one signature per node. */
   readonly signatures: readonly Signature[];
 }

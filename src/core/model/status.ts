@@ -1,4 +1,4 @@
-// What a node tells about itself.
+// The status that a node reports about itself.
 
 import type { GroupId, Incarnation, LogIndex, NodeId, Term } from './ids.ts';
 
@@ -57,7 +57,7 @@ export interface NodeStatus {
   readonly conflicts: number;
   /** See membership/contract.ts: 0 is healthy, 8 the worst. */
   readonly localHealth: number;
-  /** In the partitions that this node leads. */
+  /** The open transactions in the partitions that this node leads. */
   readonly transactions: readonly OpenTransaction[];
   /** Dropped frames and similar events, by reason. */
   readonly counters: Readonly<Record<string, number>>;
@@ -69,11 +69,11 @@ export interface NodeStatus {
 
 export interface AdvanceStatus {
   readonly aheadMs: number;
-  /** The groups that this node leads, and in which everything has expired that the jump has made due. */
+  /** The groups that this node leads and in which all expiries that the jump made due have been processed. */
   readonly settled: readonly GroupId[];
 }
 
-/** Positions count batches of requests. */
+/** The status of a PBFT node. Its positions count batches of requests. */
 export interface PbftStatus {
   readonly view: Term;
   readonly primary: NodeId;

@@ -65,10 +65,7 @@ export interface AbortCause {
   readonly issueAfter: Timestamp | null;
 }
 
-/**
- * Transactions as data. A transaction has one part for each partition whose keys it reads or writes
- * (core/transactions/coordinator.ts).
- */
+/** Creates the cause of an abort. */
 export function because(reason: AbortCause['reason'], name = ''): AbortCause {
   return { reason, name, issueAfter: null };
 }
@@ -98,7 +95,10 @@ export function valueBytes(values: readonly ReadValue[]): number {
   return values.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }
 
-/** True when the transaction only reads, and accepts any version: it gets one moment of all keys. */
+/**
+ * True if the transaction only reads and accepts any version, so that it takes a consistent snapshot of its
+ * keys.
+ */
 export function isSnapshot(parts: readonly Pick<GroupPart, 'part'>[]): boolean {
   return parts.every(
     ({ part }) => part.writes.length === 0 && part.reads.every(({ version }) => version === null),

@@ -1,6 +1,6 @@
-// Repeats what another node has missed, because frames can get lost. Every node reports its progress; one
-// that has not moved since its last report gets what the others have said about the next places. A node that
-// is behind the stable checkpoint gets a copy of the state.
+// Resends what another node has missed, because frames can get lost. Every node reports its progress, and
+// one that has not advanced since its last report is sent the messages for the next sequence numbers again.
+// A node that is behind the stable checkpoint gets a copy of the state.
 
 import type { StateRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
@@ -14,7 +14,7 @@ import type { PbftState } from './replica-state.ts';
 type Progress = Extract<PbftMessage, { readonly kind: 'progress' }>;
 type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 
-/** Places that are repeated at once. */
+/** The maximum number of sequence numbers whose messages are resent at once. */
 const repeatedMax = 16;
 /** After this many periods without a part of the state, another node is asked. */
 const silentAsksMax = 5;
@@ -31,7 +31,7 @@ export class CatchingUp {
     NodeId,
     { readonly proof: Signed<Checkpoint>; readonly copy: StateCopy }
   >();
-  /** Count questions and copies, so that each goes to another node. */
+  /** Counters that send each request for a batch or a state copy to a different node. */
   #questions = 0;
   #sources = 0;
   #executedAtTick = -1;
@@ -43,7 +43,10 @@ export class CatchingUp {
   #copyAsks = 0;
   #copyAsksMax = copyAsksMax;
   install: Installation | null = null;
-  /** A node needs the state, and nobody has kept one: the primary must reach the next checkpoint. */
+  /**
+   * True if a node needs a copy of the state and nobody has kept one, so the primary must reach the next
+   * checkpoint.
+   */
   isCheckpointNeeded = false;
 
   constructor(state: PbftState) {
@@ -59,7 +62,10 @@ export class CatchingUp {
       state.broadcast({ kind: 'checkpoint', signed });
   }
 
-  /** The node has started again, and may have forgotten what it reported. */
+  /**
+   * Sends a new report to a peer that has reconnected, and forgets its old one, because it may have
+   * restarted.
+   */
   onPeerUp(peer: NodeId): void {
     this.#reported.delete(peer);
     this.report();
@@ -165,7 +171,8 @@ export class CatchingUp {
     const state = this.#state;
     const { sequence, digest } = proof.statement;
     const own = this.#checkpoints.get(state.self)?.statement;
-    // Continuing would spread the error. The cause is a damaged state, or more liars than the cluster bears.
+    // Stop if a quorum has a different state, because continuing would spread the error. Either the state
+    // is damaged, or more than f nodes lie.
     const isSame = own?.sequence !== sequence || own.digest === digest;
     assert(isSame, () => `a quorum has another state after batch ${sequence} than this node`);
     if (state.executed >= sequence) this.#stabilize(proof);
@@ -196,7 +203,10 @@ export class CatchingUp {
     this.#state.send(from, { kind: 'state', proof, applied: copy.applied, chunk, rows });
   }
 
-  /** One honest node among the signers is enough: what it has executed is committed. */
+  /**
+   * The latest checkpoint that can be offered to others. One honest signer is enough, because what it has
+   * executed is committed.
+   */
   get #latestProof(): Signed<Checkpoint> | null {
     const { stable, self, low, faultyMax } = this.#state;
     const own = this.#checkpoints.get(self);
@@ -205,7 +215,10 @@ export class CatchingUp {
     return agreement.signatures.length > faultyMax ? agreement : stable;
   }
 
-  /** Continues with the same node as long as it answers now and then, but a liar could do so forever. */
+  /**
+   * Continues copying the state. It stays with one node while that makes progress, but only for a limited
+   * time, because a liar could go on forever.
+   */
   #copy(place: number): void {
     this.#silentAsks = this.#nextChunk > this.#chunkAtTick ? 0 : this.#silentAsks + 1;
     this.#copyAsks += 1;
@@ -247,14 +260,15 @@ export class CatchingUp {
     if (missing === 0) this.install = { proof: copying.proof, applied, rows: copying.rows };
   }
 
-  /** The node has compared the state with its digest. `copy` null: they differ. */
+  /** Called after the node has checked a copied state against its digest. `copy` is null if they differ. */
   onInstalled({ proof }: Installation, copy: StateCopy | null): void {
     const state = this.#state;
     if (copy === null) return;
     this.#copyAsksMax = copyAsksMax;
     const { sequence } = proof.statement;
     state.executed = sequence;
-    // Nobody knows which of these were executed meanwhile. Clients that still wait ask again.
+    // Forget the waiting requests: the new state may already include some. Clients that still wait will
+    // retry.
     state.waiting.clear();
     state.unordered.clear();
     state.copies.set(sequence, copy);
@@ -264,7 +278,10 @@ export class CatchingUp {
     executeCommitted(state);
   }
 
-  /** The view that orders requests. A node that has left it alone relies on what most others report. */
+  /**
+   * The view in which requests are being ordered. A node that has left it alone uses the view that most
+   * others report.
+   */
   get activeView(): Term {
     const { isChanging, view } = this.#state;
     if (!isChanging) return view;
@@ -275,7 +292,7 @@ export class CatchingUp {
     return sorted[Math.floor(sorted.length / 2)] ?? view;
   }
 
-  /** One of the nodes that have reached the place, if any says that it has. */
+  /** Picks a node to ask, preferably one that reports a stable checkpoint at or after `place`. */
   #sourceOf(place: number, count: number): NodeId {
     const { members, self } = this.#state;
     const others = members.filter((node) => node !== self);

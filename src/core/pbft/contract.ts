@@ -26,16 +26,16 @@ export interface Seals {
   isSignedBy(node: NodeId, statement: Statement, signature: Uint8Array): boolean;
   /** Has the client signed this request? */
   isAuthentic(request: Request): boolean;
-  /** The client and its number for the request. */
+  /** A unique name of the request, made of its client and its number. */
   nameOf(request: Request): string;
   digestOf(batch: Batch): Digest;
 }
 
 export interface PbftBounds {
-  /** Larger batches are not begun. A single request may exceed the size. */
+  /** The limits of one batch. A single request may exceed the byte limit. */
   readonly batchRequestsMax: number;
   readonly batchBytesMax: number;
-  /** Requests beyond are ignored until others have been executed. */
+  /** The maximum number of waiting requests. Further ones are ignored until some have been executed. */
   readonly waitingMax: number;
   /** While this many batches are being agreed on, new requests gather for the next one. */
   readonly batchesInFlightMax: number;
@@ -43,7 +43,7 @@ export interface PbftBounds {
   readonly checkpointBatches: number;
   /** A node asks for another primary when a request has waited for this long. */
   readonly patienceTicks: number;
-  /** How often a node that waits for something repeats itself. */
+  /** How often a node that is waiting for something resends its messages. */
   readonly repeatTicks: number;
 }
 
@@ -84,9 +84,9 @@ export interface CommittedBatch {
 }
 
 export interface PbftOutput {
-  /** The node must store a new ViewRow. It must be durable before the messages are sent, */
+  /** True if the node must store a new ViewRow. It must be durable before the messages are sent. */
   readonly isViewChanged: boolean;
-  /** and so must these. */
+  /** Rows that must also be durable before the messages are sent. */
   readonly rows: readonly OrderRow[];
   readonly removed: readonly RemovedRow[];
   readonly messages: readonly { readonly to: NodeId; readonly message: PbftMessage }[];
@@ -121,11 +121,11 @@ export type PbftMessage =
   | { readonly kind: 'pre-prepare'; readonly signed: Signed<PbftVote>; readonly batch: Batch }
   | { readonly kind: 'prepare'; readonly signed: Signed<PbftVote> }
   | { readonly kind: 'commit'; readonly signed: Signed<PbftVote> }
-  /** With one signature, or with those of a quorum. */
+  /** A checkpoint with the sender's signature, or with those of a quorum. */
   | { readonly kind: 'checkpoint'; readonly signed: Signed<Checkpoint> }
   | { readonly kind: 'view-change'; readonly signed: Signed<ViewChange> }
   | { readonly kind: 'new-view'; readonly signed: Signed<NewView> }
-  /** How far the sender is. Others then repeat what it has missed. */
+  /** Reports the sender's progress, so that others can resend what it has missed. */
   | {
       readonly kind: 'progress';
       readonly view: Term;
@@ -137,7 +137,7 @@ export type PbftMessage =
   | { readonly kind: 'batch'; readonly batch: Batch }
   /** A request that the primary may not have received from the client. */
   | { readonly kind: 'relay'; readonly request: Request }
-  /** For one part of the state at the latest checkpoint that an honest node has signed. */
+  /** Asks for one chunk of the state at the latest checkpoint that an honest node has signed. */
   | { readonly kind: 'ask-state'; readonly chunk: number }
   | {
       readonly kind: 'state';

@@ -1,4 +1,5 @@
-// The usual case: the primary gives each batch a place in the order, and the nodes confirm it in two rounds.
+// The normal case: the primary gives each batch a place in the order (a sequence number), and the nodes
+// confirm it in two rounds.
 //
 //   request ─► pre-prepare ─► prepare: the batch is the only one at its place in this view
 //                              └─► commit: every later view will keep it there ─► execute
@@ -11,7 +12,10 @@ import type { PbftState, Slot } from './replica-state.ts';
 /** The usual waiting time is an average over about this many requests. */
 const usualOver = 64;
 
-/** A request of a client. The caller has checked it. When too many wait, the client must repeat it. */
+/**
+ * Queues a client's request, which the caller has checked. If too many are waiting, it is dropped and the
+ * client must retry.
+ */
 export function addRequest(state: PbftState, request: Request): void {
   const name = state.seals.nameOf(request);
   if (state.waiting.has(name) || state.waiting.size >= state.bounds.waitingMax) return;
@@ -19,7 +23,10 @@ export function addRequest(state: PbftState, request: Request): void {
   state.unordered.add(name);
 }
 
-/** Is there a reason to begin a batch, and room for it? `isNeeded`: even an empty one. */
+/**
+ * True if the primary has a reason and room to begin a batch. With `isNeeded`, even an empty batch is
+ * proposed.
+ */
 export function mayPropose(state: PbftState, isNeeded: boolean): boolean {
   const { isPrimary, lastProposed, executed, high, unordered, bounds } = state;
   const hasRoom = lastProposed < high && lastProposed - executed < bounds.batchesInFlightMax;
@@ -98,7 +105,7 @@ export function onVote(state: PbftState, from: NodeId, signed: Signed<PbftVote>)
   const { sequence, kind, view } = signed.statement;
   if (!state.isOpen(sequence) || (kind === 'prepare' && view < state.view)) return;
   const slot = state.slot(sequence);
-  // Most votes arrive when there are enough. To check their signatures would be a waste.
+  // Ignore votes once there are enough, because checking their signatures would be wasted work.
   const isSettled =
     kind === 'commit' ? slot.committed !== null : slot.prepared?.statement.view === state.view;
   if (isSettled) return;
@@ -112,7 +119,10 @@ export function onVote(state: PbftState, from: NodeId, signed: Signed<PbftVote>)
   else decideIfCommitted(state, slot, signed.statement);
 }
 
-/** With the votes of a quorum, no other batch can be accepted here in this view. */
+/**
+ * Moves on to the commit phase once a quorum has voted, because no other batch can then be accepted here in
+ * this view.
+ */
 function prepareIfAgreed(state: PbftState, slot: Slot): void {
   const { vote } = slot;
   if (state.isChanging || vote === null || vote.statement.view !== state.view) return;
@@ -126,7 +136,10 @@ function prepareIfAgreed(state: PbftState, slot: Slot): void {
   decideIfCommitted(state, slot, signed.statement);
 }
 
-/** May be signed again at any time, because the proof is part of every later `view-change`. */
+/**
+ * Signs a `commit` vote. It can be signed again at any time, because its proof is part of every later
+ * `view-change`.
+ */
 export function commitVote(
   state: PbftState,
   slot: Slot,
@@ -146,7 +159,7 @@ function decideIfCommitted(state: PbftState, slot: Slot, vote: PbftVote): void {
   if (proof.signatures.length >= state.quorum) decide(state, slot, proof);
 }
 
-/** Valid in any view: the votes of a quorum prove the decision to everyone. */
+/** Marks a batch as committed. The proof is valid in any view, because a quorum's votes convince everyone. */
 function decide(state: PbftState, slot: Slot, proof: Signed<PbftVote>): void {
   slot.committed = proof;
   executeCommitted(state);

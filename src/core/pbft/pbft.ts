@@ -26,12 +26,15 @@ import { nextView, onNewView, onViewChange, ownChange, startViewChange } from '.
 
 /** Requests that are passed on to the primary at once. */
 const relayedMax = 64;
-/** With each view that fails, the next one gets twice as long; at most this many times. */
+/** With each view that fails, the timeout of the next one doubles, at most this many times. */
 const doublingsMax = 6;
 /** A primary may take this many times longer than usual. */
 const busyFactor = 4;
 const busyFactorMax = 5;
-/** The part of a doubling that ends with each tick in which a batch is executed. One batch proves little. */
+/**
+ * How much of one doubling is undone in each tick in which a batch is executed. A single batch proves
+ * little.
+ */
 const doublingEnded = 0.1;
 /** A request that waits for this many times the usual patience is being ignored by the primary. */
 const ignoredFactor = 5;
@@ -40,11 +43,11 @@ export class Pbft {
   readonly #state: PbftState;
   readonly #catchingUp: CatchingUp;
   #ticksSinceReport = 0;
-  /** Since a batch was executed, the view began, or enough nodes joined the next one. */
+  /** Ticks since a batch was executed, the view began, or enough nodes joined the next one. */
   #idleTicks = 0;
   /** The view in which this node took part at the last tick. */
   #lastView: Term;
-  /** How often patience was doubled, less what has ended since. */
+  /** How often the timeout is currently doubled. It decreases gradually while batches are executed. */
   #doublings = 0;
   #lastExecuted: LogIndex;
 
@@ -58,7 +61,10 @@ export class Pbft {
     this.#repeatCheckpoint();
   }
 
-  /** Other nodes may still wait for this node's word, or need a copy of the state. Both were forgotten. */
+  /**
+   * Takes the checkpoint again after a restart, because other nodes may still need its signature or a copy
+   * of the state.
+   */
   #repeatCheckpoint(): void {
     const { executed: sequence, bounds } = this.#state;
     const isAtCheckpoint = sequence > 0 && sequence % bounds.checkpointBatches === 0;
@@ -139,7 +145,7 @@ export class Pbft {
     }
   }
 
-  /** Does the node expect nothing, so that it may wake up rarely? */
+  /** True if the node is not waiting for anything, so that it needs ticks only rarely. */
   get isQuiet(): boolean {
     const { waiting, isChanging, ahead, lastProposed, executed } = this.#state;
     return waiting.size === 0 && !isChanging && ahead === null && lastProposed <= executed;
@@ -151,13 +157,13 @@ export class Pbft {
     if (state.isChanging) state.send(peer, { kind: 'view-change', signed: ownChange(state) });
   }
 
-  /** The process of the primary has ended, or cannot be reached: there is no need to wait. */
+  /** Leaves the view at once if the connection to the primary is lost, without waiting for a timeout. */
   onPeerDown(peer: NodeId): void {
     const state = this.#state;
     if (!state.isChanging && state.primaryOf(state.view) === peer) this.#leaveView();
   }
 
-  /** The state after a batch with `isCheckpoint`. */
+  /** Called with the state after executing a batch that has `isCheckpoint` set. */
   onCheckpoint(sequence: LogIndex, summary: StateSummary, copy: StateCopy): void {
     this.#catchingUp.onOwnCheckpoint(sequence, summary, copy);
   }
@@ -202,13 +208,13 @@ export class Pbft {
     this.#catchingUp.report();
     this.#catchingUp.ask();
     if (state.isChanging) state.broadcast({ kind: 'view-change', signed: ownChange(state) });
-    // A node that is far behind does not know which requests are still open.
+    // Do not relay while far behind, because this node cannot know which requests are still open.
     if (!state.isPrimary && state.ahead === null) this.#relay();
   }
 
   /**
-   * The sender may have asked before it executed the request. If it still asks after a while, it has
-   * forgotten that, and the request is ordered again, which is harmless.
+   * Accepts a request that another node has relayed. A recently executed one is ignored, because the sender
+   * may just be behind. If it keeps relaying it, the request is ordered again, which is harmless.
    */
   #onRelay(request: Request): void {
     const { seals, recent, waiting, mayBeOrdered } = this.#state;
@@ -217,7 +223,7 @@ export class Pbft {
       addRequest(this.#state, request);
   }
 
-  /** The client may not have reached the primary. */
+  /** Sends requests that have waited long to the primary, which the client may not have reached. */
   #relay(): void {
     const { waiting, bounds } = this.#state;
     const to = this.#state.primaryOf(this.#catchingUp.activeView);
@@ -234,7 +240,10 @@ export class Pbft {
     return this.#idleTicks > patience || (oldest?.ticks ?? 0) > ignoredFactor * patience;
   }
 
-  /** More on a busy machine, where every primary is slow. A liar can use that, but only up to a limit. */
+  /**
+   * How many ticks to wait before replacing the primary. It grows on a busy machine, where every primary is
+   * slow. A liar can exploit that, but only up to a limit.
+   */
   get #patience(): number {
     const { bounds, usualWait } = this.#state;
     const usual = Math.min(busyFactorMax * bounds.patienceTicks, busyFactor * usualWait);
@@ -246,7 +255,10 @@ export class Pbft {
     startViewChange(this.#state, nextView(this.#state));
   }
 
-  /** The next primary may lie as well. But the clock runs only once enough nodes have joined the view. */
+  /**
+   * Moves on if the new view does not begin in time, because its primary may lie too. The timer runs only
+   * once a quorum has joined.
+   */
   #giveUpView(): void {
     const { changes, view, quorum } = this.#state;
     const joined = [...changes.values()].filter(({ statement }) => statement.view >= view);

@@ -13,7 +13,10 @@ import type {
 } from '../model/statement.ts';
 import type { Seals } from './contract.ts';
 
-/** Signatures that were checked lately. Most proofs consist of votes that the node has seen. */
+/**
+ * The size of the cache of verified signatures. Most proofs consist of votes that the node has already
+ * seen.
+ */
 const checkedMax = 4096;
 
 /** What a new view begins with. */
@@ -23,10 +26,7 @@ export interface ViewStart {
   readonly places: readonly { readonly sequence: number; readonly digest: Digest | null }[];
 }
 
-/**
- * Checks signed statements. A proof has the signatures of a quorum: 2f + 1 of 3f + 1 nodes, of which at
- * least f + 1 are honest, so two proofs always have an honest node in common.
- */
+/** Verifies signatures and proofs, and caches the results. */
 export class Proofs {
   readonly #seals: Seals;
   readonly #members: ReadonlySet<NodeId>;
@@ -46,14 +46,14 @@ export class Proofs {
     return this.#isValid(node, statement, signature.bytes);
   }
 
-  /** True when so many nodes have signed the statement. */
+  /** True if at least `signers` different nodes have validly signed the statement. */
   isProof({ statement, signatures }: Signed, signers = this.quorum): boolean {
     const nodes = new Set(signatures.map(({ node }) => node));
     if (nodes.size < signers || nodes.size < signatures.length) return false;
     return signatures.every(({ node, bytes }) => this.#isValid(node, statement, bytes));
   }
 
-  /** Does the node prove everything that it says about the past? */
+  /** True if a view change includes valid proofs for its checkpoint and for all its prepared batches. */
   isJustified({ statement: { stable, prepared, view } }: Signed<ViewChange>): boolean {
     if (stable !== null && !this.isProof(stable)) return false;
     let last: number = stable?.statement.sequence ?? 0;
@@ -66,7 +66,7 @@ export class Proofs {
     return true;
   }
 
-  /** Has a quorum joined the view, and does it begin as their statements demand? */
+  /** True if a quorum has joined the view, and the view begins as their view changes require. */
   isLegitimate({ view, changes, votes }: NewView, primary: NodeId, empty: Digest): boolean {
     const nodes = new Set(changes.map(({ signatures }) => signatures[0]?.node));
     if (nodes.size < this.quorum || nodes.size < changes.length) return false;
@@ -102,7 +102,9 @@ export class Proofs {
   }
 }
 
-/** Only short statements are repeated in proofs. */
+/**
+ * The cache key of a signature. View changes are not cached, because only short statements recur in proofs.
+ */
 function nameOf(node: NodeId, statement: Statement, signature: Uint8Array): string | null {
   if (statement.kind === 'view-change' || statement.kind === 'new-view') return null;
   const view: Term | null = 'view' in statement ? statement.view : null;
@@ -111,7 +113,7 @@ function nameOf(node: NodeId, statement: Statement, signature: Uint8Array): stri
   return `${node} ${kind} ${view} ${sequence} ${digest} ${rows} ${signature}`;
 }
 
-/** Every node derives the same from the same statements. */
+/** Computes how a new view begins. Every node derives the same result from the same view changes. */
 export function viewStartOf(changes: readonly Signed<ViewChange>[]): ViewStart {
   let stable: Signed<Checkpoint> | null = null;
   const latest = new Map<LogIndex, PbftVote>();

@@ -46,9 +46,9 @@ export class PbftState {
   executed: LogIndex = logIndex(0);
   /** The latest checkpoint that a quorum has proved, and that this node has reached. */
   stable: Signed<Checkpoint> | null = null;
-  /** A later one, which this node has not reached. */
+  /** A later proved checkpoint, which this node has not reached yet. */
   ahead: Signed<Checkpoint> | null = null;
-  /** Places after the stable checkpoint. */
+  /** The slots of the sequence numbers after the stable checkpoint. */
   readonly slots = new Map<LogIndex, Slot>();
   /**
    * Kept until a checkpoint covers their place, even if a later view has put another batch there: a node may
@@ -56,16 +56,16 @@ export class PbftState {
    */
   readonly batches = new Map<Digest, BatchRow>();
   readonly waiting = new Map<string, Waiting>();
-  /** Those that are in no batch of the present view yet. */
+  /** The names of the waiting requests that are not in a batch of the current view yet. */
   readonly unordered = new Set<string>();
-  /** When requests were executed lately, in ticks. */
+  /** The tick at which each recently executed request was executed. */
   readonly recent = new Map<string, number>();
   now = 0;
   /** How long requests have waited for their execution lately, in ticks. */
   usualWait = 0;
-  /** The last place for which the primary of this view has proposed a batch. */
+  /** The last sequence number for which the primary of this view has proposed a batch. */
   lastProposed: LogIndex = logIndex(0);
-  /** The latest statement of each node, and how the present view began. */
+  /** The latest view change of each node, and the message that began the current view. */
   readonly changes = new Map<NodeId, Signed<ViewChange>>();
   newView: Signed<NewView> | null = null;
   /** States at the stable checkpoint and later ones. */
@@ -107,7 +107,7 @@ export class PbftState {
     return sequenceOf(this.stable);
   }
 
-  /** Nothing is accepted beyond, so a lying primary cannot exhaust the memory. */
+  /** The highest sequence number that is accepted, so that a lying primary cannot exhaust the memory. */
   get high(): number {
     return this.low + 2 * this.bounds.checkpointBatches;
   }
@@ -162,7 +162,7 @@ export class PbftState {
     this.#rows.set(`batch ${digest}`, row);
   }
 
-  /** The view, or the stable checkpoint, has changed. */
+  /** Marks the view row for saving, after the view or the stable checkpoint has changed. */
   saveView(): void {
     this.#isViewChanged = true;
   }
@@ -236,7 +236,8 @@ function slotRow({ sequence, vote, prepared }: Slot): OrderRow {
 }
 
 /**
- * One place in the order: which batch the primary has proposed for it, and who has voted for what.
+ * The state of one sequence number: which batch the primary has proposed for it, and who has voted for
+ * what.
  */
 export class Slot {
   readonly sequence: LogIndex;
@@ -266,7 +267,7 @@ export class Slot {
     return known?.statement.view === view ? known : null;
   }
 
-  /** The caller has checked the signature, which is the only one. */
+  /** Adds a vote with a single signature, which the caller has checked. */
   add(signed: Signed<PbftVote>): void {
     const [signature] = signed.signatures;
     if (signature) this.#votes(signed.statement.kind).set(signature.node, signed);

@@ -1,5 +1,6 @@
-// Replaces a primary that is silent, slow or caught lying. A node that loses patience stops taking part in
-// the view and says what it has seen. When a quorum has done so, the next primary continues from there:
+// Replaces a primary that is silent, slow or caught lying. A node whose timeout expires leaves the view,
+// and reports which batches it has prepared. When a quorum has done so, the next primary continues from
+// there:
 //
 //   view-change × quorum ─► new-view: everything that may have been committed keeps its place
 
@@ -18,7 +19,10 @@ export function startViewChange(state: PbftState, view: Term): void {
   beginIfReady(state);
 }
 
-/** The same after a restart: a node that is changing accepts no more proofs of earlier views. */
+/**
+ * This node's `view-change` message. It is the same after a restart, because a node that is changing views
+ * accepts no more proofs of earlier ones.
+ */
 export function ownChange(state: PbftState): Signed<ViewChange> {
   const { view, stable, self } = state;
   const known = state.changes.get(self);
@@ -44,7 +48,7 @@ export function onViewChange(state: PbftState, from: NodeId, signed: Signed<View
   beginIfReady(state);
 }
 
-/** When more nodes want to leave than can lie, an honest one has a reason. */
+/** Joins a view change once more than f nodes want it, because at least one of them is honest. */
 function joinOthers(state: PbftState): void {
   const later = [...state.changes.values()]
     .map(({ statement }) => statement.view)

@@ -43,7 +43,10 @@ export function placeAll(options: PlacementOptions): PlacementTable {
   return table;
 }
 
-/** With zones, the replicas of each partition are chosen one by one, so that they are in different zones. */
+/**
+ * True if partitions are placed on copysets. With zones, replicas are chosen one by one instead, to keep
+ * them in different zones.
+ */
 function hasSets({ members, featureLevel }: PlacementOptions): boolean {
   return hasFeature(featureLevel, 'sets') && members.every(({ zone }) => zone === '');
 }
@@ -77,8 +80,8 @@ function setsOf(nodes: readonly NodeId[], size: number): readonly NodeId[][] {
 }
 
 /**
- * The state at index 0 must never change, so clusters created by older versions keep their rule: no
- * zones, and four voters of four members.
+ * The initial voters of the control group. The state at index 0 must never change, so clusters created by
+ * older versions keep their old rule, which ignores zones and lets all of four members vote.
  */
 function votersAtBirth({ members, featureLevel }: PlacementOptions, nodes: NodeId[]): NodeId[] {
   if (!hasFeature(featureLevel, 'elasticity')) return nodes.slice(0, controlVotersMax);

@@ -61,7 +61,10 @@ export function planPlacement(options: PlanOptions): PlacementTable {
   return [electorate({ current: current[0] ?? [], members }), ...draft.toRows()];
 }
 
-/** Prefers members that share a zone with others, and keeps the leader if possible. */
+/**
+ * Removes surplus replicas. It prefers members that share a zone with others, and keeps the leader if
+ * possible.
+ */
 function trim(draft: Draft, row: DraftRow, replicas: number): void {
   while (row.replicas.length > replicas) {
     const one = firstBy(row.replicas, (each) => [
@@ -86,7 +89,7 @@ function fill(draft: Draft, row: DraftRow, replicas: number): void {
   }
 }
 
-/** Until the numbers of replicas per zone differ by less than two. */
+/** Moves replicas between zones until their numbers per zone differ by less than two. */
 function spread(draft: Draft, row: DraftRow): void {
   for (;;) {
     const giver = firstBy(row.replicas, (each) => [
@@ -106,7 +109,7 @@ function spread(draft: Draft, row: DraftRow): void {
   }
 }
 
-/** The emptiest takes first. */
+/** Moves replicas to new members, the emptiest first, until each has `enough`. */
 function share(draft: Draft, newcomers: readonly RingMember[], enough: number): void {
   const hungry = new Set(newcomers);
   while (hungry.size > 0) {
@@ -268,12 +271,9 @@ function count(counts: Map<RingMember, number>, member: RingMember, by: number):
 export const controlVotersMax = 5;
 
 /**
- * Chooses the voters of the control group. Every member holds a replica of it, but only a few vote
- * (row 0 of the partition table); the others are learners.
- *
- * 5, 3 or 1: an even number of voters tolerates no more failures than the odd number below it, and
- * needs one more disk for each commit. With two members both vote, so that a single lost disk does
- * not destroy the control group's log.
+ * The number of voters of the control group; its other members are learners. It is 5, 3 or 1, because an
+ * even number tolerates no more failures than the odd number below it, and needs one more disk for each
+ * commit. With two members both vote, so that a single lost disk does not destroy the control group's log.
  */
 export function controlVotersOf(members: number): number {
   if (members <= 2) return members;
@@ -281,8 +281,9 @@ export function controlVotersOf(members: number): number {
 }
 
 /**
- * Keeps the current voters in their order. Missing voters come from the zone with the fewest, and
- * surplus ones are removed from the zone with the most.
+ * Chooses the voters of the control group (row 0 of the partition table). It keeps the current voters in
+ * their order, adds missing ones from the zone with the fewest, and removes surplus ones from the zone with
+ * the most.
  */
 export function electorate(options: {
   readonly current: readonly NodeId[];
@@ -318,9 +319,9 @@ function leastCrowded(
 }
 
 /**
- * Chooses who should lead which partition: few nodes, or all of them evenly. A leader must be one of the
- * replicas, so a member with too many partitions cannot always pass one directly to a member with too
- * few. Then it is passed on along a chain:
+ * Spreads the leaders of the partitions evenly over the members. A leader must be one of the replicas, so a
+ * member with too many partitions cannot always pass one directly to a member with too few. Then it is
+ * passed on along a chain:
  *
  *     A leads 9      A,B hold p1      B leads p2      B,C hold p2      C leads 7
  *          └──── p1 from A to B ────────────┴──── p2 from B to C ───────────┘
@@ -338,7 +339,10 @@ export function spreadLeads(draft: Draft): void {
   while (passOneOn(draft));
 }
 
-/** Returns false when there is no chain left. */
+/**
+ * Passes one leadership along a chain, to make the distribution more even. Returns false if there is no
+ * chain left.
+ */
 function passOneOn(draft: Draft): boolean {
   const levels = new Set(draft.members.map((member) => draft.leadsOf(member)));
   for (const level of [...levels].sort((a, b) => b - a)) {
@@ -387,7 +391,8 @@ export function leadingOrder(table: PlacementTable, first: NodeId | null): reado
     rest.delete(node);
     order.push(node);
     uncovered = uncovered.filter((row) => !row.includes(node));
-    // The nodes that follow are needed only when others fail.
+    // Once all partitions are covered, start over to order the remaining nodes, which are needed only when
+    // others fail.
     if (uncovered.length === 0) uncovered = all;
   };
   if (first !== null && rest.has(first)) add(first);

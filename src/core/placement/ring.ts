@@ -100,10 +100,8 @@ function positionsOf(member: RingMember, count: number, hash: Hash): Position[] 
 }
 
 /**
- * Selection by several criteria. The first criterion that differs decides; if all are equal, the
- * order of the list does.
- *
- * The element with the lowest values; null when there are no elements.
+ * Returns the element with the lowest criteria, or null if there are no elements. The first criterion that
+ * differs decides; if all are equal, the earlier element wins.
  */
 export function firstBy<T>(all: Iterable<T>, criteria: (each: T) => readonly number[]): T | null {
   let best: { readonly each: T; readonly key: readonly number[] } | null = null;
@@ -120,10 +118,8 @@ function isLess(a: readonly number[], b: readonly number[]): boolean {
 }
 
 /**
- * A zone (rack, room, host) contains members that may fail together, so replicas should be in
- * different zones. Members without a zone are independent of all others.
- *
- * Also true when both are the same member.
+ * True if two members are in the same zone (such as a rack, room or host), or are the same member. Members
+ * without a zone are independent of all others.
  */
 export function failTogether(one: RingMember, other: RingMember): boolean {
   return one.node === other.node || (one.zone !== '' && one.zone === other.zone);

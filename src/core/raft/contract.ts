@@ -48,7 +48,7 @@ export interface RaftOptions {
   readonly takeSnapshot: () => Snapshot;
   /** Default: the values of model/limits.ts. */
   readonly bounds?: RaftBounds;
-  /** With it, a majority gets new entries first. Shared by all groups of the node. */
+  /** If set, new entries go to a majority first (replication.ts). Shared by all groups of the node. */
   readonly lateMembers?: LateMembers;
 }
 
@@ -243,10 +243,10 @@ export interface RaftView {
 }
 
 /**
- * The messages of a Raft group (Raft paper, figure 2; PreVote and leadership transfer from the
- * thesis). `term` is always the sender's.
- *
  * Sent by a candidate (or pre-candidate) to every voter to ask for its vote.
+ *
+ * This and the following types are the messages of a Raft group (Raft paper, figure 2; PreVote and
+ * leadership transfer from the thesis). `term` is always the sender's.
  */
 export interface RequestVote {
   readonly kind: 'request-vote';

@@ -67,7 +67,7 @@ function startElection(state: RaftState, reason: CampaignReason): void {
   for (const voter of state.configurations.voters()) askForVote(state, voter, transfer);
 }
 
-/** For a voter that has just connected and has not answered yet. */
+/** Repeats the vote request to a voter that has just connected and has not answered yet. */
 function askAgainForVote(state: RaftState, voter: NodeId): void {
   if (state.role !== 'pre-candidate' && state.role !== 'candidate') return;
   if (!state.configurations.isVoter(voter) || state.votes.has(voter)) return;
@@ -93,7 +93,10 @@ export function answerVoteRequest(state: RaftState, from: NodeId, request: Reque
   else grantVote(state, from, request);
 }
 
-/** The request has our term, and no lease protects a leader. */
+/**
+ * Decides whether to grant a vote. The caller has checked that the request has our term, and that no lease
+ * protects a leader.
+ */
 function ruleOfVote(state: RaftState, from: NodeId, request: RequestVote): VoteRule {
   if (!mayVote(state)) return 'not-a-member';
   if (compareLogs(state, request) < 0) return 'log-behind';
@@ -318,7 +321,7 @@ function admitOlder(state: RaftState, from: NodeId, message: RaftMessage): boole
   }
 }
 
-/** The sender leads in our term. */
+/** Follows the sender, which is the leader of our term. */
 export function followLeader(state: RaftState, from: NodeId): void {
   assert(state.leadership === null, () => `two leaders in term ${state.term}`);
   if (state.leader === from) state.timer.leaderHeard();
@@ -424,7 +427,10 @@ function uncommittedBytes(state: RaftState): number {
   return bytes;
 }
 
-/** Keeps what the leader knows of each member. `next`: the first entry for a new member. */
+/**
+ * Builds the progress of all members that receive the log, keeping what is known. `next` is the first entry
+ * for a new member.
+ */
 function progressOfReceivers(
   state: RaftState,
   known: ReadonlyMap<NodeId, Progress>,
@@ -441,7 +447,10 @@ function progressOfReceivers(
   return progress;
 }
 
-/** Called when a configuration was appended, and when it is committed. */
+/**
+ * Updates the set of members that receive the log. Called when a configuration is appended, and when it is
+ * committed.
+ */
 export function followConfiguration(state: RaftState, leadership: Leadership): void {
   const next = state.configurations.currentIndex;
   leadership.progress = progressOfReceivers(state, leadership.progress, next);
@@ -502,7 +511,7 @@ export function onPeerDown(state: RaftState, peer: NodeId, isNext: boolean): voi
     if (progress !== undefined) progress.cut = true;
     if (state.leadership.transfer?.to === peer) state.leadership.transfer = null;
     wake(state);
-    // Others may have to replace this member in a majority.
+    // Send appends soon, because other members may have to replace this one in the majority.
     state.leadership.appendsDue = true;
   } else if (state.leader === peer) {
     state.leaseWaived = true;

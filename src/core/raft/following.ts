@@ -90,7 +90,8 @@ function isContiguous({ prevIndex, entries }: Append): boolean {
 export function onHeartbeat(state: RaftState, from: NodeId, heartbeat: Heartbeat): void {
   followLeader(state, from);
   state.commitTo(logIndex(Math.min(heartbeat.commitIndex, state.log.lastIndex)));
-  // The loss of a connection is reported only once, so the group must not go quiet after it.
+  // Do not go quiet if the leader was reported as down, because that report would not come again to wake
+  // the group.
   const mayRest = !state.down.has(from) && hasEverything(state, heartbeat.commitIndex);
   state.quiet = heartbeat.quiesce && mayRest;
   reportProgress(state, from, heartbeat.readRound);
@@ -102,7 +103,10 @@ function hasEverything(state: RaftState, commitIndex: LogIndex): boolean {
   return log.lastIndex === commitIndex && persistence.persistedIndex === commitIndex;
 }
 
-/** Needs no durable log: it reports progress and promises nothing. */
+/**
+ * Acknowledges a heartbeat. It need not wait for the log to be durable, because it promises nothing about
+ * it.
+ */
 export function reportProgress(state: RaftState, to: NodeId, readRound: number): void {
   state.sendAfterTerm(to, {
     kind: 'heartbeat-ack',
@@ -164,7 +168,10 @@ function install(state: RaftState, message: InstallSnapshot, incoming: IncomingS
   state.deliveredIndex = index;
 }
 
-/** The last acknowledgement promises durability. The others only ask for the next chunk. */
+/**
+ * Acknowledges a snapshot chunk. The last acknowledgement promises durability; the others only ask for the
+ * next chunk.
+ */
 function acknowledgeChunk(
   state: RaftState,
   to: NodeId,

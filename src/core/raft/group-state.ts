@@ -98,12 +98,15 @@ export class RaftState {
     return this.configurations.isVoter(this.self);
   }
 
-  /** An uncommitted configuration may still be rolled back. */
+  /** False while the latest configuration is uncommitted, and may still be rolled back. */
   get isConfigurationCommitted(): boolean {
     return this.configurations.currentIndex <= this.commitIndex;
   }
 
-  /** Before that, a leader may not answer reads or change the configuration (section 5.4.2). */
+  /**
+   * True once an entry of the current term is committed. Until then, a leader may not answer reads or
+   * change the configuration (section 5.4.2).
+   */
   get hasCommittedInTerm(): boolean {
     return this.log.termAt(this.commitIndex) === this.term;
   }
@@ -143,7 +146,7 @@ export class RaftState {
     else this.outbox.hold(number, { to, message, lane: 'raft' });
   }
 
-  /** A configuration among the entries is in force at once. */
+  /** Appends entries to the log. A configuration among them takes effect at once. */
   append(entries: readonly Entry[]): void {
     this.log.append(entries);
     if (this.configurations.append(entries)) this.configurationChanged();
@@ -277,7 +280,10 @@ class ElectionTimer {
     this.#moved = false;
   }
 
-  /** Keeps the generated timeout, so that heartbeats do not consume random numbers. */
+  /**
+   * Resets the timer when the leader is heard. It keeps the current timeout, so that heartbeats consume no
+   * random numbers.
+   */
   leaderHeard(): void {
     if (this.#moved) this.restart();
     else this.#elapsed = 0;

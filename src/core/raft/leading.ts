@@ -58,7 +58,7 @@ function hearsQuorum(state: RaftState, leadership: Leadership): boolean {
   return result === 'won';
 }
 
-/** The member's log differs from ours, or ends, before the append that it refused. */
+/** Handles a refused append: the member's log differs from ours, or ends, before that append. */
 function onRefused(
   state: RaftState,
   leadership: Leadership,
@@ -74,7 +74,7 @@ function guessAgreement(state: RaftState, refusal: Appended): LogIndex {
   return state.log.lastIndexOfTermAtMost(refusal.hintTerm, refusal.hintIndex);
 }
 
-/** Also called when the member has installed a snapshot up to `index`. */
+/** Handles a member's confirmation that its log agrees up to `index`, after an append or a snapshot. */
 function onMatched(
   state: RaftState,
   leadership: Leadership,
@@ -106,12 +106,9 @@ function leaveMode(state: RaftState, progress: Progress, index: LogIndex): void 
 }
 
 /**
- * How a leader handles the responses of its members (Raft paper, section 5.3): they show up to where
- * the logs agree, and advance the commit index. Any answer also proves that its sender is alive and
- * follows this leader.
- *
- * Only entries of the current term are committed by counting replicas. They commit all entries
- * before them (section 5.4.2, figure 8).
+ * Advances the commit index to the highest index that a majority has. Only entries of the current term are
+ * committed by counting replicas; they commit all entries before them (Raft paper, section 5.4.2, figure
+ * 8).
  */
 export function advanceCommit(state: RaftState, leadership: Leadership): void {
   const index = jointIndex(state.configurations.votingSets, (voter) => {

@@ -388,7 +388,7 @@ export class Persistence {
   }
 }
 
-/** The caller may pass its own mutable state. */
+/** Copies the term and vote, because the caller may pass its own mutable state. */
 function copy({ term, votedFor }: HardState): HardState {
   return { term, votedFor };
 }

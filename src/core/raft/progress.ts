@@ -35,7 +35,7 @@ export class Progress {
   mode: Mode = 'probe';
   /** In mode `probe`: an append is unanswered. */
   paused = false;
-  /** The connection was lost and nothing was received since. */
+  /** True if the connection was lost and nothing has been received since. */
   cut = false;
   /** When the last message arrived, in ticks of the group. */
   heardAt: number;
@@ -105,8 +105,8 @@ export class Progress {
   }
 
   /**
-   * After a snapshot transfer, probes whether the snapshot was installed although the response is
-   * missing.
+   * Switches to probing. After a snapshot transfer, the probe checks whether the snapshot was installed
+   * despite a missing response.
    */
   becomeProbe(): void {
     if (this.mode === 'replicate') this.next = this.match + 1;

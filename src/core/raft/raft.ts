@@ -233,7 +233,7 @@ export class Raft {
     return leadership !== null && beginTransfer(this.#state, leadership, to);
   }
 
-  /** All members get the present log at once, not only a majority. */
+  /** Makes the next appends send the whole log to all members, not only to a majority. */
   includeAll(): void {
     const { leadership, log } = this.#state;
     if (leadership !== null) leadership.dueIndex = log.lastIndex;

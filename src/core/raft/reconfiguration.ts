@@ -38,7 +38,7 @@ import {
 const entryBytes = 16;
 const nameBytes = 2;
 
-/** Only to be called when the previous configuration is committed. */
+/** Appends a configuration entry. The previous configuration must be committed. */
 function appendConfiguration(
   state: RaftState,
   leadership: Leadership,
@@ -50,7 +50,7 @@ function appendConfiguration(
   const payload = { kind: 'configuration', configuration } as const;
   const index = appendAsLeader(state, leadership, { payload, size });
   followConfiguration(state, leadership);
-  // A read may be waiting for nodes that are no longer voters.
+  // Check the pending reads, which may have been waiting for nodes that are no longer voters.
   confirmReads(state, leadership);
   return index;
 }
@@ -64,7 +64,9 @@ export function observeCatchUp(state: RaftState, { catchUp, match }: Progress): 
   catchUp.observe({ match, lastIndex: state.log.lastIndex, now: state.now });
 }
 
-/** Called when entries were committed, and with every heartbeat. */
+/**
+ * Takes the next step of a membership change. Called when entries were committed, and with every heartbeat.
+ */
 export function continueChange(state: RaftState, leadership: Leadership): void {
   if (!state.isConfigurationCommitted || !state.hasCommittedInTerm) return;
   notifyRemoved(state, leadership);
@@ -105,7 +107,10 @@ function isTransferring(state: RaftState, leadership: Leadership): boolean {
   return successor !== null && beginTransfer(state, leadership, successor);
 }
 
-/** The successor starts an election at once, so the group does not wait for an election timeout. */
+/**
+ * Steps down and tells a successor to start an election at once, so that the group does not wait for a
+ * timeout.
+ */
 function stepDown(state: RaftState, leadership: Leadership): void {
   broadcastCommit(state, leadership);
   const successor = successorOf(state, leadership);
@@ -184,8 +189,8 @@ function refusalOf(
 }
 
 /**
- * A voter without the log would raise the majority without being able to contribute to it (thesis,
- * section 4.2.1).
+ * Refuses to promote a node that has not caught up, because it would raise the majority without being able
+ * to contribute to it (thesis, section 4.2.1).
  */
 function refusePromotion(
   state: RaftState,
@@ -214,7 +219,8 @@ export function isCaughtUp(state: RaftState, { catchUp, match }: Progress): bool
 }
 
 /**
- * The new voters must be able to commit the change, or the group could never commit anything again.
+ * Refuses a change if too few of the new voters respond, because the group could then never commit anything
+ * again.
  */
 function refuseLossOfQuorum(
   state: RaftState,

@@ -42,20 +42,29 @@ export function replicateToAll(state: RaftState, leadership: Leadership): void {
   replicate(state, leadership);
 }
 
-/** Called with every heartbeat. */
+/**
+ * Sends all members the whole log with every heartbeat, and notes what they were sent before, to detect
+ * late ones.
+ */
 export function replicateWithHeartbeat(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) progress.askedIndex = progress.next - 1;
   replicateToAll(state, leadership);
 }
 
-/** A member has the log up to `index`. Others that were asked for it earlier are late. */
+/**
+ * Called when a member has the log up to `index`. Marks the members that were sent those entries earlier
+ * and still lack them as late.
+ */
 export function findLateMembers(state: RaftState, leadership: Leadership, index: LogIndex): void {
   for (const { node, match, askedIndex } of leadership.progress.values()) {
     if (match < askedIndex && askedIndex <= index) state.lateMembers?.add(node);
   }
 }
 
-/** Includes this node. Members that were late recently come last. */
+/**
+ * Chooses the majority that gets new entries first. It includes this node, and avoids members that were
+ * late recently.
+ */
 function quickestMajority(state: RaftState, leadership: Leadership): ReadonlySet<NodeId> {
   const { configurations, self, lateMembers } = state;
   const lateAt = ({ node }: Progress) => lateMembers?.lateAt(node) ?? -1;
@@ -132,7 +141,7 @@ export function broadcastCommit(state: RaftState, leadership: Leadership): void 
   for (const progress of leadership.progress.values()) sendCommit(state, progress);
 }
 
-/** Only to members that are connected and receive entries. */
+/** Sends the commit index to a member, if it is connected and receiving entries. */
 export function sendCommit(state: RaftState, progress: Progress): void {
   if (!progress.cut && progress.mode === 'replicate') sendAppend(state, progress, 0);
 }
@@ -212,7 +221,7 @@ function moveTo(transfer: SnapshotTransfer, nextChunk: number): boolean {
   return true;
 }
 
-/** Called with every heartbeat. */
+/** Resends the snapshot chunks that were not acknowledged in time. Called with every heartbeat. */
 export function resendChunks(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) {
     const { transfer } = progress;

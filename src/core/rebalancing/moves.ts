@@ -39,7 +39,7 @@ export interface MovesOptions {
 export class Moves {
   readonly #options: MovesOptions;
   #sinceCheck = 0;
-  /** The row for which the last check found everything in place; null when it did not. */
+  /** The control row for which the last check found every group in place, or null if some were not. */
   #settledBy: ControlRow | null = null;
 
   constructor(options: MovesOptions) {
@@ -60,7 +60,10 @@ export class Moves {
     this.#settledBy = moving.length === 0 && settled.length === leads.length ? row : null;
   }
 
-  /** What may still be copied: copies in progress are the expensive part of a move. */
+  /**
+   * How many more replicas and bytes may be copied now. Copies in progress are the expensive part of a
+   * move.
+   */
   #budgetLeft(row: ControlRow, leading: readonly Replica[]): Budget {
     const { movesMax, moveBytesMax } = this.#options.bounds;
     const budget: Budget = { moves: movesMax, bytes: moveBytesMax };
@@ -75,7 +78,7 @@ export class Moves {
     return budget;
   }
 
-  /** False when the group is in place for this row. */
+  /** Takes the next step of a group's move. Returns false if the group is already in place for this row. */
   #advance(replica: Replica, row: ControlRow, budget: Budget): boolean {
     const { configuration } = replica.raft;
     // A group may have been moved by a newer row than this node has applied.
@@ -122,7 +125,7 @@ export class Moves {
     const living = unwanted.filter((node) => !lost.includes(node));
     const kept = voters.length - unwanted.length + promoted.length;
     const spare = Math.max(0, kept + living.length - wanted.voters.length);
-    // The leader itself is removed last, and transfers its leadership first.
+    // Order this node last, so that the leader is removed last. It transfers its leadership first.
     const { self } = this.#options;
     const inOrder = [...living].sort((a, b) => Number(a === self) - Number(b === self));
     const unwantedLearners = learners.filter((node) => !membersOfRow(wanted).includes(node));
@@ -167,7 +170,7 @@ export class Moves {
   }
 }
 
-/** A lost disk does not come back, so the partition need not keep tombstones for it. */
+/** Releases departed nodes whose disks are lost, because the partition need not keep tombstones for them. */
 function releaseLost(replica: Replica, row: ControlRow): boolean {
   if (replica.machine.kind !== 'data') return false;
   const { departed } = replica.machine.partition;
@@ -378,7 +381,7 @@ export class ControlLeaderTasks {
 type Beliefs = ReturnType<Detector['beliefs']>;
 const noBeliefs: Beliefs = new Map();
 
-/** A member that this node has never been connected to may have been dead all the time. */
+/** True if a member is dead, or was never seen by this node and so may have been dead all along. */
 function isDeadOrUnmet(beliefs: Beliefs, node: NodeId): boolean {
   const state = beliefs.get(node)?.state;
   return state === 'dead' || state === 'unknown' || state === undefined;

@@ -35,7 +35,10 @@ export type RebalancingMessage = Extract<
   }
 >;
 
-/** Longer than several elections, so that a usual failover does not make the nodes read a file. */
+/**
+ * After this long without a leader, a node rereads the cluster file. It is longer than several elections,
+ * so a normal failover does not cause that.
+ */
 const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 export interface RebalancerOptions {
@@ -49,7 +52,10 @@ export interface RebalancerOptions {
   readonly tentativeWrites: TentativeWrites;
   readonly onCreated: (replica: Replica) => void;
   readonly onDropped: (replica: Replica) => void;
-  /** The node was removed or has a new disk: what was known of its messages is out of date. */
+  /**
+   * Called when a node was removed or has a new disk, so that what is known about its messages is out of
+   * date.
+   */
   readonly onNodeChanged: (node: NodeId) => void;
 }
 
@@ -61,10 +67,10 @@ export class Rebalancer {
   readonly #moves: Moves;
   readonly #departures: Departures;
   readonly #controlLeaderTasks: ControlLeaderTasks;
-  /** Terms of the leaders that retired each replica. */
+  /** For each retired replica, the term of the leader that retired it. */
   readonly #retiredIn = new Map<Replica, NotAMember['term']>();
   #isRemoved = false;
-  /** Since this node last heard a leader of the control group, or read the cluster file. */
+  /** Ticks since this node last heard from a leader of the control group, or read the cluster file. */
   #leaderlessTicks = 0;
 
   constructor(options: RebalancerOptions) {
@@ -107,7 +113,10 @@ export class Rebalancer {
     return this.#addressBook.isNew;
   }
 
-  /** The leader may have joined while this node was cut off, so that the node refuses its connections. */
+  /**
+   * True if the cluster file should be read again. The leader may have joined while this node was cut off,
+   * so that this node refuses its connections.
+   */
   get wantsMembers(): boolean {
     return this.#leaderlessTicks >= leaderlessTicksMax;
   }
@@ -189,7 +198,8 @@ export class Rebalancer {
 
   #createFor(group: GroupId, message: RaftMessage): Replica | null {
     const { factory, durability, replicas, onCreated, outbox } = this.#options;
-    // Heartbeats count too: the first append may be lost, and is only repeated after a response.
+    // Heartbeats also create the replica, because the first append may be lost and is only repeated after a
+    // response.
     if (committedBy(message) === null) return null;
     const isStale = message.term < factory.promiseOf(group).term;
     if (this.#isRemoved || isStale || !factory.knows(group) || durability.isDropping(group)) {
@@ -203,7 +213,7 @@ export class Rebalancer {
     return replica;
   }
 
-  /** The replica accepts no more writes, and its journal goes to the leader. */
+  /** Retires a replica: it accepts no more writes, and offers its journal to the leader. */
   #retire(replica: Replica, leader: NodeId, { term }: NotAMember): void {
     replica.retiredTo = leader;
     this.#retiredIn.set(replica, term);
@@ -216,7 +226,8 @@ export class Rebalancer {
     const { factory, durability, replicas, outbox, onDropped } = this.#options;
     const { group } = replica;
     const drop = factory.drop(replica, promiseOf(replica, this.#retiredIn.get(replica)));
-    // Until this is durable, a crash would bring the replica back, and it could accept a write.
+    // Ask for the release only once the drop is durable. Before that, a crash would bring back the replica,
+    // which could accept a write.
     durability.addDrop(drop, () => this.#releases.onDropped(group));
     replica.dropped = true;
     replicas.remove(replica);

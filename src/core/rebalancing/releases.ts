@@ -20,7 +20,7 @@ import type { Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 
 const askTicks = 20;
-/** Limits the size of a message. */
+/** The maximum number of dots in one message. */
 const dotsMax = 1024;
 
 interface ReleasesOptions {
@@ -31,9 +31,9 @@ interface ReleasesOptions {
   readonly durability: Pick<Durability, 'isDropping'>;
   /** Groups that were dropped before this process started. */
   readonly dropped: readonly GroupId[];
-  /** The leader has merged these writes from the journal. */
+  /** Called when the leader has merged writes from the journal. */
   readonly onMerged: (replica: Replica, answer: Released) => void;
-  /** The journal of a retired replica is empty. */
+  /** Called when the journal of a retired replica is empty. */
   readonly onDrained: (replica: Replica) => void;
 }
 
@@ -68,7 +68,10 @@ export class Releases {
     else this.#options.outbox.send(retiredTo, { kind: 'ask-release', group, pending });
   }
 
-  /** The drop is durable. By now this node may hold the group again. */
+  /**
+   * Called when a drop is durable, to start asking for the release, unless this node holds the group again
+   * by now.
+   */
   onDropped(group: GroupId): void {
     if (this.#options.replicas.get(group) !== undefined) return;
     this.#unreleased.set(group, this.#unreleased.get(group) ?? 0);
@@ -78,7 +81,7 @@ export class Releases {
     this.#unreleased.delete(group);
   }
 
-  /** `from` was a replica of the group, which this node may lead. */
+  /** Answers a former replica that asks to be released, if this node leads the group. */
   onAsk(from: NodeId, { group, pending }: AskRelease): void {
     const { replicas, outbox } = this.#options;
     const replica = replicas.get(group);
@@ -96,14 +99,17 @@ export class Releases {
     if (replica !== undefined) {
       if (replica.retiredTo === null) return;
       this.#options.onMerged(replica, answer);
-      // Without progress the next question waits, or the two nodes would exchange messages endlessly.
+      // Ask again at once only after progress, or the two nodes would exchange messages endlessly.
       if (answer.merged.length > 0) this.ask(replica);
     } else if (answer.released) this.#unreleased.delete(answer.group);
-    // Until the drop is durable, a crash would bring the replica back.
+    // Wait until the drop is durable, because a crash would otherwise bring the replica back.
     else if (!this.#options.durability.isDropping(answer.group)) this.onDropped(answer.group);
   }
 
-  /** Nodes that still hold a replica find out by themselves. */
+  /**
+   * Reminds the departed nodes that the group is waiting for. Nodes that still hold a replica find out by
+   * themselves.
+   */
   #remindDeparted({ group, machine, raft }: Replica): void {
     if (machine.kind !== 'data' || !raft.isLeader) return;
     const { liveness, outbox } = this.#options;
@@ -125,14 +131,14 @@ export class Releases {
   }
 }
 
-/** How often a replica in doubt asks. */
+/** How often a replica that may have been removed asks whether it is still a member. */
 const standingTicks = 20;
 /** Only after several failed elections does a replica without a leader ask whether it is a member. */
 const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 interface Doubt {
   leaderlessTicks: number;
-  /** The last question; null when a leader was heard since. */
+  /** The number of the last question, or null if a leader has been heard since. */
   question: number | null;
 }
 
@@ -147,7 +153,7 @@ export interface RemovalCheckOptions {
   readonly replicas: Replicas;
   readonly liveness: Liveness;
   readonly outbox: Outbox;
-  /** `leader` said that the replica is no longer part of its group. */
+  /** Called when `leader` has said that the replica is no longer part of its group. */
   readonly onRetired: (replica: Replica, leader: NodeId, answer: NotAMember) => void;
   /** This node was removed from the cluster. */
   readonly onRemoved: () => void;
@@ -167,7 +173,7 @@ export interface RemovalCheckOptions {
 export class RemovalCheck {
   readonly #options: RemovalCheckOptions;
   readonly #doubts = new Map<Replica, Doubt>();
-  /** By the tickets of their reads. */
+  /** The questions that wait for a confirmation of leadership, by the tickets of their reads. */
   readonly #asked = new Map<Replica, Map<number, MembershipQuestion>>();
   #nextQuestion = 1;
   #sinceAsked = 0;
@@ -183,7 +189,10 @@ export class RemovalCheck {
     this.#sinceAsked = 0;
   }
 
-  /** A leader sent a message to the replica: it is a member, or a response may be out of date. */
+  /**
+   * Called when a leader sends the replica a message. It may be a member again, so pending responses no
+   * longer count.
+   */
   onLeaderHeard(replica: Replica): void {
     const doubt = this.#doubts.get(replica);
     if (doubt !== undefined) doubt.question = null;
@@ -249,8 +258,8 @@ export class RemovalCheck {
     if (replica.raft.isLeader || this.#doubts.get(replica)?.question !== question) return false;
     const { configurationIndex, configuration } = replica.raft.view();
     const { self } = this.#options;
-    // A later entry than that of the response may have added this node again. After a snapshot the index is
-    // that of the snapshot, so only the members tell.
+    // An entry after that of the response may have added this node again. After a snapshot, the index is
+    // that of the snapshot, so only the list of members shows it.
     return configurationIndex < index || !membersOf(configuration).includes(self);
   }
 

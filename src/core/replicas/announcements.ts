@@ -1,4 +1,4 @@
-// What a node tells the others until it sees it in the log.
+// The announcements that a node repeats until it sees them in the log.
 
 import type { NodeOptions } from '../contract.ts';
 import type { AnnounceStart, ProposeWatermark } from '../messages.ts';
@@ -94,7 +94,10 @@ export class Announcements {
   }
 }
 
-/** The control group checks whether the data directory is the one that it knows. */
+/**
+ * Proposes a member's start. The control group then checks that the data directory is the one that it
+ * knows.
+ */
 function proposeStart(control: Replica, node: NodeId, start: AnnounceStart): void {
   const { storageId, incarnation, featureLevel } = start;
   control.propose({ kind: 'member-started', node, storageId, incarnation, featureLevel });

@@ -261,7 +261,10 @@ export class StateSaver {
     return costly || isAtRest || this.#syncRequested || this.#findsLongLog();
   }
 
-  /** Remembers a negative result, because an idle node asks on every tick. */
+  /**
+   * True if some log needs compaction. A negative result is cached, because an idle node checks on every
+   * tick.
+   */
   #findsLongLog(): boolean {
     this.#mayWantCompaction &&= this.#replicas.all.some((one) => this.#wantsCompaction(one));
     return this.#mayWantCompaction;
@@ -272,7 +275,10 @@ export class StateSaver {
     return this.#ticksSinceSave >= this.#bounds.stateSaveTicks;
   }
 
-  /** Shortens the logs in memory that exceed a limit. A limit for the whole node tightens the others. */
+  /**
+   * Compacts the logs in memory that exceed a limit. If all logs together exceed the node's limit, each
+   * gets an equal share of it.
+   */
   #compactLogs(): void {
     const views = this.#replicas.all.map((replica) => ({ replica, view: replica.raft.view() }));
     const bytes = views.reduce((sum, { view }) => sum + view.logBytes, 0);
@@ -323,7 +329,7 @@ export class Unsaved {
   #saved = 0;
   #isWriting = false;
   #changes: GroupChanges[] = [];
-  /** `after`: the batch that must be durable first. */
+  /** The held messages and replies. `after` is the batch that must be durable before they are sent. */
   #held: (Dependent & { readonly after: number })[] = [];
 
   /** Later changes replace earlier ones. */
@@ -331,7 +337,7 @@ export class Unsaved {
     this.#changes.push(changes);
   }
 
-  /** They may depend on everything that was added before. */
+  /** Holds messages and replies until everything that was added before is durable. */
   hold({ messages, replies }: Dependent): void {
     const after = this.#number + (this.#changes.length === 0 ? 0 : 1);
     if (messages.length + replies.length > 0) this.#held.push({ after, messages, replies });

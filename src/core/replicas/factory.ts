@@ -34,7 +34,7 @@ export interface ReplicaFactoryOptions {
   readonly node: NodeOptions;
   readonly random: Random;
   readonly lateMembers: LateMembers;
-  /** See Replica. */
+  /** Called when a replica's Raft machine may have output. */
   readonly onTouched: (replica: Replica) => void;
 }
 
@@ -98,7 +98,10 @@ export class ReplicaFactory {
     });
   }
 
-  /** False for a new disk under the name of a founder: it does not know what the old disk promised. */
+  /**
+   * True if this data directory belongs to an initial member. A new disk under the same name does not,
+   * because it does not know what the old disk promised.
+   */
   get #isFounder(): boolean {
     const { bootstrap, self, storageId } = this.#options;
     return bootstrap.members.some(
@@ -127,7 +130,7 @@ export class ReplicaFactory {
     return this.#promises.get(group) ?? { term: term(0), votedFor: null };
   }
 
-  /** What must be remembered durably when the replica is dropped. */
+  /** Records that a replica is dropped, and returns what must be stored durably about it. */
   drop({ group, machine }: Replica, hardState: HardState): GroupDrop {
     const life = (this.#lives.get(group) ?? 0) + 1;
     this.#lives.set(group, life);

@@ -17,7 +17,10 @@ interface KnownMembersOptions {
   readonly members: readonly Member[];
 }
 
-/** The methods that take in a source return the names whose data directory was not known before. */
+/**
+ * The methods that take new information return the names of the members whose data directory was not known
+ * before.
+ */
 export class KnownMembers {
   readonly #self: NodeId;
   /** Invariant: includes this node, with its own data directory. */
@@ -54,7 +57,7 @@ export class KnownMembers {
     return this.#lists;
   }
 
-  /** As onNews, from this node's own replica. */
+  /** Like `onNews`, but with the members from this node's own replica of the control group. */
   onRow({ members, removed }: ControlRow, index: LogIndex): readonly NodeId[] {
     return this.onNews({ index, members, removed });
   }
@@ -65,7 +68,10 @@ export class KnownMembers {
     return this.#update();
   }
 
-  /** This node keeps its own entry, because only a member may tell it that it was removed. */
+  /**
+   * Takes the members from the cluster file. This node keeps its own entry, because only a member may tell
+   * it that it was removed.
+   */
   onListed({ members, removed }: ListedMembers): readonly NodeId[] {
     const own = this.#listed.members.filter(({ node }) => node === this.#self);
     const others = members.filter(({ node }) => node !== this.#self);

@@ -14,16 +14,16 @@ import type { Outbox } from './durability.ts';
 import { hasQuorum, type Liveness } from './liveness.ts';
 import type { Replica, Replicas } from './replica.ts';
 
-/** How long a node must have been stable before leaderships are transferred to it … */
+/** How long a node must have been stable before leaderships are transferred to it. */
 const stableTicks = 300;
-/** … how often that is checked, and how many are transferred at a time. */
+/** How often leaderships are checked for a transfer, and how many are transferred at a time. */
 const transferTicks = 50;
 const transfersMax = 8;
 
 interface Observed {
   readonly role: Role;
   readonly leader: NodeId | null;
-  /** As `leader`, but remembered while there is none. */
+  /** The last known leader. Unlike `leader`, it is kept while there is none. */
   readonly lastLeader: NodeId | null;
   readonly term: Term;
 }
@@ -46,7 +46,7 @@ export class PreferredLeaders {
   #now = 0;
   #sinceTransfers = 0;
   #draining = false;
-  /** The result of `leadingOrder`, and for what it was computed. */
+  /** The cached result of `leadingOrder`, with the arguments that it was computed for. */
   #order: { table: PlacementTable; first: NodeId | null; nodes: readonly NodeId[] } = {
     table: [],
     first: null,
@@ -118,7 +118,7 @@ export class PreferredLeaders {
     return this.#options.replicas.controlRow?.settings.leaders !== 'spread';
   }
 
-  /** null: unknown, or the present leader is as good as any other. */
+  /** The node that should lead the group, or null if that is unknown or any leader will do. */
   #preferredLeaderOf({ group }: Replica): NodeId | null {
     const { controlRow, control } = this.#options.replicas;
     const nodes = controlRow?.placement[group] ?? [];
@@ -141,7 +141,8 @@ export class PreferredLeaders {
 
   #transferToPreferred(): void {
     this.#sinceTransfers = 0;
-    // Without the leader of the control group, this node may prefer others than the rest of the cluster.
+    // Wait until the control group's leader is known. Without it, this node may prefer other leaders than
+    // the rest of the cluster.
     if (this.#isTogether && !this.#options.replicas.control?.raft.leader) return;
     let transfers = 0;
     for (const replica of this.#options.replicas.all) {

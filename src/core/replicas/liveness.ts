@@ -177,7 +177,7 @@ function reachesMajority(voters: readonly NodeId[], liveness: Liveness): boolean
   return reachable >= majority(voters.length);
 }
 
-/** "1 of 3 replicas of partition 17 reachable (node3)" */
+/** For example `1 of 3 replicas of partition 17 reachable (node3)`. */
 export function describeReach(replica: Replica, reach: Reach): string {
   const { reachable, replicas } = reach;
   const names = reachable.join(', ') || 'none';
@@ -277,7 +277,7 @@ export class Detector {
       this.#outbox.send(to, { kind: 'membership', message });
     }
     for (const { node, before, state, by } of output.changes) {
-      // The first contact is not worth an event: there would be one for each pair at every start.
+      // Do not report the first contact, or every start would produce an event for each pair of nodes.
       if (before === 'unknown' && state === 'alive') continue;
       this.#outbox.event(eventOf[state], null, { member: node, before, by });
     }

@@ -29,7 +29,7 @@ export class Replica {
   readonly machine: StateMachine;
   readonly #onTouched: (replica: Replica) => void;
   #raft: Raft | null = null;
-  /** In the order of the log. */
+  /** The named proposals that are not applied yet, in log order. */
   readonly #proposed = new Map<string, { readonly index: LogIndex; readonly term: Term }>();
   #point: AppliedPoint;
   /** The persist batch that installs a snapshot. No state may be saved before it is durable. */
@@ -58,7 +58,7 @@ export class Replica {
     point: AppliedPoint;
     /** The members at index 0; the same on every node. */
     initialMembers: readonly NodeId[];
-    /** The raft machine may have output for the node to carry out. */
+    /** Called when the Raft machine may have output for the node to process. */
     onTouched: (replica: Replica) => void;
   }) {
     this.#onTouched = options.onTouched;
@@ -82,12 +82,15 @@ export class Replica {
     return this.#raft;
   }
 
-  /** Makes the node take the output of the raft machine. */
+  /** Marks the replica, so that the node takes the output of its Raft machine. */
   touch(): void {
     this.#onTouched(this);
   }
 
-  /** `name`: for commands that others ask for again and again, until they are done (isProposed). */
+  /**
+   * Proposes a command. Give it a `name` if others keep requesting it until it is done, so that
+   * `isProposed` can detect that.
+   */
   propose(command: Command, name?: string): ProposeResult {
     this.touch();
     const result = this.raft.propose(command, commandSize(command));
@@ -98,7 +101,10 @@ export class Replica {
     return result;
   }
 
-  /** True while such a command is in the log and not applied. An entry of an earlier term may be lost. */
+  /**
+   * True while the command with this name is in the log but not applied. Entries of earlier terms do not
+   * count, because they may be lost.
+   */
   isProposed(name: string): boolean {
     for (const [each, { index, term }] of this.#proposed) {
       if (term === this.raft.term && index > this.appliedIndex) break;
@@ -121,7 +127,10 @@ export class Replica {
     return isHere && votersOf(this.#point.configuration).includes(self);
   }
 
-  /** A leader hears no other leader; an applied entry of its own term proves the same. */
+  /**
+   * True once the state is known to be recent (see `provenAt`). A leader hears from no other leader, so an
+   * applied entry of its own term is its proof.
+   */
   #isProven(): boolean {
     const { isLeader, term } = this.raft;
     if (isLeader && this.#point.term === term) this.provenAt ??= this.appliedIndex;

@@ -1,11 +1,12 @@
-// Leads the transactions of one anchor partition to an outcome (two-phase commit; Gray 1978). It has no
-// memory of its own that counts: any of its messages may come twice or from an earlier leader, and only
-// applied log entries decide.
+// Leads the transactions of one anchor partition to an outcome (two-phase commit; Gray 1978). Its own state
+// need not be durable: any of its messages may come twice or from an earlier leader, and only applied log
+// entries decide.
 //
 //   begin ─► prepare each other partition ─► all yes ─► commit ─┐ applied ─► resolve the others ─► forget
 //                                        └─► a no, or late ─► abort ─┘
 //
-// The anchor's own part is checked by the `commit` entry itself. Timers only start things.
+// The anchor's own part is checked by the `commit` entry itself. Timers only trigger proposals and
+// messages; they never decide.
 
 import type { PreparedRow } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
@@ -24,23 +25,29 @@ import {
   valueBytes,
 } from '../model/transaction.ts';
 
-/** What the coordinator makes its node do. `commit` and `abort` return false if they could not propose. */
+/**
+ * The actions that the coordinator asks its node to perform. `commit` and `abort` return false if they
+ * could not be proposed.
+ */
 interface CoordinatorActions {
   prepare(group: GroupId, txn: SessionRef, part: Part): void;
   resolve(group: GroupId, txn: SessionRef, outcome: TransactionOutcome): void;
   commit(txn: SessionRef, part: Part, others: readonly GroupId[]): boolean;
   abort(txn: SessionRef, why: AbortCause): boolean;
   forget(txns: readonly SessionRef[]): boolean;
-  /** Does another transaction use keys of this part of the anchor? */
+  /** True if another transaction has locked keys of this part of the anchor. */
   isLocked(part: Part): boolean;
 }
 
-/** No outcome is applied yet. */
+/** A transaction whose outcome is not applied yet. */
 interface Open {
   readonly txn: SessionRef;
   readonly own: Part;
   readonly others: readonly GroupPart[];
-  /** It waits for locks instead of giving up: it has none that a writer would wait for. */
+  /**
+   * A snapshot read waits for locks instead of aborting, because it holds none that a writer would wait
+   * for.
+   */
   readonly isSnapshot: boolean;
   readonly startedAt: number;
   readonly votes: Map<GroupId, readonly ReadValue[]>;
@@ -50,7 +57,7 @@ interface Open {
   isProposed: boolean;
 }
 
-/** It is committed, but some partitions may not have carried it out. */
+/** A committed transaction that some partitions may not have carried out yet. */
 interface Settled {
   readonly txn: SessionRef;
   readonly left: Set<GroupId>;
@@ -78,7 +85,7 @@ export class Coordinator {
     return this.#open.has(transactionName(txn));
   }
 
-  /** A repeated transaction joins the first one. The first part is the anchor's. */
+  /** Begins a transaction, unless it is already open. The first part is the anchor's. */
   begin(txn: SessionRef, parts: readonly GroupPart[]): void {
     const name = transactionName(txn);
     if (this.#open.has(name)) return;
@@ -112,7 +119,8 @@ export class Coordinator {
   }
 
   /**
-   * The outcome was applied. `others`: who has to know it. Returns the values that the others have read.
+   * Called when the outcome was applied. `others` are the partitions that must be told. Returns the values
+   * that they have read.
    */
   onDecided(
     txn: SessionRef,
@@ -124,7 +132,7 @@ export class Coordinator {
     this.#open.delete(name);
     const groups = open?.others.map(({ group }) => group) ?? others;
     if (outcome === 'aborted') {
-      // Only once: a partition that does not hear of it asks.
+      // Send an abort only once. A partition that misses it will ask.
       for (const group of groups) this.#actions.resolve(group, txn, outcome);
     } else if (groups.length > 0 && !this.#settled.has(name)) {
       const settled = { txn, left: new Set(groups), tellAt: this.#now };
@@ -223,7 +231,7 @@ interface Voted {
   readonly kind: 'voted';
   readonly txn: SessionRef;
   readonly group: GroupId;
-  /** null: yes. */
+  /** Why the partition votes no, or null if it votes yes. */
   readonly no: AbortCause | null;
   readonly values: readonly ReadValue[];
 }
