@@ -37,7 +37,7 @@ import { type Replica, Replicas } from './replicas/replica.ts';
 const heartbeatsPerClock = 10;
 
 /** Creates the parts that most of a node shares, and those that implement the consistency levels. */
-function partsOf(node: NodeOptions) {
+function createParts(node: NodeOptions) {
   const { self, members, bounds = limits } = node;
   const replicas = new Replicas();
   const outbox = new Outbox();
@@ -73,7 +73,7 @@ function partsOf(node: NodeOptions) {
 }
 
 export class Node {
-  readonly #parts: ReturnType<typeof partsOf>;
+  readonly #parts: ReturnType<typeof createParts>;
   readonly #detector: Detector;
   readonly #leadership: PreferredLeaders;
   readonly #announcements: Announcements;
@@ -102,7 +102,7 @@ export class Node {
     const { self, incarnation, bootstrap, members, hash, counters } = options;
     const { records = () => ({ until: 0, text: '' }) } = options;
     const random = seededRandom(`${options.seed}/${self}`);
-    const parts = partsOf(options);
+    const parts = createParts(options);
     const { replicas, durability, calls } = parts;
     const onTouched = (replica: Replica) => this.#touched.add(replica);
     const factory = new ReplicaFactory({ ...parts, random, onTouched });
@@ -214,7 +214,7 @@ export class Node {
     while (this.#touched.size > 0) {
       const batch = [...this.#touched];
       this.#touched.clear();
-      for (const replica of batch) this.#carryOutputOf(replica);
+      for (const replica of batch) this.#processOutput(replica);
     }
     const persist = this.#parts.durability.seal();
     const addressBook = this.#rebalancer.takeAddressBook();
@@ -295,7 +295,7 @@ export class Node {
     this.#touched.delete(replica);
   }
 
-  #carryOutputOf(replica: Replica): void {
+  #processOutput(replica: Replica): void {
     if (replica.dropped) return;
     for (;;) {
       const output = replica.raft.takeOutput();

@@ -45,7 +45,7 @@ export class Administration {
     const command = commandOf(operation);
     // Validate before proposing. A refused command need not enter the log, and one that older versions
     // cannot read must not.
-    const expected = control.foresee(command);
+    const expected = control.validate(command);
     if (expected.kind === 'refused') {
       this.#calls.refuse(call, replica, expected);
       return;

@@ -257,7 +257,7 @@ export class Calls {
     call.answered = true;
     this.#unschedule(call);
     this.#open -= 1;
-    const reply = { id: call.request.id, result: withHonestEffect(call, result) };
+    const reply = { id: call.request.id, result: withUnresolvedAttempts(call, result) };
     if (call.caller.kind === 'client') this.#outbox.reply(call.caller.connection, reply);
     else this.#outbox.send(call.caller.node, { kind: 'forwarded', reply });
     if (call.isPatient) this.#patient -= 1;
@@ -524,7 +524,7 @@ export function isChange({ operation, session }: Request): boolean {
  * still take effect on another node, "none" becomes "unknown". Refusals that the log decided are exempt,
  * because they are the same for every attempt.
  */
-function withHonestEffect({ request, unresolved }: Call, result: Result): Result {
+function withUnresolvedAttempts({ request, unresolved }: Call, result: Result): Result {
   if (result.kind !== 'refused' || !isChange(request) || unresolved === 0) return result;
   const { refusal } = result;
   const { effect, reason } = refusal;

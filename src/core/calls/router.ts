@@ -79,7 +79,7 @@ export class Router {
 
   #routeToGroup(call: Call, operation: GroupOperation): void {
     const { calls, replicas, liveness } = this.#options;
-    const refused = this.#faultOf(call.request, operation) ?? this.#overload();
+    const refused = this.#validate(call.request, operation) ?? this.#overload();
     if (refused !== null) {
       calls.refuse(call, null, refused);
       return;
@@ -187,7 +187,7 @@ export class Router {
   }
 
   /** Returns the refusal for an invalid or unsupported request, or null. */
-  #faultOf(request: Request, operation: GroupOperation) {
+  #validate(request: Request, operation: GroupOperation) {
     const { partitions, replicas, featureLevelAtBirth } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
     const fault = validateRequest(request, operation, { partitions, groupOf });
@@ -223,15 +223,15 @@ export function validateRequest(
   operation: GroupOperation,
   partitioning: Partitioning,
 ): string | null {
-  if (isOf(operation, 'read', 'write')) return faultInKeys(request, operation, partitioning);
-  if (isOf(operation, 'lock')) return faultInLock(operation);
-  if (isOf(operation, 'watch')) return faultInGroup(operation.group, partitioning);
+  if (isOf(operation, 'read', 'write')) return validateKeys(request, operation, partitioning);
+  if (isOf(operation, 'lock')) return validateLock(operation);
+  if (isOf(operation, 'watch')) return validateGroup(operation.group, partitioning);
   if (!isOf(operation, 'transaction')) return null;
   if (request.session === null) return 'a transaction needs a session';
-  return faultInTransaction(operation, partitioning);
+  return validateTransaction(operation, partitioning);
 }
 
-function faultInKeys(
+function validateKeys(
   { session, consistency, fence }: Request,
   operation: KeyOperation,
   partitioning: Partitioning,
@@ -244,7 +244,7 @@ function faultInKeys(
   if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the TTL is over a year';
   if ('group' in operation) {
     if (consistency === 'one') return `${operation.kind} needs consistency quorum or all`;
-    return faultInGroup(operation.group, partitioning);
+    return validateGroup(operation.group, partitioning);
   }
   const keyBytes = utf8Length(operation.key);
   if (keyBytes === 0) return 'the key is empty';
@@ -255,7 +255,7 @@ function faultInKeys(
   return null;
 }
 
-function faultInGroup(group: GroupId, { partitions }: Partitioning): string | null {
+function validateGroup(group: GroupId, { partitions }: Partitioning): string | null {
   if (group >= 1 && group <= partitions) return null;
   return `${nameOfGroup(group)} is not a partition; there are partitions 1 to ${partitions}`;
 }
@@ -264,7 +264,7 @@ function faultInGroup(group: GroupId, { partitions }: Partitioning): string | nu
  * Checks that the parts are sorted, and that each key is in the right part at most once. The locks rely on
  * that.
  */
-function faultInTransaction(
+function validateTransaction(
   { parts }: TransactOperation,
   partitioning: Partitioning,
 ): string | null {
@@ -280,13 +280,13 @@ function faultInTransaction(
   for (const { group, part } of parts) {
     if (group <= last) return 'the parts of the transaction are not sorted by partition';
     last = group;
-    const fault = faultInGroup(group, partitioning) ?? faultInPart({ group, part }, partitioning);
+    const fault = validateGroup(group, partitioning) ?? validatePart({ group, part }, partitioning);
     if (fault !== null) return fault;
   }
   return null;
 }
 
-function faultInPart({ group, part }: GroupPart, partitioning: Partitioning): string | null {
+function validatePart({ group, part }: GroupPart, partitioning: Partitioning): string | null {
   for (const list of [part.reads, part.writes]) {
     const keys = list.map(({ key }) => key);
     if (new Set(keys).size < keys.length) return 'the transaction contains a key twice';
@@ -297,7 +297,7 @@ function faultInPart({ group, part }: GroupPart, partitioning: Partitioning): st
   return isLong ? 'the TTL is over a year' : null;
 }
 
-function faultInLock(operation: LockOperation): string | null {
+function validateLock(operation: LockOperation): string | null {
   if (operation.kind !== 'lease-begin') return null;
   const { leaseMsMin: least, leaseMsMax: most } = limits;
   const { ttlMs } = operation;

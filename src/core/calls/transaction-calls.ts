@@ -183,7 +183,7 @@ export class TransactionCalls {
     switch (message.kind) {
       case 'prepare': {
         clock.update(txn.issuedAt);
-        const vote = partition.transactions.foresee(message);
+        const vote = partition.transactions.voteWithoutLog(message);
         if (vote !== null) this.onApplied(replica, vote);
         else {
           const { anchor, part } = message;

@@ -84,7 +84,7 @@ export class Control {
   }
 
   /** What `apply` would return now. Leaders check this before they propose a command. */
-  foresee(command: MembershipCommand): ControlResult {
+  validate(command: MembershipCommand): ControlResult {
     return outcomeOf(this.#row, command, this.#plan).result;
   }
 

@@ -85,7 +85,7 @@ function mergeLatest(question: MergeQuestion): MergeDecision {
   const { current, write } = question;
   if (current === null) {
     return write.appliedAt < question.purgedUpTo
-      ? lostAgainstNothing(question)
+      ? loseToPurgedDelete(question)
       : replace(question, emptyVector);
   }
   if (covers(write.context, dotOf(current))) return replace(question, current.version.vector);
@@ -96,7 +96,7 @@ function mergeLatest(question: MergeQuestion): MergeDecision {
  * Rejects a write to a key whose tombstone may have been purged. That delete may have won, so a conflict is
  * recorded.
  */
-function lostAgainstNothing({ write, at }: MergeQuestion): MergeDecision {
+function loseToPurgedDelete({ write, at }: MergeQuestion): MergeDecision {
   const loser = { hlc: write.hlc, dot: write.dot, value: write.value };
   const winner = { dot: null, hlc: write.hlc, isDelete: true };
   const conflict = { key: write.key, loser, winner, index: at.index };
@@ -237,7 +237,7 @@ function mergeIncrement(question: MergeQuestion, delta: number): MergeDecision {
   const seen = current === null ? write.context : merge(current.version.vector, write.context);
   const vector = withDot(seen, write.dot);
   if (current !== null && !Number.isSafeInteger(number))
-    return uncountable(question, delta, vector);
+    return rejectIncrement(question, delta, vector);
   const hlc = current === null ? write.hlc : laterOf(current.version.hlc, write.hlc);
   const version = { index: at.index, term: at.term, vector, hlc };
   const value = formatDecimal(number);
@@ -249,7 +249,7 @@ function mergeIncrement(question: MergeQuestion, delta: number): MergeDecision {
  * Records an increment as a lost conflict if it cannot be counted, for example because the value is not a
  * number.
  */
-function uncountable(
+function rejectIncrement(
   { current, write, at }: MergeQuestion,
   delta: number,
   vector: VersionVector,

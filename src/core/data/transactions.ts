@@ -169,7 +169,7 @@ export class Transactions {
    * Returns the vote if it can be given without a log entry, or null if the proposal must go through the
    * log.
    */
-  foresee(proposal: Omit<PreparedRow, 'kind' | 'wallMs'>): Vote | null {
+  voteWithoutLog(proposal: Omit<PreparedRow, 'kind' | 'wallMs'>): Vote | null {
     const known = this.locks.table.get(transactionName(proposal.txn));
     if (known !== undefined) return this.#vote(known, null);
     const no = this.obstacleTo(proposal.part);

@@ -373,7 +373,7 @@ export class ControlLeaderTasks {
 
   #propose(control: Replica, command: MembershipCommand): void {
     if (control.machine.kind !== 'control') return;
-    if (control.machine.control.foresee(command).kind === 'refused') return;
+    if (control.machine.control.validate(command).kind === 'refused') return;
     control.propose(command);
   }
 }

@@ -137,7 +137,7 @@ export class Coordinator {
     } else if (groups.length > 0 && !this.#settled.has(name)) {
       const settled = { txn, left: new Set(groups), tellAt: this.#now };
       this.#settled.set(name, settled);
-      this.#tell(settled);
+      this.#sendOutcome(settled);
     }
     return [...(open?.votes.values() ?? [])].flat();
   }
@@ -157,7 +157,7 @@ export class Coordinator {
       if (isLate && !open.isProposed) open.why ??= because('timeout');
       this.#advance(open);
     }
-    for (const settled of this.#settled.values()) this.#tell(settled);
+    for (const settled of this.#settled.values()) this.#sendOutcome(settled);
     if (this.#forgettable.length === 0 || this.#now < this.#forgetAt) return;
     this.#forgetAt = this.#now + limits.transactionRepeatTicks;
     if (this.#actions.forget(this.#forgettable)) this.#forgettable = [];
@@ -182,7 +182,7 @@ export class Coordinator {
     }
   }
 
-  #tell(settled: Settled): void {
+  #sendOutcome(settled: Settled): void {
     if (settled.tellAt > this.#now) return;
     settled.tellAt = this.#now + limits.transactionRepeatTicks;
     for (const group of [...settled.left]) {

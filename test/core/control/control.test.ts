@@ -113,7 +113,7 @@ function applyAll(
   const control = createControl();
   for (const each of commands) {
     const { row } = control;
-    const foreseen = control.foresee(each);
+    const foreseen = control.validate(each);
     expect(control.row).toBe(row);
     const result = control.apply(each);
     expect(foreseen).toEqual(result);
