@@ -71,8 +71,10 @@ export class Execution {
     if (kind === 'listing') return this.alone(() => this.#list(run));
     if (kind === 'flush') return this.alone(() => this.#flush(run));
     if (timeoutMsOf) return this.holdBack(this.#block(call));
-    const parts = join === undefined ? [call] : partsOf(call);
-    return parts.length > 1 ? this.holdBack(this.#inParts(call, parts)) : this.#once(call);
+    const parts = join === undefined ? [call] : splitCall(call);
+    return parts.length > 1
+      ? this.holdBack(this.#runInParts(call, parts))
+      : this.#runWithoutBlocking(call);
   }
 
   transact<Result>(job: Job<Result>): Promise<Result> {
@@ -128,7 +130,7 @@ export class Execution {
     return (space) => withoutWaiting(command.run(space, args, this.#client));
   }
 
-  #once(call: Call): Promise<Reply> {
+  #runWithoutBlocking(call: Call): Promise<Reply> {
     const { name, command, args } = call;
     const keys = keysOf(call);
     const run = this.#workOf(call);
@@ -173,10 +175,10 @@ export class Execution {
     }
   }
 
-  async #inParts({ command }: Call, parts: readonly Call[]): Promise<Reply> {
+  async #runInParts({ command }: Call, parts: readonly Call[]): Promise<Reply> {
     const replies: Reply[] = [];
     try {
-      for (const part of parts) replies.push(await this.#once(part));
+      for (const part of parts) replies.push(await this.#runWithoutBlocking(part));
     } catch (cause) {
       if (replies.length === 0 || command.kind === 'read') throw cause;
       throw partlyDone(`${replies.length} of ${parts.length}`, cause);
@@ -255,7 +257,7 @@ const bytesPerWord = 16;
  * Splits a command with many keys into parts that each fit into one transaction. All parts are validated
  * before the first one runs.
  */
-function partsOf(call: Call): readonly Call[] {
+function splitCall(call: Call): readonly Call[] {
   const { command, args } = call;
   const step = typeof command.keys === 'function' ? 1 : command.keys[2];
   if (args.length % step !== 0) return [call];

@@ -51,7 +51,7 @@ export class Diagram {
   /** Adds the row of an event, if it has one. `before` is the state just before the event. */
   add(event: TimelineEvent, before: ClusterState): void {
     const isAboutPrograms = before.opening?.programs !== undefined;
-    const content = isAboutPrograms ? ofProgramRun(event) : this.#contentOf(event, before);
+    const content = isAboutPrograms ? programRunContent(event) : this.#contentOf(event, before);
     if (content === null) return;
     const { kind, from, to } = content;
     this.kinds.add(kind);
@@ -63,9 +63,9 @@ export class Diagram {
   #contentOf(event: TimelineEvent, before: ClusterState): Content | null {
     switch (event.kind) {
       case 'message':
-        return this.#ofMessage(event, before);
+        return this.#messageContent(event, before);
       case 'operation':
-        return this.#hasRequests ? null : ofOperation(event);
+        return this.#hasRequests ? null : operationContent(event);
       case 'condition': {
         const { node, condition } = event;
         const text = conditionText(condition, before.nodes.get(node)?.condition);
@@ -77,22 +77,22 @@ export class Diagram {
         return inLane(node, isWell ? 'recovery' : 'fault', withReason(text, event));
       }
       case 'fault':
-        return isImpliedByCondition(event) ? null : ofFault(event);
+        return isImpliedByCondition(event) ? null : faultContent(event);
       case 'role':
-        return ofRole(event, before);
+        return roleContent(event, before);
       case 'state':
         return inLane(event.node, 'state', stateText(event.fields));
       case 'log':
       case 'note':
         return inLane(event.node ?? allLanes, 'log', event.text);
       case 'step':
-        return ofStep(event);
+        return stepContent(event);
       default:
         return null;
     }
   }
 
-  #ofMessage(event: MessageEvent, before: ClusterState): Content {
+  #messageContent(event: MessageEvent, before: ClusterState): Content {
     const { from, node: to, program } = event;
     if (program === undefined) return { kind: 'message', from, to, text: storeMessageText(event) };
     const client = isClient(from) ? from : isClient(to) ? to : null;
@@ -150,7 +150,7 @@ const ownRows = new WeakMap<OperationEvent, Row>();
  * object.
  */
 export function rowOfOperation(event: OperationEvent): Row {
-  const row = ownRows.get(event) ?? { t: event.t, event, ...ofOperation(event) };
+  const row = ownRows.get(event) ?? { t: event.t, event, ...operationContent(event) };
   ownRows.set(event, row);
   return row;
 }
@@ -161,7 +161,7 @@ function inLane(from: string, kind: RowKind, text: string): Content {
   return { kind, from, to: null, text };
 }
 
-function ofOperation(event: OperationEvent): Content {
+function operationContent(event: OperationEvent): Content {
   const { node, client, outcome } = event;
   // Omit the names of the store's own clients, which are long random strings.
   const text = `${client.startsWith('client') ? `${client}: ` : ''}${operationText(event)}`;
@@ -170,7 +170,7 @@ function ofOperation(event: OperationEvent): Content {
   return { kind: 'client', from: node, to: clientLane, text };
 }
 
-function ofFault(event: FaultEvent): Content {
+function faultContent(event: FaultEvent): Content {
   const { phase, nodes, cuts, disturbed } = event;
   const [node = allLanes] = nodes.length === 1 && cuts.length + disturbed.length === 0 ? nodes : [];
   if (phase === 'start') return inLane(node, 'fault', faultText(event));
@@ -178,7 +178,7 @@ function ofFault(event: FaultEvent): Content {
 }
 
 /** The row for a role change. For partitions, only changes of the leader are shown. */
-function ofRole({ node, group, role, term }: RoleEvent, before: ClusterState): Content | null {
+function roleContent({ node, group, role, term }: RoleEvent, before: ClusterState): Content | null {
   const previous = before.nodes.get(node)?.replicas.get(group);
   if (previous?.role === role && previous.term === term) return null;
   const { words, isForeign } = before;
@@ -200,13 +200,13 @@ function storeMessageText({ what, group, index, term }: MessageEvent): string {
 }
 
 /** In a run of `simulate`, the programs are under test, so the cluster's lane shows only who leads it. */
-function ofProgramRun(event: TimelineEvent): Content | null {
-  if (event.kind === 'step') return ofStep(event);
+function programRunContent(event: TimelineEvent): Content | null {
+  if (event.kind === 'step') return stepContent(event);
   if (event.kind !== 'role' || event.group !== 0 || event.role !== 'leader') return null;
   return inLane(clusterLane, 'state', `${event.node} leads in term ${event.term}`);
 }
 
-function ofStep({ role, from, to, text, isLost }: StepEvent): Content {
+function stepContent({ role, from, to, text, isLost }: StepEvent): Content {
   const kind = role !== 'action' ? role : to === null ? 'state' : 'message';
   return { kind, from: from ?? allLanes, to, text, ...(isLost && { isLost }) };
 }

@@ -45,7 +45,7 @@ export interface EventLine {
  * event.
  */
 export function sentenceOf(event: TimelineEvent, before: ClusterState): string | null {
-  const told = toldOf(event, before);
+  const told = toStatement(event, before);
   return told === null ? null : told.compose([told.item]);
 }
 
@@ -63,13 +63,13 @@ export class EventFormatter {
 
   /** Returns a new line, or null if the event is not worth reporting or was merged into an earlier line. */
   describe(event: TimelineEvent, before: ClusterState): EventLine | null {
-    const told = toldOf(event, before);
+    const told = toStatement(event, before);
     if (told === null) return null;
     this.#open = this.#open.filter(({ line }) => event.t < line.t + togetherMs);
     const at = this.#open.findLastIndex(({ topic }) => topic === told.topic);
     const open = this.#open[at];
     const since = this.#open.slice(at + 1);
-    if (open === undefined || since.some((other) => isTurn(other, told))) {
+    if (open === undefined || since.some((other) => mustComeAfter(other, told))) {
       const line = { t: event.t, text: told.compose([told.item]), event };
       this.#open = [...this.#open.slice(1 - openMax), { ...told, line, items: [told.item] }];
       return line;
@@ -85,19 +85,19 @@ export class EventFormatter {
  * True if `told` must come after this sentence, because merging it into an earlier one would change the
  * meaning.
  */
-function isTurn({ state, item, items, line }: Open, told: Statement): boolean {
+function mustComeAfter({ state, item, items, line }: Open, told: Statement): boolean {
   if (told.state !== 'condition') return state === told.state && items.includes(told.item);
   const isElection = line.event.kind === 'role' && item === '';
   return state === 'condition' || isElection;
 }
 
-function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
+function toStatement(event: TimelineEvent, before: ClusterState): Statement | null {
   switch (event.kind) {
     case 'condition':
-      return ofCondition(event, before);
+      return describeCondition(event, before);
     case 'role':
-      if (event.group > 0) return before.isPbft ? null : ofPartitionRole(event);
-      return before.isPbft ? ofView(event, before) : ofControlRole(event, before);
+      if (event.group > 0) return before.isPbft ? null : describePartitionRole(event);
+      return before.isPbft ? describeViewChange(event, before) : describeControlRole(event, before);
     case 'belief': {
       const { node, peer, belief } = event;
       const words = beliefWords[belief];
@@ -112,7 +112,7 @@ function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
       return { ...single(text), topic: text };
     }
     case 'fault':
-      return ofFault(event);
+      return describeFaultEvent(event);
     case 'gateway':
       return single(gatewayText(event));
     case 'note':
@@ -121,7 +121,7 @@ function toldOf(event: TimelineEvent, before: ClusterState): Statement | null {
       // Each passage gets its own topic, so that a repeated step is reported each time.
       return { ...single(event.passage.text), topic: `passage ${event.t}` };
     case 'state':
-      return ofState(event, before);
+      return describeState(event, before);
     case 'step':
       return event.role === 'fault' || event.role === 'failure'
         ? single(event.from === null ? event.text : `${event.from}: ${event.text}`)
@@ -153,7 +153,7 @@ function single(text: string): Statement {
   return { topic: text, state: text, item: '', compose: () => text };
 }
 
-function ofCondition(event: ConditionEvent, before: ClusterState): Statement | null {
+function describeCondition(event: ConditionEvent, before: ClusterState): Statement | null {
   const { node, condition, why } = event;
   const previous = before.nodes.get(node)?.condition;
   if (previous === condition) return null;
@@ -198,9 +198,13 @@ const conditionWords: Readonly<Partial<Record<NodeCondition, Words>>> = {
   removed: ['was removed from the cluster', 'were removed from the cluster'],
 };
 
-function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): Statement | null {
+function describeControlRole(
+  { node, role, term }: RoleEvent,
+  before: ClusterState,
+): Statement | null {
   const previous = before.nodes.get(node)?.replicas.get(0);
-  if (before.isForeign) return ofServerRole(node, role === 'leader', previous?.role === 'leader');
+  if (before.isForeign)
+    return describeServerRole(node, role === 'leader', previous?.role === 'leader');
   if (role === 'leader') {
     if (previous?.role === 'leader' && previous.term === term) return null;
     const old = before.elected.get(0);
@@ -219,7 +223,7 @@ function ofControlRole({ node, role, term }: RoleEvent, before: ClusterState): S
 }
 
 /** Reports a published state only if the node becomes the leader or stops being it. */
-function ofState({ node, fields }: StateEvent, before: ClusterState): Statement | null {
+function describeState({ node, fields }: StateEvent, before: ClusterState): Statement | null {
   const leads = fieldOf(fields, 'role')?.toLowerCase() === 'leader';
   if (leads === (before.nodes.get(node)?.replicas.get(0)?.role === 'leader')) return null;
   const term = fieldOf(fields, 'term');
@@ -228,7 +232,7 @@ function ofState({ node, fields }: StateEvent, before: ClusterState): Statement 
 }
 
 /** The sentence for a user's server. Its adapter reports only who leads, so there is no cause. */
-function ofServerRole(node: string, leads: boolean, led: boolean): Statement | null {
+function describeServerRole(node: string, leads: boolean, led: boolean): Statement | null {
   if (leads === led) return null;
   if (led) return single(`${node} is no longer a leader`);
   return { topic: 'leads', state: 'leads', item: node, compose: leadersText };
@@ -240,7 +244,7 @@ export function leadersText(nodes: readonly string[]): string {
 }
 
 /** The sentence for a view change of a PBFT cluster, in which the nodes become the primary in turn. */
-function ofView(
+function describeViewChange(
   { node, role, term: view, leader }: RoleEvent,
   before: ClusterState,
 ): Statement | null {
@@ -265,7 +269,7 @@ function causeOf(old: string, { nodes, faults }: ClusterState): string {
   return isCut ? `, because ${old} is cut off` : `, after ${old}`;
 }
 
-function ofPartitionRole({ node, role, group }: RoleEvent): Statement | null {
+function describePartitionRole({ node, role, group }: RoleEvent): Statement | null {
   if (role !== 'leader') return null;
   const compose = (groups: readonly string[]): string => {
     if (groups.length === 1) return `${node} leads partition ${groups[0]}`;
@@ -275,7 +279,7 @@ function ofPartitionRole({ node, role, group }: RoleEvent): Statement | null {
   return { topic: `leads ${node}`, state: 'leads', item: String(group), compose };
 }
 
-function ofFault(event: FaultEvent): Statement | null {
+function describeFaultEvent(event: FaultEvent): Statement | null {
   const { phase, effect, text } = event;
   if (isImpliedByCondition(event)) return null;
   if (phase === 'end') {

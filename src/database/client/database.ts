@@ -135,7 +135,13 @@ export class Database implements Db {
     checkKey(key);
     const result = await this.#reads.get(key, options);
     const { value, version, via } = result;
-    return { found: value !== null, ...ownValue(value), version, via, ...extrasOf(result) };
+    return {
+      found: value !== null,
+      ...ownValue(value),
+      version,
+      via,
+      ...optionalReadFields(result),
+    };
   }
 
   async del(key: string, options: DeleteOptions = {}): Promise<WriteResult> {
@@ -163,7 +169,7 @@ export class Database implements Db {
     for await (const entry of entries) {
       const { key, value, version } = entry;
       const own = new Uint8Array(value);
-      yield { key, value: own, version, text: textOf(own), ...extrasOf(entry) };
+      yield { key, value: own, version, text: textOf(own), ...optionalReadFields(entry) };
     }
   }
 
@@ -207,7 +213,7 @@ export class Database implements Db {
       key === undefined
         ? await this.#requests.allPartitions()
         : [await this.#requests.partitionOf(key)];
-    const found = await Promise.all(groups.map((group) => this.#conflictsOf(group, options)));
+    const found = await Promise.all(groups.map((group) => this.#fetchConflicts(group, options)));
     return found.flat().filter((conflict) => key === undefined || conflict.key === key);
   }
 
@@ -332,13 +338,18 @@ export class Database implements Db {
     return expectKind(await this.#requests.run(operation, options, readMs), 'scanned');
   }
 
-  async #conflictsOf(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {
+  async #fetchConflicts(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {
     const conflicts: Conflict[] = [];
     for (let after: number | null = 0; after !== null; ) {
       const result = await this.#requests.run({ kind: 'conflicts', group, after }, options, readMs);
       const page: ResultOf<'conflicts'> = expectKind(result, 'conflicts');
       for (const { key, winner, loser, isOverwritten } of page.conflicts)
-        conflicts.push({ key, winner: writeOf(winner), loser: writeOf(loser), isOverwritten });
+        conflicts.push({
+          key,
+          winner: toConflictingWrite(winner),
+          loser: toConflictingWrite(loser),
+          isOverwritten,
+        });
       after = page.next;
     }
     return conflicts;
@@ -374,7 +385,7 @@ export class Database implements Db {
 }
 
 /** The optional fields of a read result, which most keys do not have. */
-function extrasOf(
+function optionalReadFields(
   stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
 ): Pick<ReadResult, 'siblings' | 'expiresAt'> {
   const { value, siblings = [] } = stored;
@@ -385,7 +396,7 @@ function extrasOf(
 }
 
 /** The value is copied out of the received frame. */
-function writeOf({ value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
+function toConflictingWrite({ value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
   const index = logIndex(dot?.origin === logOrigin ? dot.counter : 0);
   return { ...ownValue(value), version: { index, hlc } };
 }

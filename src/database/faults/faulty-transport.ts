@@ -87,8 +87,8 @@ export class FaultyTransport implements Transport, TransportEvents {
 
   sendToPeer(sent: SentFrame): void {
     if (this.#effects.length === 0) this.#options.inner.sendToPeer(sent);
-    else if (!this.#linkTo(sent.peer).isForged) this.#play(sent);
-    else for (const forged of this.#byzantine.toPeer(sent)) this.#play(forged);
+    else if (!this.#linkTo(sent.peer).isForged) this.#sendWithFaults(sent);
+    else for (const forged of this.#byzantine.toPeer(sent)) this.#sendWithFaults(forged);
   }
 
   sendToClient(sent: ClientFrame): void {
@@ -137,7 +137,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     else this.#options.inner.sendToClient({ ...sent, frame });
   }
 
-  #play(sent: SentFrame): void {
+  #sendWithFaults(sent: SentFrame): void {
     const { random, timer, clusterId } = this.#options;
     const link = this.#linkTo(sent.peer);
     if (link.isCut || (link.loss > 0 && random.chance(link.loss))) return;

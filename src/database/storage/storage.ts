@@ -114,7 +114,7 @@ class FileStorage implements Storage {
   persist(batch: PersistBatch): Promise<void> {
     const isPlain = batch.snapshots.length === 0 && batch.drops.length === 0;
     if (this.#gate === null && isPlain) return this.#log.append(batch.records);
-    return this.#inTurn(
+    return this.#writeInOrder(
       () => this.#install(batch),
       () => this.#log.append(batch.records),
     );
@@ -122,7 +122,7 @@ class FileStorage implements Storage {
 
   saveState(batch: StateBatch): Promise<void> {
     if (this.#gate === null) return this.#opened.save(batch.changes);
-    return this.#inTurn(nothing, () => this.#opened.save(batch.changes));
+    return this.#writeInOrder(nothing, () => this.#opened.save(batch.changes));
   }
 
   async release(applied: ReadonlyMap<GroupId, LogIndex>): Promise<void> {
@@ -165,7 +165,7 @@ class FileStorage implements Storage {
    * Calls `before` and then `write`, after all earlier calls have started their writes. Settles like
    * `write`.
    */
-  #inTurn(before: () => Promise<void>, write: () => Promise<void>): Promise<void> {
+  #writeInOrder(before: () => Promise<void>, write: () => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
       const turn = (this.#gate ?? Promise.resolve()).then(async () => {
         await before();

@@ -71,9 +71,9 @@ export class Dispatcher implements Engine {
   readonly #session: Session;
   readonly #calls = new Set<Call>();
   /** Writes that wait for a sequence number, because the session has too many pending writes. */
-  readonly #unnamed: Call[] = [];
+  readonly #waitingWrites: Call[] = [];
   /** Prevents recursion: starting a waiting write may end it at once, which would start the next one. */
-  #isStartingUnnamed = false;
+  #isStartingWrites = false;
   #nextRequestId = 1;
   #stopSweeping: (() => void) | null = null;
   #isClosed = false;
@@ -124,7 +124,7 @@ export class Dispatcher implements Engine {
   /** Rejects every open call and closes every connection. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#unnamed.length = 0;
+    this.#waitingWrites.length = 0;
     for (const call of [...this.#calls]) this.#reject(call, closed(call));
     this.#stopSweeping?.();
     await this.#pool.close();
@@ -132,7 +132,7 @@ export class Dispatcher implements Engine {
 
   /** Sends the call to the best node, or leaves it waiting for one. */
   #dispatch(call: Call): void {
-    if (!this.#hasSession(call)) return;
+    if (!this.#ensureSession(call)) return;
     const { operation } = call;
     if ('key' in operation) call.group ??= this.#routing.groupOf(operation.key);
     else if (operation.kind === 'hand-in')
@@ -146,10 +146,10 @@ export class Dispatcher implements Engine {
   /**
    * Gives a write its sequence number. If none is free, returns false; the write is dispatched again later.
    */
-  #hasSession(call: Call): boolean {
+  #ensureSession(call: Call): boolean {
     if (!isWrite(call) || call.session !== null) return true;
     call.session = this.#session.begin();
-    if (call.session === null) this.#unnamed.push(call);
+    if (call.session === null) this.#waitingWrites.push(call);
     return call.session !== null;
   }
 
@@ -160,7 +160,7 @@ export class Dispatcher implements Engine {
   #send(call: Call, node: NodeId): void {
     const startedAt = this.#platform.nowMs();
     const connection = this.#pool.connection(node);
-    const request = this.#requestOf(call, node, startedAt);
+    const request = this.#buildRequest(call, node, startedAt);
     const attempt: Attempt = {
       request,
       call,
@@ -175,7 +175,7 @@ export class Dispatcher implements Engine {
     connection.send(attempt);
   }
 
-  #requestOf(call: Call, node: NodeId, now: number): Request {
+  #buildRequest(call: Call, node: NodeId, now: number): Request {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
     const responseMs = leftMs - Math.min(responseMarginMs, leftMs / 10);
@@ -252,7 +252,7 @@ export class Dispatcher implements Engine {
     const openCalls = this.#calls.size;
     const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
     if (reaction.kind === 'fail') this.#giveUp(call, { from, refusal, error: reaction.error });
-    else if (reaction.kind === 'rename') this.#rename(call, reaction.issueAfter);
+    else if (reaction.kind === 'rename') this.#retryWithNewSession(call, reaction.issueAfter);
     else if (this.#namesUnknownLeader(refusal, from)) call.retryAt = now + newLeaderMs;
     else if (reaction.delayMs === 0) this.#dispatch(call);
     else call.retryAt = now + reaction.delayMs;
@@ -268,7 +268,7 @@ export class Dispatcher implements Engine {
     } else this.#reject(call, last.error);
   }
 
-  #rename(call: Call, issueAfter: Timestamp): void {
+  #retryWithNewSession(call: Call, issueAfter: Timestamp): void {
     if (call.session !== null) this.#session.end(call.session);
     this.#session.issueAfter(issueAfter);
     call.session = null;
@@ -338,7 +338,7 @@ export class Dispatcher implements Engine {
     for (const call of this.#calls) {
       if (now >= call.deadline) this.#expire(call);
       else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
-      else if (slow.size > 0) this.#avoid(call, slow);
+      else if (slow.size > 0) this.#avoidSlowNode(call, slow);
     }
   }
 
@@ -350,7 +350,7 @@ export class Dispatcher implements Engine {
   }
 
   /** If the call's node has gone silent, it may be paused, so also try another node where that is safe. */
-  #avoid(call: Call, slow: ReadonlySet<NodeId>): void {
+  #avoidSlowNode(call: Call, slow: ReadonlySet<NodeId>): void {
     const { attempt, via, consistency } = call;
     if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
     if (attempt.sent && (!isRepeatable(call) || consistency === 'all')) return;
@@ -379,18 +379,18 @@ export class Dispatcher implements Engine {
     for (const one of attempt === null ? call.earlier : [...call.earlier, attempt])
       one.connection.withdraw(one);
     if (call.session !== null) this.#session.end(call.session);
-    this.#startUnnamed();
+    this.#startWaitingWrites();
     return true;
   }
 
-  #startUnnamed(): void {
-    if (this.#isStartingUnnamed) return;
-    this.#isStartingUnnamed = true;
-    while (this.#unnamed.length > 0 && this.#session.hasRoom) {
-      const call = this.#unnamed.shift();
+  #startWaitingWrites(): void {
+    if (this.#isStartingWrites) return;
+    this.#isStartingWrites = true;
+    while (this.#waitingWrites.length > 0 && this.#session.hasRoom) {
+      const call = this.#waitingWrites.shift();
       if (call !== undefined && this.#calls.has(call)) this.#dispatch(call);
     }
-    this.#isStartingUnnamed = false;
+    this.#isStartingWrites = false;
   }
 }
 
