@@ -52,7 +52,7 @@ export interface Ready {
   readonly addressBook: MemberLists | null;
   /** Changes of leaders, installed snapshots and similar events, for logs and users. */
   readonly events: readonly NodeEvent[];
-  /** Of the control group, for `dsys explain leader`. The host does nothing with them. */
+  /** The control group's election decisions, for `dsys explain leader`. The host does nothing with them. */
   readonly decisions: readonly ElectionDecision[];
 }
 

@@ -134,7 +134,7 @@ export class Keyspace {
     return this.missedKeys.size + this.missedPages.size === 0;
   }
 
-  /** From 0 to `count` - 1. */
+  /** A random integer from 0 to `count` - 1, which is the same each time that the commands run again. */
   random(count: number): number {
     this.#seed = (Math.imul(this.#seed, 1664525) + 1013904223) >>> 0;
     return Math.floor((this.#seed / 2 ** 32) * count);

@@ -41,7 +41,7 @@ export class Notifications {
     return this.#isOn;
   }
 
-  /** As CONFIG GET shows them. Redis 7.0 leaves out `n` after `A`. */
+  /** The enabled classes, as CONFIG GET shows them. Redis 7.0 leaves out `n` after `A`. */
   get flags(): string {
     const chosen = (letters: string) => [...letters].filter((each) => this.#flags.has(each));
     const hasAll = chosen(usualClasses).length === usualClasses.length;

@@ -64,7 +64,7 @@ export interface FaultEvent extends Moment {
   readonly kind: 'fault';
   readonly id: string;
   readonly phase: 'start' | 'end';
-  /** For people, for example `split node1 | node2 node3`. */
+  /** A readable description, for example `split node1 | node2 node3`. */
   readonly text: string;
   /** Missing in recordings of earlier versions. */
   readonly effect?: Effect;

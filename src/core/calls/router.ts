@@ -69,7 +69,7 @@ export class Router {
     this.route(this.#options.calls.start(caller, request));
   }
 
-  /** Also called for a forwarded call when this node has become the leader itself. */
+  /** Routes a call. Also called for a forwarded call when this node has become the leader itself. */
   route(call: Call): void {
     const { operation } = call.request;
     const { calls, status } = this.#options;

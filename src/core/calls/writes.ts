@@ -294,7 +294,7 @@ export class AllReplicas {
     this.#check(committed);
   }
 
-  /** To be called after an acknowledgement, and when a connection has changed. */
+  /** Checks the waiting calls again. Call it after an acknowledgement, and when a connection has changed. */
   check(replica: Replica): void {
     this.#calls.wake(replica, 'copies', undefined);
     if (replica.raft.isLeader) this.#calls.wake(replica, 'proofs', undefined);

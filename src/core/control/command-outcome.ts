@@ -5,7 +5,7 @@ import type { ControlRow } from '../model/control-row.ts';
 import type { Refusal } from '../model/operation.ts';
 
 export interface CommandOutcome {
-  /** The same object when nothing changed. */
+  /** The next state, which is the same object if nothing changed. */
   readonly row: ControlRow;
   readonly result: ControlResult;
 }

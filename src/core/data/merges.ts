@@ -150,7 +150,7 @@ export interface Resolver {
   readonly policyOf: (key: string) => ConflictPolicy;
   /** True when `incoming` replaces `current`. */
   incomingWins(conflict: { readonly current: Contender; readonly incoming: Contender }): boolean;
-  /** For sorting. */
+  /** A comparator that sorts the latest write first. */
   readonly latestFirst: (a: Contender, b: Contender) => number;
 }
 

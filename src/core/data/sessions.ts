@@ -35,7 +35,7 @@ interface Session {
   readonly horizon: Timestamp;
   readonly results: SessionResults;
   order: number;
-  /** In log time. Used for eviction only. */
+  /** When the session was last used, in log time (the greatest timestamp applied). Only for eviction. */
   lastUsed: Timestamp;
   /** The greatest issuedAt of the client's writes. */
   lastIssued: Timestamp;

@@ -34,7 +34,7 @@ export interface ProberOptions {
   readonly send: (to: NodeId, message: Bare) => void;
   /** Other members that are believed to be alive. */
   readonly alive: () => readonly NodeId[];
-  /** Nobody received a response from the target. */
+  /** Called when no member has received a response from the target. */
   readonly onSilent: (target: NodeId) => void;
 }
 

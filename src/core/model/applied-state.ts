@@ -71,7 +71,7 @@ export interface SessionRow {
   readonly kind: 'session';
   readonly clientId: ClientId;
   readonly order: number;
-  /** In log time. */
+  /** When the session was last used, in log time (the greatest timestamp applied). */
   readonly lastUsed: Timestamp;
   /** The greatest `issuedAt` of the client's writes. */
   readonly lastIssued: Timestamp;

@@ -42,7 +42,7 @@ export const limits = {
   indirectProbes: 3,
   /** A suspicion lasts at least this × log10(members) periods. */
   suspicionMultiplier: 3,
-  /** Without confirmations it lasts this many times longer. */
+  /** Without confirmations, a suspicion lasts this many times longer than the minimum. */
   suspicionSpread: 6,
   /** After this many confirmations the shortest duration applies. */
   suspicionConfirmations: 3,

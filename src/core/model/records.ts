@@ -163,8 +163,8 @@ export class LogReplay {
 }
 
 /**
- * One group since its last drop. Invariant: the entries are contiguous and follow `#start`, if that
- * is known.
+ * Replays the records of one group since its last drop. Invariant: the entries are contiguous and follow
+ * `#start`, if that is known.
  */
 export class GroupReplay {
   readonly #life: number;

@@ -56,7 +56,7 @@ export class Pbft {
     this.#catchingUp = new CatchingUp(this.#state);
     this.#lastExecuted = this.#state.executed;
     this.#lastView = this.#state.view;
-    // After a restart, the primary can no longer prove to others how its view began.
+    // A restarted primary leaves its view, because it can no longer prove to others how the view began.
     if (options.rows.length > 0 && this.#state.isPrimary) this.#leaveView();
     this.#repeatCheckpoint();
   }

@@ -133,7 +133,10 @@ export class Releases {
 
 /** How often a replica that may have been removed asks whether it is still a member. */
 const standingTicks = 20;
-/** Only after several failed elections does a replica without a leader ask whether it is a member. */
+/**
+ * A replica without a leader asks whether it is still a member after this long, which allows several
+ * elections.
+ */
 const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 interface Doubt {

@@ -50,7 +50,7 @@ export class KnownMembers {
     return { kind: 'address-book', index: this.#committed.index, ...this.#lists };
   }
 
-  /** For the host: null when nothing changed since the last call. */
+  /** Returns the member lists for the host, or null if they have not changed since the last call. */
   take(): MemberLists | null {
     if (!this.#isNew) return null;
     this.#isNew = false;

@@ -29,7 +29,7 @@ const askMembers = [ClusterService.memberList, MemberListRequest.create()] as co
 const askStatus = [MaintenanceService.status, StatusRequest.create()] as const;
 
 export interface EtcdCluster {
-  /** In hexadecimal. */
+  /** The cluster id in hexadecimal, or null if it is not known. */
   readonly clusterId: string | null;
   /** The members that serve clients and vote. */
   readonly members: readonly EtcdMember[];

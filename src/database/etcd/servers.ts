@@ -36,7 +36,7 @@ export interface EtcdMember {
   readonly node: string;
   /** `host:port` */
   readonly server: string;
-  /** Its other addresses. Which of them can be reached depends on where the client is. */
+  /** The member's other addresses. Which of them are reachable depends on where the client is. */
   readonly others?: readonly string[];
 }
 

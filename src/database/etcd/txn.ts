@@ -140,7 +140,7 @@ export class EtcdTransaction {
       .catch(() => {
         throw error;
       });
-    // Without the key, only an unchanged revision proves that nobody has deleted it since.
+    // If the key is missing, only an unchanged revision proves that it was not written and then deleted.
     const newest = Number(response.kvs[0]?.modRevision ?? response.header?.revision);
     if (newest > this.#call.revisionBefore) throw error;
     this.#call.unresolved -= 1;

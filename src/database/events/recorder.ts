@@ -110,7 +110,7 @@ export class Recorder {
     };
   }
 
-  /** Before the node processes the input. */
+  /** Called before the node processes an input. */
   onInput(input: Input): void {
     const { node, now, emit } = this.#options;
     switch (input.kind) {
@@ -130,7 +130,7 @@ export class Recorder {
     }
   }
 
-  /** After takeReady, before its messages are sent. */
+  /** Called after `takeReady`, before its messages are sent. */
   onReady(machine: RecordedNode, ready: Ready): void {
     const { node, now, emit } = this.#options;
     const t = now();

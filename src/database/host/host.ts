@@ -102,7 +102,7 @@ export class Host implements TransportEvents {
     this.#stopped = true;
   }
 
-  /** For ticks and completed writes, which always need a flush. */
+  /** Passes a tick or a completed write to the node. These always need a flush. */
   step(input: Input): void {
     if (input.kind === 'tick') this.#options.peers.onTicks(input.ticks);
     this.#guard(() => {

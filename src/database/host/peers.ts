@@ -9,9 +9,9 @@ import { limits } from '../../core/model/limits.ts';
 /** What a frame tells about its sender. */
 export type SenderState =
   | { readonly kind: 'unchanged' }
-  /** It has just come up, or has restarted. */
+  /** The sender has just come up, or has restarted. */
   | { readonly kind: 'up' }
-  /** It can reach this node, but this node is not connected to it yet. */
+  /** The sender can reach this node, but this node is not connected to it yet. */
   | { readonly kind: 'not-connected' }
   /**
    * The sender was removed from the cluster. If `notify` is set, send it a notice, which is its only way to

@@ -238,7 +238,9 @@ export function encodeValue(
   return writeHead(kind, group, bytes);
 }
 
-/** For content that already has `valueHeadBytes` of room before it. */
+/**
+ * Writes the header of a value into the first `valueHeadBytes` of `bytes`, which must be left free for it.
+ */
 export function writeHead(kind: EngineValue['kind'], group: GroupId, bytes: Buffer): Buffer {
   bytes[4] = kinds.indexOf(kind);
   bytes.writeUInt32LE(group, 5);

@@ -86,7 +86,7 @@ class Key {
   }
 }
 
-/** By bytes, like the engine. */
+/** Compares keys byte by byte, like the engine. */
 function compareKeys(a: Key, b: Key): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
@@ -191,7 +191,7 @@ function sink(cursors: TableCursor[]): void {
   cursors[at] = first;
 }
 
-/** By key, then the latest first. */
+/** Orders cursors by key, and for equal keys the latest write first. */
 function compare(a: TableCursor, b: TableCursor): number {
   return compareKeys(a.key, b.key) || b.sequence - a.sequence;
 }

@@ -122,7 +122,7 @@ interface Slow extends Lasting, OnLinks, OnStreams {
 /** Loses some of the frames. */
 interface Flaky extends Lasting, OnLinks, OnStreams {
   readonly kind: 'flaky';
-  /** From 0 to 1. */
+  /** The fraction of frames that are lost, from 0 to 1. */
   readonly share: number;
 }
 

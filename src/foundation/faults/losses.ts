@@ -22,7 +22,7 @@ export const gatewayClient = 'redis';
 export interface Access {
   /** All operation names that a rule can use to match this access. */
   readonly operations: readonly string[];
-  /** One character per byte. */
+  /** The key, as a string with one character per byte. */
   readonly key: string;
 }
 

@@ -17,7 +17,7 @@ export function typeCheck(expected: string, test: (value: unknown) => boolean): 
   };
 }
 
-/** For values that are checked where they are used. */
+/** Accepts any value. Used for arguments that are checked later, where they are used. */
 export const anything: Check = () => undefined;
 export const aString = typeCheck('a string', (value) => typeof value === 'string');
 export const aNumber = typeCheck('a number', (value) => typeof value === 'number');

@@ -149,7 +149,7 @@ export class SortedSet extends Dictionary<number> {
     for (const [member, score] of members) this.set(member, score);
   }
 
-  /** By score, then by member. */
+  /** The members sorted by score, and for equal scores by name. */
   get ranked(): Sorted<Scored> {
     this.#ranked ??= new SortedArray<Scored>(this, {
       comparator: (a, b) => compare(a[1], b[1]) || compare(a[0], b[0]),

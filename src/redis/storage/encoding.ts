@@ -94,7 +94,7 @@ export function decodeHead(stored: Uint8Array | null): LogHead | null {
   }
 }
 
-/** For a value that is not a head. */
+/** Decodes a value that is stored whole, and not as the head of a log. */
 export function decodeValue(stored: Uint8Array): Value {
   const type = wrappedType(stored);
   if (type === undefined) return { type: 'string', content: latin1(stored) };

@@ -91,7 +91,7 @@ export function explainFailure(
   const before = clusterStateAt(events, began);
   const { isPbft } = before;
   const leader = before.followedLeaderOf(group);
-  // In a PBFT cluster, a request that was not executed gets another place.
+  // In a PBFT cluster, a request that was not executed is ordered again, so its last entry counts.
   const kept = isPbft ? written.at(-1) : written.find((each) => isKept(events, each));
   const entry = kept ?? written[0];
   const effect = isPbft ? orderSentence : effectSentence;

@@ -6,7 +6,7 @@ import { lossText, type Row } from '../diagram.ts';
 import { listOf } from '../format-event.ts';
 
 export interface Write {
-  /** As JSON. */
+  /** The written value, as JSON. */
   readonly value: string;
   /** The node that received the write from a client, and when. */
   readonly node: string;

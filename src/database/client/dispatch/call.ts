@@ -91,7 +91,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   retryAt: number;
   /** Since when every response has said that too few replicas are reachable. */
   lackingReplicasSince: number | null;
-  /** Since when no node that could answer has been reachable. */
+  /** The time since which no suitable node has been reachable. */
   withoutNodeSince: number | null;
   lastRefusal: Refusal | null;
   refusedBy: NodeId | null;

@@ -154,7 +154,7 @@ export function outcomeUnknown(call: Call, reason: string, details = {}): DsysEr
   });
 }
 
-/** No node that could answer is reachable. */
+/** The error for a call when no suitable node is reachable. */
 export function noNodeResponds(call: Call, faults: NodeFaults): DsysError {
   for (const [node, { address, fault }] of faults) {
     const permanent = fault === null ? undefined : permanentFaults[fault];

@@ -16,7 +16,7 @@ const noNode = nodeId('');
 interface NodeReply {
   readonly bytes: Buffer;
   readonly result: Result;
-  /** In the order in which they answered. */
+  /** The nodes that gave this response, in the order of arrival. */
   readonly nodes: NodeId[];
 }
 

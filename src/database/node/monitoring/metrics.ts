@@ -192,7 +192,7 @@ interface Sample {
 }
 
 interface Metric {
-  /** With its unit, such as `_seconds`. The names of counters end in `_total`. */
+  /** The name includes the unit, such as `_seconds`. The names of counters end in `_total`. */
   readonly name: string;
   readonly help: string;
   readonly type: 'counter' | 'gauge';
