@@ -41,7 +41,7 @@ const archive = join(destination, `${title}.tar.gz`);
 const stage = mkdtempSync(join(tmpdir(), 'dsys-archive-'));
 try {
   const folder = join(stage, title);
-  for (const path of [...files, 'package.json', 'README.md', 'LICENSE', 'docs'])
+  for (const path of [...files, 'package.json', 'README.md', 'LICENSE'])
     cpSync(join(root, path), join(folder, path), { recursive: true });
   copyDependencies(folder);
   symlinkSync(bin.dsys, join(folder, 'dsys'));

@@ -1,4 +1,4 @@
-// The packages of `npm run bench:packages`, and their tests in bench/packages.
+// The packages of `npm run bench -- packages`, and their tests in bench/packages.
 
 export interface PublishedBug {
   /** Of its test in bench/packages/bugs. */

@@ -1,5 +1,6 @@
-// Installs the packages of `npm run bench:packages`, which do not come with dsys. Old versions are installed
-// under aliases, and a link gives them their own name, so that one test file runs with any version.
+// Installs the packages of `npm run bench -- packages`, which do not come with dsys. Old versions are
+// installed under aliases, and a link gives them their own name, so that one test file runs with any
+// version.
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';

@@ -1,5 +1,5 @@
-// One search of `npm run bench:packages`, in a process of its own. The arguments are a test file, the first
-// seed and the number of seeds. The file exports the `options` and the `test` for `simulate`.
+// One search of `npm run bench -- packages`, in a process of its own. The arguments are a test file, the
+// first seed and the number of seeds. The file exports the `options` and the `test` for `simulate`.
 
 import { pathToFileURL } from 'node:url';
 import { DsysError } from '../src/foundation/errors.ts';

@@ -1,4 +1,4 @@
-// `npm run bench:packages`: packages from npm in the simulator, unchanged and under the default faults. A
+// `npm run bench -- packages`: packages from npm in the simulator, unchanged and under the default faults. A
 // published bug must be found in the last version that has it, and the first version without it must pass
 // `--rounds` seeds. Correct programs with current versions must pass, and repeat exactly in another process.
 // An open bug has no fixed version, and must be found under the kinds of faults that its test names.

@@ -1,4 +1,4 @@
-// The figures of bench:recipes are only of use if it runs what the guides print.
+// The figures of bench/recipes.ts are only of use if it runs what the guides print.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -44,7 +44,7 @@ describe('dsys workload', () => {
   it('ends with an error if the cluster is stopped, and keeps the history', async () => {
     const run = lab.start(['workload', 'counter', '--time', '10m']);
     await vi.waitFor(
-      () => expect(readdirSync(join(lab.home, 'harness/runs'))).toHaveLength(3),
+      () => expect(readdirSync(join(lab.home, 'lab/runs'))).toHaveLength(3),
       patiently,
     );
     expect((await lab.run(['down'])).code).toBe(0);

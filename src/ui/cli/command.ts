@@ -39,7 +39,7 @@ export interface Input<Class extends typeof Command> {
 export abstract class DsysCommand<Class extends typeof Command> extends Command {
   static override baseFlags = globalFlags;
 
-  /** Heading in `dsys --help`. */
+  /** Heading in `dsys --help --all`. */
   static group = 'more';
 
   /** What Tab offers for arguments and flags, if neither their `options` nor their name tell. */

@@ -33,7 +33,7 @@ export function unknownCommand(command: string, commands: readonly string[]): Ds
     message: what,
     hint:
       similar === null
-        ? advice`${dsys`--help`} lists all commands`
+        ? advice`${dsys`--help --all`} lists all commands`
         : advice`did you mean ${dsys`${similar}`}?`,
     details: { verb: command, suggestion: similar },
   });

@@ -16,7 +16,7 @@ export type RetryDecision =
   | { readonly kind: 'rename'; readonly issueAfter: Timestamp };
 
 /**
- * A failover takes 300 to 600 ms. Replicas that are missing for longer will not return by
+ * An election timeout is 300 to 600 ms. Replicas that are missing for longer will not return by
  * themselves.
  */
 export const failoverMs = 800;

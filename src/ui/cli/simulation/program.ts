@@ -72,7 +72,9 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     testResult(checkedRun, run),
     undefined,
   );
-  const evidence = { ...found.evidence, run: run.name };
+  // What the program writes wrongly, such as a state that is not JSON, is the same in most seeds.
+  const warnings = [...found.evidence.warnings, ...(found.run.checkedRun.findings.warnings ?? [])];
+  const evidence = { ...found.evidence, run: run.name, warnings };
   const failures =
     verdict === 'invalid'
       ? [{ seed: plan.seed, story, replay: saveReplay(formatProgramReplay(found, null), 'json') }]
