@@ -144,7 +144,10 @@ function diskDelay({ delayMin, delayMax }: DiskDelay, random: Random): () => num
   return () => (delayMax > delayMin ? random.between(delayMin, delayMax) : delayMin);
 }
 
-/** Checks real signatures, but each only once, because all simulated nodes are in one process. */
+/**
+ * Verifies real signatures and caches the results. All simulated nodes share one process, so each signature
+ * is verified only once.
+ */
 function rememberingVerify(): Verify {
   const verify = newVerify();
   const known = new Map<string, { readonly bytes: Uint8Array; readonly isValid: boolean }>();

@@ -48,7 +48,8 @@ interface NemesisOptions {
 interface Active {
   readonly planned: ScheduledFault;
   /**
-   * The affected machine, whose name another one may have when the fault ends; null: the network.
+   * The affected machine, or null for a network fault. Its name may belong to another machine when the
+   * fault ends.
    */
   readonly machine: Machine | null;
   readonly endsAt: number;
@@ -57,7 +58,7 @@ interface Active {
 export class TickNemesis {
   readonly #options: NemesisOptions;
   readonly #nodeFaults: NodeFaults;
-  /** Faults that have not started yet, the next one last. */
+  /** Faults that have not started yet, in reverse order. */
   readonly #waiting: ScheduledFault[];
   #active: Active[] = [];
   #effects: readonly NetworkEffect[] = [];
@@ -93,7 +94,10 @@ export class TickNemesis {
     return () => this.#nodeFaults.end(fault, target);
   }
 
-  /** Starts the faults that are due. The promise covers the processes that must start or stop. */
+  /**
+   * Starts the faults that are due. The promise resolves when the affected processes have started or
+   * stopped.
+   */
   startDue(now: number, turn: number): Promise<void> | null {
     for (let next = this.#waiting.at(-1); next !== undefined; next = this.#waiting.at(-1)) {
       if (next.fault.at > now || (next.fault.at === now && next.turn > turn)) break;
@@ -128,7 +132,7 @@ export class TickNemesis {
   #begin(planned: ScheduledFault, now: number): void {
     const { fault } = planned;
     if (!this.#isPossible(planned)) return;
-    // Reported first, because the start may cause other events.
+    // Report the fault before starting it, because starting it may cause other events.
     this.#options.observer.onFault(planned, 'start');
     if (durationOf(fault) > 0) {
       const isOfNode = 'node' in fault && !isNetworkEffect(fault);
@@ -229,7 +233,7 @@ class NodeFaults {
     this.#operator = operator;
   }
 
-  /** Starts and stops of processes since the last call; null: none. */
+  /** Returns a promise for the process starts and stops since the last call, or null if there were none. */
   takeWork(): Promise<void> | null {
     if (this.#work.length === 0) return null;
     const work = Promise.all(this.#work).then(() => undefined);
@@ -353,7 +357,9 @@ class NodeFaults {
     return this.takeWork();
   }
 
-  /** In the recovery phase, clocks are right and every process runs that can start. */
+  /**
+   * Resets the machine's clock and starts its process if possible, at the beginning of the recovery phase.
+   */
   recover(machine: Machine): void {
     machine.clock.reset();
     this.#work.push(machine.start());
@@ -376,7 +382,7 @@ function keptByKill(machine: Machine, random: Random): CrashOptions {
 
 const unknownStorage = storageId('00000000-0000-4000-a000-00000000dead');
 const noiseBytesMax = 300;
-/** An odd number cannot cancel out, and a checksum detects so few. */
+/** How many bits to flip. An odd number of flips cannot cancel out, and the checksum detects this few. */
 const flippedBits = [1, 3] as const;
 
 function foreignFrame({ from, stranger }: ForeignFrame): Uint8Array {

@@ -50,7 +50,7 @@ export function totalsOf(reports: readonly RunReport[]): Totals {
   };
 }
 
-/** A plan with counts instead of its lists. */
+/** A summary of a plan, with counts in place of the lists of faults and operations. */
 export interface PlanSummary extends Omit<Plan, 'mix' | 'faults' | 'operations'> {
   /** Number of faults of each kind. */
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
@@ -75,7 +75,7 @@ export function uncoveredEvents(coverage: Coverage): readonly string[] {
   return expectedIn(coverage).filter((name) => (coverage[name] ?? 0) === 0);
 }
 
-/** All runs have the same consensus algorithm. */
+/** Returns the events that are expected for the consensus algorithm, which all runs share. */
 function expectedIn(coverage: Coverage): readonly string[] {
   return Object.hasOwn(coverage, 'pbft progress') ? expectedPbftCoverage : expectedCoverage;
 }

@@ -1,13 +1,15 @@
-// The simulator as a program of its own, dist/simulator.cjs, into which a deliberate bug can be put
-// (harness/cluster/processes/known-bugs.ts). Only plain data goes in and comes out, because it has its own
-// classes.
+// The entry point of dist/simulator.cjs, a separate bundle of the simulator into which a deliberate bug can
+// be patched (harness/cluster/processes/known-bugs.ts). The bundle has its own copies of all classes, so
+// only plain data goes in and out.
 
 import type { PassageListener } from '../../timeline/passage.ts';
 import type { Scenario } from '../../verification/scenarios/scenario.ts';
 import type { Outcome } from './outcome.ts';
 import { scriptOf, simulateScript } from './simulated-system.ts';
 
-/** Only the steps check the run. An invariant would end it before a client has seen anything of the bug. */
+/**
+ * Runs the scenario without the invariants, which would end the run before a client could observe the bug.
+ */
 export function simulateScenario(
   scenario: Scenario,
   seed: string,

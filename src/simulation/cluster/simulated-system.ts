@@ -67,7 +67,7 @@ export function simulateScript(
 ): Promise<Outcome> {
   const play = async (system: StoreUnderTest): Promise<void> => {
     try {
-      // As after `dsys up`.
+      // Wait until there is a leader, as `dsys up` does.
       await repeatUntil(system, readyMsMax, () => leaderOf(system), Boolean);
       await script.play(system, emit);
     } catch (cause) {
@@ -130,7 +130,7 @@ export class SimulatedSystem implements StoreUnderTest {
   readonly #environment: Environment;
   readonly #ends = new Set<() => void>();
   readonly #observer: Observer;
-  /** What tells the observer that a node was resumed. */
+  /** For each paused node, the function that reports the end of its pause to the observer. */
   readonly #pauses = new Map<string, () => void>();
   #clients = 0;
   #faults = 0;
@@ -221,7 +221,7 @@ export class SimulatedSystem implements StoreUnderTest {
     await repeatUntil(this, readyMsMax, isInPlace, Boolean);
   }
 
-  /** Tells the observer of a fault that is in no plan. Returns what tells of its end. */
+  /** Reports an unplanned fault to the observer. Returns a function that reports its end. */
   #announce(effect: Effect): () => void {
     this.#faults += 1;
     const fault = { ...effect, at: tick(this.#environment.now), for: 1 } as Fault;

@@ -20,11 +20,11 @@ interface SimulateOptions {
   readonly trace?: (line: string) => void;
   /** Additional observers, called before the checks. */
   readonly observers?: readonly Observer[];
-  /** Default: all that there are. */
+  /** The checks to run. Default: all checks. */
   readonly checks?: Checks | undefined;
   /** Awaited from time to time, so that a program can do other things. An error ends the run. */
   readonly yieldToEventLoop?: () => Promise<void>;
-  /** Runs in the simulated environment. The faults of the plan end when it has ended. */
+  /** A script to run in the simulated environment. The faults of the plan end when it finishes. */
   readonly script?: (environment: Environment) => Promise<void>;
 }
 
@@ -78,8 +78,8 @@ function outcomeOf(parts: {
   };
 }
 
-// Plays a run tick by tick: first with the faults of the plan, then a recovery phase in which everything must
-// complete.
+// Runs a simulation tick by tick: first with the faults of the plan, then a recovery phase in which
+// everything must complete.
 
 /** Half a minute. If no operation completes in this time, none ever will. */
 const recoveryTicksMax = 3000;
@@ -104,7 +104,10 @@ export class ClusterSimulation {
   readonly #environment: Environment;
   readonly #options: RunOptions;
   #now = 0;
-  /** Was everything merged and applied at a moment in the recovery phase without open operations? */
+  /**
+   * True once the recovery phase has reached a moment with no pending operations and everything merged and
+   * applied.
+   */
   #wasComplete = false;
   #isRecovering = false;
 
@@ -114,8 +117,8 @@ export class ClusterSimulation {
   }
 
   /**
-   * May the last reads at this level start? They must succeed. At `all` that requires that every
-   * replica is up to date, and after changes of the members that these are complete.
+   * May the final reads at this level start? They must succeed, so reads at `all` wait until every replica
+   * is up to date, and all reads wait until membership changes are complete.
    */
   mayReadLast(level: LastLevel): boolean {
     const needsQuorum = level === 'quorum' && !this.#environment.operator.isElastic;
@@ -140,7 +143,7 @@ export class ClusterSimulation {
     }
   }
 
-  /** Returns whether it has ended. */
+  /** Starts the script, if any. Returns a function that says whether it has finished. */
   #startScript(): () => boolean {
     const { script, ticks } = this.#options;
     if (script === undefined) return () => false;
@@ -169,7 +172,7 @@ export class ClusterSimulation {
     let operations = Number.POSITIVE_INFINITY;
     let progressAt = Math.min(ticks, this.#now);
     while (open !== null) {
-      // A client can still have a long queue.
+      // A client may still have a long queue, so every completed operation counts as progress.
       const { length } = workload.openOperations();
       if (length < operations) progressAt = this.#now;
       operations = length;
@@ -195,7 +198,7 @@ export class ClusterSimulation {
     return { machines, workload: this.#options.workload };
   }
 
-  /** Where work is left when there is no progress. */
+  /** Returns the key and group that are stuck, for the report of a run that makes no progress. */
   #stalled(): FailureScope {
     const { workload, checks } = this.#options;
     return { key: workload.firstOpenKey(), group: checks.firstLateGroup?.(this.#context) };

@@ -10,10 +10,10 @@ import { limits } from '../../core/model/limits.ts';
 import type { Workload } from './clients/workload.ts';
 import type { Environment } from './environment.ts';
 
-/** With more turns in one tick, nodes are sending messages in a loop. */
+/** The maximum number of turns in a tick. More would mean that nodes are sending messages in a loop. */
 const turnsMax = 2000;
 
-/** Waits only where there is something to wait for, because most ticks have little else to do. */
+/** Runs one tick. It awaits only when there is something to wait for, because most ticks do little else. */
 export async function playTick(environment: Environment, workload: Workload | null): Promise<void> {
   const { nemesis, network, schedule, clients } = environment;
   environment.now += 1;
@@ -38,7 +38,7 @@ export async function playTick(environment: Environment, workload: Workload | nu
     environment.check();
     if (!moved && !written && !flushed) break;
   }
-  // Faults whose turn did not come, and processes that can stop now.
+  // Start the faults whose turn was never reached, and stop the processes that have drained.
   const late = nemesis.startDue(environment.now, Number.POSITIVE_INFINITY);
   if (late !== null) await late;
   const stopped = nemesis.stopDrained();

@@ -9,7 +9,7 @@ export class Contents {
   /** Invariant: all bytes after `size` are zero. */
   #pages = new Map<number, Uint8Array>();
   readonly #realPath: string;
-  /** How much of the real file is still part of this one. */
+  /** How many bytes of the underlying real file are still visible in this one. */
   #realSize: number;
   #size: number;
 
@@ -61,7 +61,7 @@ export class Contents {
     if (size < this.#size) {
       const last = Math.floor(size / pageBytes);
       for (const page of this.#pages.keys()) if (page > last) this.#pages.delete(page);
-      // The page is replaced, because a copy may share it.
+      // Copy the last page before zeroing its tail, because another `Contents` may share it.
       const rest = this.#pages.get(last)?.slice();
       if (rest === undefined || size % pageBytes === 0) this.#pages.delete(last);
       else this.#pages.set(last, rest.fill(0, size % pageBytes));
@@ -70,7 +70,10 @@ export class Contents {
     this.#size = size;
   }
 
-  /** The copy shares its pages with the original, which is valid again when all later writes are undone. */
+  /**
+   * Returns a copy with a new size. It shares its pages with the original, which becomes valid again if all
+   * later writes are undone.
+   */
   resized(size: number): Contents {
     const copy = new Contents(this.#realPath, this.#realSize);
     copy.#pages = new Map(this.#pages);

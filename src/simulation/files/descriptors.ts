@@ -9,21 +9,24 @@ export interface OpenFile {
   readonly inode: Inode;
   readonly path: string;
   readonly flags: number;
-  /** For a device: takes what is written to it. */
+  /** For a device such as stdout: receives the data that is written to it. */
   readonly output?: (data: Uint8Array) => void;
   position: number;
   /** The last write was cut short by an injected ENOSPC, which the next one reports. */
   isOutOfSpace: boolean;
 }
 
-/** Far above the real ones, so that a descriptor that escapes from the simulation refers to nothing. */
+/**
+ * The first simulated descriptor. It is far above the real ones, so one that leaks out of the simulation
+ * refers to nothing.
+ */
 const first = 1_000_000;
 const countMax = 16_384;
 
 export class Descriptors {
   readonly #guest: Guest;
   readonly #files: Map<number, OpenFile>;
-  /** Invariant: all from `first` up to this one are in use. */
+  /** Invariant: all descriptors from `first` to just below this one are in use. */
   #lowestFree = first;
 
   /** `standard`: the files of the descriptors 0, 1 and 2. */
@@ -36,7 +39,7 @@ export class Descriptors {
     return [...this.#files.values()].map(({ inode }) => inode);
   }
 
-  /** Calls `open` only if a descriptor is free. */
+  /** Opens a file and returns its descriptor. Throws EMFILE without calling `open` if none is free. */
   add(open: () => OpenFile): number {
     if (this.#files.size >= countMax) throw new Errno('EMFILE');
     while (this.#files.has(this.#lowestFree)) this.#lowestFree += 1;

@@ -10,7 +10,7 @@ import type { FileObserver, Loss } from './operation.ts';
 import { type Output, SystemCalls } from './system-calls.ts';
 
 export interface DiskOptions {
-  /** It exists and is empty at first, whatever the real file system has there. */
+  /** The program's own directory. It starts out empty, whatever the real file system has at this path. */
   readonly directory: string;
   /** Default: 256 MiB. */
   readonly capacityBytes?: number;
@@ -19,12 +19,15 @@ export interface DiskOptions {
 /** A mount is made when it is first used, because most programs never touch a file. */
 const mounts = new WeakMap<Guest, (when?: 'if-used') => Mount | undefined>();
 
-/** undefined: the guest has no disk, or, with `if-used`, none of its processes has used it yet. */
+/** Returns the guest's mount. Undefined if it has no disk or, with `if-used`, if the disk was never used. */
 export function mountOf(guest: Guest, when?: 'if-used'): Mount | undefined {
   return mounts.get(guest)?.(when);
 }
 
-/** undefined: the file is as on the real disk. `path` has no symbolic links. */
+/**
+ * Returns the file if the guest has changed it, or undefined if it is still the real one. `path` must have
+ * no symbolic links.
+ */
 export function writtenFile(guest: Guest, path: string): File | undefined {
   const inode = mountOf(guest, 'if-used')?.calls.fileSystem.inodes.known(path);
   return inode?.kind === 'file' && inode.isSimulated ? inode : undefined;
@@ -34,7 +37,7 @@ export class Disk {
   readonly directory: string;
   readonly #capacityBytes: number;
   #fileSystem: FileSystem | null = null;
-  /** The latest is last, and stays after its guest has died. */
+  /** The mounts of this disk, newest last. The newest is kept even after its guest has died. */
   #inUse: Mount[] = [];
 
   constructor({ directory, capacityBytes = 256 * 2 ** 20 }: DiskOptions) {
@@ -42,7 +45,7 @@ export class Disk {
     this.#capacityBytes = capacityBytes;
   }
 
-  /** From now on, `node:fs` leads this guest here. By default, its descriptors 1 and 2 go to its log. */
+  /** Routes the guest's `node:fs` calls to this disk. By default, its stdout and stderr go to its log. */
   mount(guest: Guest, observer?: FileObserver, output: Output = logOf(guest)): void {
     let mount: Mount | undefined;
     mounts.set(guest, (when) => {

@@ -2,7 +2,10 @@
 
 import { getSystemErrorMap } from 'node:util';
 
-/** Thrown inside the file system, which knows neither the call nor the paths that the program has used. */
+/**
+ * An error code that is thrown inside the file system. The call and its paths are added later, where they
+ * are known.
+ */
 export class Errno {
   readonly code: string;
   readonly isInjected: boolean;
@@ -35,12 +38,15 @@ export function systemError(cause: Errno, call: FailedCall): Error {
   return Object.assign(error, { errno, code }, call);
 }
 
-/** undefined: the error does not come from a simulated system call. */
+/** Returns the Errno behind an error, or undefined if it does not come from a simulated system call. */
 export function errnoOf(error: unknown): Errno | undefined {
   return errnos.get(Object(error));
 }
 
-/** For a function that makes several system calls, and reports the failure of each as its own. */
+/**
+ * Rewrites the error to name `call`, for functions that report the failure of an inner system call as their
+ * own.
+ */
 export function attributedTo(call: FailedCall, error: unknown): unknown {
   const errno = errnoOf(error);
   return errno === undefined ? error : systemError(errno, call);

@@ -1,5 +1,5 @@
-// The changes that programs can make to a disk. Each one checks its conditions in the order of Linux, so that
-// it fails with the same error, and then goes into the journal together with what undoes it.
+// The changes that programs can make to a disk. Each checks its preconditions in the same order as Linux,
+// so that it fails with the same error, and is then journaled with a function that undoes it.
 
 import { constants } from 'node:fs';
 import type { Random } from '../../core/model/random.ts';
@@ -24,16 +24,16 @@ import { Watches } from './watches.ts';
 export interface Request {
   readonly operation: FileOperation;
   readonly nowMs: number;
-  /** It takes effect only if the call would have succeeded. */
+  /** The error to inject, if any. It is thrown only if the call would otherwise have succeeded. */
   readonly injected: InjectedErrorCode | null;
 }
 
 export interface FileSystemOptions {
-  /** It is empty at first, whatever the real one holds. */
+  /** The program's own directory. It starts out empty, whatever the real one contains. */
   readonly directory: string;
   readonly capacityBytes: number;
   readonly originMs: number;
-  /** These take space even if they have no name any more. */
+  /** Returns the inodes that are open. They take up space even after they have been unlinked. */
   readonly openInodes: () => readonly Inode[];
 }
 
@@ -45,7 +45,10 @@ export class FileSystem {
   readonly watches = new Watches();
   readonly #journal = new Journal();
   readonly #openInodes: () => readonly Inode[];
-  /** Never less than the truth. Space that was freed is found by counting again when this is too much. */
+  /**
+   * An upper bound on the pages in use. Freed pages are only noticed by a recount, when the disk seems
+   * full.
+   */
   #usedPages = 0;
 
   constructor({ directory, capacityBytes, originMs, openInodes }: FileSystemOptions) {
@@ -139,7 +142,7 @@ export class FileSystem {
     this.watches.onChange('modify', file);
   }
 
-  /** Returns how many bytes there was space for. */
+  /** Writes as much as there is space for, and returns the number of bytes written. */
   write(file: File, data: Uint8Array, position: number, request: Request): number {
     const gaps = file.contents.gapsIn(position, position + data.length);
     const firstWithoutSpace = gaps[this.#allocateUpTo(gaps.length)];
@@ -165,7 +168,10 @@ export class FileSystem {
     return losses;
   }
 
-  /** Each name takes a page, so that endless empty files fill the disk too. */
+  /**
+   * Recounts the free pages. Each name costs a page, so that creating endless empty files also fills the
+   * disk.
+   */
   countFreePages(): number {
     this.#usedPages = 0;
     for (const inode of new Set([...this.inodes.paths().keys(), ...this.#openInodes()]))
@@ -222,7 +228,10 @@ export class FileSystem {
     this.watches.onEntries(entries, request.operation.method === 'link');
   }
 
-  /** `apply` returns what undoes it, except for the attributes of `inodes`. */
+  /**
+   * Makes a change and journals it. `apply` returns an undo function, which need not restore the attributes
+   * of `inodes`.
+   */
   #change(inodes: readonly Inode[], request: Request, apply: () => () => void): void {
     const { operation, nowMs, injected } = request;
     if (injected !== null) throw new Errno(injected, true);

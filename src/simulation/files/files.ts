@@ -38,11 +38,11 @@ const hints = {
   early: 'import dsys/sim before the program and its packages',
 };
 
-/** What Node.js itself calls to read source files. */
+/** The `fs` functions that Node.js itself calls to read source files. */
 const sourceReaders = /^(readFile|realpath|stat|exists|open|read|close)$/;
 
 export function replaceFiles(): void {
-  // `replace` keeps the first replacement of a function.
+  // This special case comes first, because `replace` keeps the first replacement of a function.
   replace(fs, { readSync: syncForm('read', readSync) });
   for (const [name, start] of Object.entries<FileFunction>({ ...functions, opendir })) {
     replace(fs, { [name]: callbackForm(name, start), [`${name}Sync`]: syncForm(name, start) });
@@ -112,8 +112,8 @@ function callbackForm(name: string, start: FileFunction): Replacement {
 }
 
 /**
- * True if the program has put its own function in place of `fsync`, and expects this call to use it. Node's
- * own code does, and makes its other system calls through the simulated functions too.
+ * True if the program has replaced `fsync` and expects this call to use its version. The call is then left
+ * to Node's own code, which does use it, and whose other system calls are still simulated.
  */
 function flushesThrough(fsync: unknown, name: string, given: readonly unknown[]): boolean {
   const isWrite = name === 'writeFile' || name === 'appendFile';
@@ -155,16 +155,16 @@ function expectMount(guest: Guest, what: string): Mount {
   return mount;
 }
 
-/** Source files are read for `require`, for the message of an assertion, and for source maps. */
+/** Is Node.js itself reading a source file? It does so for `require`, assertion messages and source maps. */
 function isCalledByNode(): boolean {
   const { prepareStackTrace, stackTraceLimit } = Error;
-  // Above the caller are this function, the replacement, and two functions of its proxy.
+  // Skip four frames to reach the caller: this function, the replacement, and two functions of its proxy.
   const depth = 4;
   Error.stackTraceLimit = depth + 1;
   Error.prepareStackTrace = (_, frames) => frames.map((frame) => frame.getFileName());
   const files: unknown = new Error().stack;
   Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-  // V8 does not call that function while it formats another stack trace.
+  // V8 does not call `prepareStackTrace` while it is formatting another stack trace.
   if (!Array.isArray(files)) return true;
   return /^node:(assert|internal\/(assert|errors|modules|source_map))/.test(String(files[depth]));
 }

@@ -21,9 +21,9 @@ export interface Attributes {
 
 interface Common {
   readonly ino: number;
-  /** null: the program has created it. */
+  /** The path of the underlying real file, or null if the program created the inode. */
   readonly realPath: string | null;
-  /** false: it is a real file as it was found. */
+  /** False while the inode is an unmodified real file. */
   isSimulated: boolean;
   attributes: Attributes;
 }
@@ -40,16 +40,16 @@ export type Inode = Common & Body;
 export type File = Inode & { readonly kind: 'file' };
 export type Directory = Inode & { readonly kind: 'directory' };
 
-/** Where a path leads. Everything but its last name exists. */
+/** The result of resolving a path. All components except the last one exist. */
 export interface Location {
-  /** From the root down to `parent`. */
+  /** The directories from the root down to `parent`. */
   readonly ancestors: readonly Directory[];
   readonly parent: Directory;
   /** `.` or `..` if the path does not end in the name of an entry. */
   readonly name: string;
   readonly inode: Inode | null;
   readonly endsInSlash: boolean;
-  /** Without symbolic links. */
+  /** The resolved path, without symbolic links. */
   readonly path: string;
 }
 
@@ -70,12 +70,12 @@ const pathBytesMax = 4095;
 
 export class Inodes {
   readonly root: Directory;
-  /** The time of all real files, whose own times would differ from one checkout to the next. */
+  /** The timestamp given to all real files, whose own timestamps would differ between checkouts. */
   readonly #originMs: number;
   #count = 1;
 
   constructor(originMs: number) {
-    // They are older than anything that a program writes.
+    // Make real files older than anything that a program writes.
     this.#originMs = originMs - 60_000;
     this.root = this.#fromReal('/') as Directory;
   }
@@ -168,8 +168,8 @@ export function existing({ inode, endsInSlash }: Location): Inode {
 }
 
 /**
- * The program owns all files, so only the bits of the owner count, and none for root. Real files are not
- * checked, because their permissions are meant for another owner.
+ * Throws unless the access is permitted. The program owns all files, so only the owner's bits count, and
+ * root may do anything. Real files are not checked, because their permissions are meant for another owner.
  */
 export function expectPermission({ realPath, attributes }: Inode, wanted: number): void {
   if (owner.uid !== 0 && realPath === null && (wanted & ~(attributes.mode >> 6)) !== 0)

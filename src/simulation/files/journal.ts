@@ -17,31 +17,40 @@ import type { FileOperation, Loss } from './operation.ts';
 import { drop, loseWrites, type Write } from './torn-writes.ts';
 
 export interface Change {
-  /** null: a write, which is reported with the other data that its file loses. */
+  /**
+   * The operation to report if the change is lost. Null for writes, which are reported per file as lost
+   * data.
+   */
   readonly operation: FileOperation | null;
   readonly inodes: readonly Inode[];
   readonly undo: () => void;
 }
 
-/** The defaults of Linux: data expires after 30 seconds, and is looked at every five. */
+/** Linux defaults: dirty data expires after 30 seconds, and the kernel checks for it every five. */
 const ageMsMax = 35_000;
-/** These bound the memory that undoing takes. */
+/** These limits force a write-back, which bounds the memory needed for undo information. */
 const changesMax = 4096;
 const writtenBytesMax = 32 * 2 ** 20;
 
 export class Journal {
-  /** The oldest first. */
+  /** The changes that a power cut can still undo, oldest first. */
   #uncommitted: Change[] = [];
-  /** A truncation gives a file new contents. The old ones keep their writes, in case it is undone. */
+  /**
+   * The unsynced writes of each file. Truncation gives a file new contents; the old ones keep their writes
+   * in case the truncation is undone.
+   */
   readonly #unsynced = new Map<Contents, Write[]>();
-  /** What the writes that a power cut is undoing had written. */
+  /** For each file, the number of written bytes that the current power cut has undone. */
   readonly #droppedBytes = new Map<Contents, number>();
-  /** These three count from the last time that everything was durable. */
+  /** This field and the next two are measured from the last time that everything was durable. */
   #changes = 0;
   #writtenBytes = 0;
   #firstChangeMs = 0;
 
-  /** Before each change, and before a power cut. */
+  /**
+   * Makes everything durable if the kernel would have written it back by now. Called before each change and
+   * power cut.
+   */
   writeBackIfDue(nowMs: number): void {
     const isOld = nowMs - this.#firstChangeMs > ageMsMax;
     if (isOld || this.#changes >= changesMax || this.#writtenBytes > writtenBytesMax)
@@ -54,7 +63,7 @@ export class Journal {
     this.#changes += 1;
   }
 
-  /** Writes to the file, and returns what undoes it as the last change. */
+  /** Writes to the file. Returns a function that undoes the write, provided that it is the latest change. */
   write({ contents }: File, data: Uint8Array, from: number): () => void {
     const to = from + data.length;
     const writes = this.#unsynced.get(contents) ?? [];
@@ -68,7 +77,7 @@ export class Journal {
     };
   }
 
-  /** The data that stays in the file is as far from the disk as before. Only the size is settled. */
+  /** Truncates the file. Unsynced writes below the new size remain unsynced. */
   truncate(file: File, size: number): void {
     const remaining = (this.#unsynced.get(file.contents) ?? [])
       .filter(({ from }) => from < size)
@@ -88,7 +97,7 @@ export class Journal {
     if (inode.kind === 'file') this.#unsynced.delete(inode.contents);
   }
 
-  /** `paths`: finds the inodes that still have a name. */
+  /** Undoes a random part of what is not durable. `paths` returns the inodes that still have a name. */
   cutPower(random: Random, paths: () => ReadonlyMap<Inode, string>): readonly Loss[] {
     const count = this.#uncommitted.length;
     const kept = pick(random, [0, count - 1, count, count, random.below(count + 1)]);
@@ -113,7 +122,7 @@ export class Journal {
     return [{ kind: loss?.kind ?? 'dropped', path, bytes: dropped + (loss?.bytes ?? 0) }];
   }
 
-  /** Everything that is left is durable. */
+  /** Discards all undo information, which makes the current state durable. */
   #forget(): void {
     this.#uncommitted = [];
     this.#unsynced.clear();

@@ -1,5 +1,5 @@
-// Runs the system calls of one guest on its disk, at once or in simulated time, and shows them to the
-// observer. Nothing takes effect after the guest has died.
+// Runs the system calls of one guest on its disk, synchronously or in simulated time, and reports them to
+// the observer. Nothing takes effect after the guest has died.
 
 import type { Guest } from '../runtime/guest.ts';
 import { Errno, systemError, withCode } from './errors.ts';
@@ -9,7 +9,10 @@ import type { SystemCalls } from './system-calls.ts';
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
-/** Other events happen while a program waits for its disk, and concurrent calls end in any order. */
+/**
+ * The longest that an asynchronous call takes. The delay lets other events run, and concurrent calls finish
+ * in any order.
+ */
 const callMsMax = 1;
 const fsyncMsMax = 5;
 
@@ -98,7 +101,10 @@ export class Mount {
     return outcome;
   }
 
-  /** Reads the clock once for all synchronous calls in a row, which do not wait for it to move. */
+  /**
+   * Returns the time. Consecutive synchronous calls share one clock read, so they do not look like a busy
+   * wait.
+   */
   #now(): number {
     if (this.#nowMs !== null) return this.#nowMs;
     void Promise.resolve().then(() => {
@@ -108,7 +114,7 @@ export class Mount {
     return this.#nowMs;
   }
 
-  /** Synchronous code cannot be stopped, only unwound. */
+  /** Throws if the guest has died, because an exception is the only way to stop its synchronous code. */
   #expectAlive(): void {
     if (!this.guest.isAlive) throw new Error('the process has ended');
   }

@@ -34,7 +34,9 @@ const methods = {
 /** An `open` that makes a new file is a `create`, and one that empties a file is a `truncate`. */
 export type FileMethod = keyof typeof methods;
 
-/** One system call. Paths are absolute; that of a descriptor is the one with which it was opened. */
+/**
+ * One system call. Paths are absolute, and a descriptor is represented by the path that it was opened with.
+ */
 export interface FileOperation {
   readonly method: FileMethod;
   readonly path: string;
@@ -42,7 +44,7 @@ export interface FileOperation {
   readonly to?: string;
   /** How much is written, for `write`; the new size, for `truncate`. */
   readonly bytes?: number;
-  /** Set afterwards, for a `write` that has returned a smaller count and no error. */
+  /** Set afterwards for a short write: the number of bytes that were written without an error. */
   readonly written?: number;
 }
 
@@ -55,7 +57,7 @@ export interface FileObserver {
 }
 
 export type Loss =
-  /** A change to a directory, or to the size or the attributes of a file, has not happened. */
+  /** A change to a directory, or to the size or attributes of a file, was lost. */
   | { readonly kind: 'operation'; readonly path: string; readonly operation: FileOperation }
   | { readonly kind: DataLossKind; readonly path: string; readonly bytes: number };
 

@@ -1,4 +1,4 @@
-// The only access of a simulated disk to real files. It only reads.
+// Read-only access to real files. A simulated disk reaches them only through this module.
 
 import fs from 'node:fs';
 import { outside } from '../runtime/guest.ts';

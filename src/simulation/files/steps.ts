@@ -1,5 +1,5 @@
 // Each function of `node:fs` is written once, as a generator that yields its system calls. A mount runs it
-// either at once or in simulated time, which gives the synchronous, callback and promise forms.
+// either synchronously or in simulated time, which gives the synchronous, callback and promise forms.
 
 import { errnoOf, type FailedCall } from './errors.ts';
 import type { Request } from './file-system.ts';
@@ -7,14 +7,20 @@ import type { FileOperation } from './operation.ts';
 
 export interface SystemCall<Result = unknown> {
   readonly operation: FileOperation;
-  /** false: it only reads a real file, writes to the program's output, or is made for a socket. */
+  /**
+   * False if the observer does not see the call: it only reads a real file, writes to the program's output,
+   * or belongs to a socket.
+   */
   readonly isObserved: boolean;
   readonly failsAs: FailedCall;
-  /** Takes effect at one moment. Throws an Errno. */
+  /** Performs the call atomically. Throws an Errno on failure. */
   readonly run: (request: Request) => Result;
 }
 
-/** A promise is something of the program's own, such as the next chunk of a stream. */
+/**
+ * An `fs` function as a generator. It yields system calls, or promises from the program, such as the next
+ * chunk of a stream.
+ */
 export type Steps<Result> = Generator<SystemCall | Promise<unknown>, Result, unknown>;
 
 export function* perform<Result>(call: SystemCall<Result>): Steps<Result> {

@@ -1,5 +1,5 @@
-// The system calls of one process. Each describes itself first and takes effect later, so it looks up its
-// path or descriptor again then.
+// The system calls of one process. A call is first described to the observer and takes effect later, at
+// which point it looks up its path or descriptor again.
 
 import { constants } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -86,7 +86,7 @@ export class SystemCalls {
     return this.#onDescriptor(fd, { method: 'close' }, () => this.descriptors.remove(fd));
   }
 
-  /** `position`: null for the current one, which then advances. */
+  /** Reads from `position`. If that is null, reads from the current position and advances it. */
   read(fd: number, target: Uint8Array, position: number | null): Steps<number> {
     return this.#onDescriptor(fd, { method: 'read' }, (file, request) => {
       if (has(file.flags, O_WRONLY)) throw new Errno('EBADF');
@@ -165,7 +165,10 @@ export class SystemCalls {
     return this.#onInode(path, 'stat', 'realpath', () => this.#locate(path, 'always').path);
   }
 
-  /** Node.js resolves one name after the other by itself, so its error is about the first that fails. */
+  /**
+   * Resolves the path one component at a time, as Node.js does, so that an error names the first one that
+   * fails.
+   */
   realpathByNames(given: string): Steps<string> {
     let path = '/';
     for (const name of resolve(given).split('/')) {
@@ -187,7 +190,10 @@ export class SystemCalls {
     });
   }
 
-  /** Throws an Errno. This and the next three methods are for dsys itself, and are no system calls. */
+  /**
+   * Returns the inode, or throws an Errno. This and the next three methods are internal lookups, not system
+   * calls.
+   */
   find(path: string): Inode {
     return existing(this.#locate(path, 'always'));
   }
@@ -212,7 +218,7 @@ export class SystemCalls {
     );
   }
 
-  /** As `bind` does for a Unix domain socket. */
+  /** Creates the file of a Unix domain socket, as `bind` does. */
   createSocket(path: string): Steps<Inode> {
     return this.#onPath(path, null, { method: 'create' }, (request) =>
       this.fileSystem.createSocket(this.#locate(path, 'never'), 0o777 & ~this.umask, request),
@@ -305,7 +311,7 @@ export class SystemCalls {
     );
   }
 
-  /** `found`: where the path leads now, if that is known. */
+  /** Performs a system call on a path. `found` is what the path currently resolves to, if known. */
   #onPath<Result>(
     path: string,
     found: Location | OpenFile | null,
@@ -363,7 +369,7 @@ function twoPaths(method: FileMethod, path: string, dest: string): Description {
   return { method, to: resolve(dest), failsAs: { syscall: method, path, dest } };
 }
 
-/** The files in /proc say that they are empty. */
+/** Reads a real file whose size is 0 completely, because files in /proc report that size but have content. */
 function loadIfSizeIsUnknown(file: File): void {
   if (file.isSimulated || file.realPath === null || file.contents.size > 0) return;
   file.contents = new Contents();

@@ -6,11 +6,11 @@ import type { DataLossKind } from './operation.ts';
 
 const sectorBytes = 512;
 
-/** A write, with what it takes to undo it. */
+/** A write, with the information needed to undo it. */
 export interface Write {
   readonly from: number;
   readonly to: number;
-  /** Shorter than the write if that has extended the file. */
+  /** The previous bytes. Shorter than the write if the write extended the file. */
   readonly overwritten: Uint8Array;
   readonly sizeBefore: number;
 }
@@ -20,7 +20,10 @@ export interface DataLoss {
   readonly bytes: number;
 }
 
-/** `writes`: the oldest first, at least one. Returns null if all of them have reached the disk. */
+/**
+ * Loses a random part of `writes`, which must be non-empty and oldest first. Returns null if nothing is
+ * lost.
+ */
 export function loseWrites(
   contents: Contents,
   writes: readonly Write[],
@@ -32,14 +35,14 @@ export function loseWrites(
   return loss !== undefined && loss.bytes > 0 ? loss : null;
 }
 
-/** The file is as it was before these writes. */
+/** Loses the writes completely, so the file is as it was before them. */
 export function drop(contents: Contents, writes: readonly Write[]): DataLoss {
   const bytes = undoData(contents, writes);
   contents.resize(writes[0]?.sizeBefore ?? contents.size);
   return { kind: 'dropped', bytes };
 }
 
-/** The first write has reached the disk up to the boundary of a sector. */
+/** Keeps the first write only up to a sector boundary, and loses the rest. */
 function tear(contents: Contents, writes: readonly Write[], random: Random): DataLoss {
   const [write, ...later] = writes as [Write, ...Write[]];
   const first = sectorOf(write.from) + 1;
@@ -51,13 +54,13 @@ function tear(contents: Contents, writes: readonly Write[], random: Random): Dat
   return { kind: 'torn', bytes };
 }
 
-/** The size has reached the disk, and the data has not. */
+/** Keeps the new size but loses the data, so appended bytes read as zeros. */
 function zero(contents: Contents, writes: readonly Write[]): DataLoss {
   const isAppended = writes.every(({ overwritten }) => overwritten.length === 0);
   return { kind: isAppended ? 'zeroed' : 'dropped', bytes: undoData(contents, writes) };
 }
 
-/** The first page has not reached the disk, but any of the others may have. */
+/** Loses the first page, and each of the others at random. */
 function scatter(contents: Contents, writes: readonly Write[], random: Random): DataLoss {
   const isLost = new Map([[Math.floor((writes[0]?.from ?? 0) / pageBytes), true]]);
   let bytes = 0;

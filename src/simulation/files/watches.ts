@@ -1,4 +1,4 @@
-// Tells watchers what has changed on a disk, with the events that inotify and libuv give on Linux. A watch
+// Notifies watchers of changes on a disk, with the events that inotify and libuv give on Linux. A watch
 // belongs to an inode, so it does not follow a name to the file that has replaced it.
 
 import { basename } from 'node:path';
@@ -16,7 +16,7 @@ export interface Watch {
 }
 
 export class Watches extends Set<Watch> {
-  /** The data or the attributes of an inode have changed, which its directory sees too. */
+  /** Reports a change of an inode's data or attributes to its own watchers and to those of its directory. */
   onChange(event: 'modify' | 'attrib', inode: Inode): void {
     for (const watch of this)
       for (const name of namesOf(inode, watch.inode, watch.isRecursive))

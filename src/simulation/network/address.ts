@@ -4,7 +4,7 @@
 export interface Address {
   readonly ip: string | null;
   readonly port: number | string;
-  /** For a listener at `::`, which otherwise gets IPv4 too. */
+  /** True if a listener at `::` accepts only IPv6. By default, it also accepts IPv4. */
   readonly isV6Only?: boolean;
 }
 

@@ -4,18 +4,18 @@
 import type { Endpoint, Piece } from '../../foundation/faults/streams/stream.ts';
 import type { Address } from './address.ts';
 
-/** What an end needs of its connection. */
+/** The interface through which one end of a connection reaches the other. */
 export interface EndLink {
   readonly local: Address;
   readonly remote: Address;
-  /** The program is about to write these bytes. A fault may kill it. */
+  /** Called before the program writes these bytes. A fault may kill the program here. */
   beforeWrite(bytes: Buffer): void;
   send(piece: Piece): void;
   /** Like `send`, for calls from within the connection. */
   sendLater(piece: Piece): void;
-  /** The program has read or discarded bytes, so there is room for more. */
+  /** Called when the program has read or discarded bytes, which frees buffer space. */
   onRead(totalBytes: number): void;
-  /** The program has learned of an error, or of the end of the stream. */
+  /** Called when the program has seen an error or the end of the stream. */
   onEndSeen(code: EndCode): void;
   onKeepAliveSet(): void;
   onClosed(): void;
@@ -26,7 +26,7 @@ export type EndCode = 'EOF' | 'ECONNRESET' | 'EPIPE' | 'ETIMEDOUT';
 export interface KeepAlive {
   /** The time without traffic before the first probe. */
   readonly idleMs: number;
-  /** From the first probe without an answer to the end of the connection. */
+  /** The time from the first unanswered probe until the connection is dropped. */
   readonly probingMs: number;
 }
 
@@ -36,7 +36,9 @@ export const chunkBytes = 64 << 10;
 
 export class ConnectionEnd implements Endpoint {
   readonly link: EndLink;
-  /** Called when reading or writing may be possible again. It must not use the end before it returns. */
+  /**
+   * Called when reading or writing may be possible again. The callback must not use this end synchronously.
+   */
   onChange = (): void => undefined;
   #keepAlive: KeepAlive | null = null;
   #sentBytes = 0;
@@ -53,7 +55,7 @@ export class ConnectionEnd implements Endpoint {
     this.link = link;
   }
 
-  /** null: it sends no probes. */
+  /** The keep-alive settings, or null if keep-alive is off. */
   get keepAlive(): KeepAlive | null {
     return this.#keepAlive;
   }
@@ -89,7 +91,7 @@ export class ConnectionEnd implements Endpoint {
     return this.#isClosed;
   }
 
-  /** True if nothing more can pass through it. */
+  /** True if this end is closed or has failed. */
   get isOver(): boolean {
     return this.#isClosed || this.#error !== null;
   }
@@ -115,7 +117,7 @@ export class ConnectionEnd implements Endpoint {
     this.link.onClosed();
   }
 
-  /** The other side learns of it when it can be reached again. */
+  /** Fails this end with ETIMEDOUT. The other side gets a reset once it is reachable again. */
   timeOut(): void {
     this.#error ??= 'ETIMEDOUT';
     this.link.send('reset');
@@ -128,7 +130,10 @@ export class ConnectionEnd implements Endpoint {
     if (hasWaited) this.onChange();
   }
 
-  /** null: nothing has arrived. As on Linux, bytes that have arrived before a reset can still be read. */
+  /**
+   * Returns bytes, an end code, or null if nothing has arrived. As on Linux, bytes that arrived before a
+   * reset can still be read.
+   */
   read(bytesMax = chunkBytes): Buffer | EndCode | null {
     if (this.#receivedBytes === 0) return this.#hasEof ? 'EOF' : this.#error;
     const all = Buffer.concat(this.#received);
@@ -156,7 +161,10 @@ export class ConnectionEnd implements Endpoint {
     this.#hasSentEof = true;
   }
 
-  /** Unread bytes turn a close into a reset. With `vanish`, the other side is told nothing. */
+  /**
+   * Closes this end. As in TCP, unread bytes turn a close into a reset. With `vanish`, the peer is not
+   * notified.
+   */
   close(how: 'close' | 'reset' | 'vanish'): void {
     if (this.#isClosed) return;
     const isReset = how === 'reset' || (how === 'close' && this.#receivedBytes > 0);

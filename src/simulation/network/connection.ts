@@ -1,5 +1,5 @@
-// One established connection between two programs: its two ends, the faults between them, and what the
-// programs have said to each other.
+// One established connection between two programs: its two ends, the faults between them, and the messages
+// that the programs have exchanged.
 
 import type { Random } from '../../core/model/random.ts';
 import { type Direction, FaultyConnection } from '../../foundation/faults/streams/connection.ts';
@@ -32,7 +32,7 @@ interface ConnectionOptions {
 
 interface InFlight {
   readonly message: Message;
-  /** The position of its end in the stream. */
+  /** The stream offset at which the message ends. */
   readonly untilByte: number;
   readonly sentMs: number;
 }
@@ -41,9 +41,9 @@ const opposite = { requests: 'responses', responses: 'requests' } as const;
 const noBytes = Buffer.alloc(0);
 
 export class Connection {
-  /** The caller, and the callee. */
+  /** The host that connected, and the host that accepted. */
   readonly hosts: readonly [string, string];
-  /** By the direction in which each one sends. */
+  /** The two ends, by the direction in which each one sends. */
   readonly ends: Readonly<Record<Direction, ConnectionEnd>>;
   wasRefused = false;
   readonly #options: ConnectionOptions;
@@ -51,7 +51,7 @@ export class Connection {
   readonly #conversation: Conversation;
   readonly #faults = new Map<StreamRule, Direction>();
   readonly #silences: Readonly<Record<Direction, SilenceTimer>>;
-  /** The fault of a side that has lost its power. */
+  /** The rule that makes the connection half-open after one side has lost power. */
   #powerCut: StreamRule | null = null;
   #linkRules: readonly StreamRule[] = [];
   /** The messages that their receiver has not read yet. */
@@ -93,7 +93,10 @@ export class Connection {
     this.#applyRules();
   }
 
-  /** The other side finds out only when the host is back and gets bytes or a keep-alive probe from it. */
+  /**
+   * Cuts the power of `host`. The other side notices only when the host is back and receives its data or
+   * keep-alive probe.
+   */
   cutPower(host: string, durationMs: number): void {
     const survivor = host === this.hosts[0] ? 'responses' : 'requests';
     const { probeInMs } = this.#silences[survivor];
@@ -113,7 +116,7 @@ export class Connection {
     return [...unread.filter(({ role }) => role === 'response'), ...this.#conversation.unanswered];
   }
 
-  /** A fault of this connection alone. */
+  /** Applies a fault to this connection only. */
   #inject(direction: Direction, rule: StreamRule, durationMs: number): void {
     this.#faults.set(rule, direction);
     this.#applyRules();
@@ -129,7 +132,8 @@ export class Connection {
       ...[...this.#faults].filter(([, hit]) => hit === direction).map(([rule]) => rule),
     ];
     this.#streams.apply({ requests: rulesOf('requests'), responses: rulesOf('responses') });
-    // The faults of single messages are those of a proxy, which still answers probes.
+    // Only splits and power cuts silence keep-alive probes. Faults of single messages act like a proxy,
+    // which still answers them.
     const isSilent =
       this.#linkRules.some(({ isCut }) => isCut) ||
       (this.#powerCut !== null && this.#faults.has(this.#powerCut));
@@ -201,7 +205,10 @@ export class Connection {
     this.#streams.onDrain(direction);
   }
 
-  /** An orderly close is worth a step only if it leaves a request without its response. */
+  /**
+   * Reports the end of the connection. An orderly close counts as a failure only if a request is left
+   * without a response.
+   */
   #onEndSeen(direction: Direction, code: EndCode, observer: NetworkObserver): void {
     const request = direction === 'requests' ? (this.#awaited[0] ?? null) : null;
     const peer = this.#conversation.receivers[direction];

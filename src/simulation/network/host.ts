@@ -7,18 +7,18 @@ import type { NetworkObserver } from './observer.ts';
 import type { SystemErrorCode } from './system-errors.ts';
 
 export interface Listener {
-  /** Of the process that listens. */
+  /** The observer of the listening process. */
   readonly observer: NetworkObserver;
   readonly onConnection: (end: ConnectionEnd) => void;
 }
 
-/** The range of Linux. */
+/** Linux's default range of ephemeral ports. */
 const ephemeralPorts = { first: 32_768, count: 28_232 };
 
 export class Host {
   readonly name: string;
   readonly ip: string;
-  /** Without power, it does not even refuse connections. */
+  /** A host without power does not respond at all, not even to refuse a connection. */
   hasPower = true;
   hasListened = false;
   readonly #listeners = new Map<Address, Listener>();
@@ -38,7 +38,7 @@ export class Host {
     return this.#listeners.size > 0;
   }
 
-  /** True if this port has ever replaced port 0. A program may then also bind it by its number. */
+  /** True if this port was ever assigned for a bind to port 0, even if a program later binds it by number. */
   hasChosen(port: Address['port']): boolean {
     return this.#chosenPorts.has(port);
   }
@@ -66,7 +66,7 @@ export class Host {
     return [...this.#listeners].find(([bound]) => covers(bound, to))?.[1];
   }
 
-  /** The local address of a new connection to this one. */
+  /** Picks the local address for a new connection to the given address. */
   ephemeralAddress({ ip }: Address): Address {
     return { ip: ip === null || isLoopback(ip) ? ip : this.ip, port: this.#nextPort() };
   }

@@ -15,7 +15,10 @@ import { Host } from './host.ts';
 import type { NetworkObserver } from './observer.ts';
 import type { SystemErrorCode } from './system-errors.ts';
 
-/** Hits all connections between two hosts. `isBroken` also refuses new ones. */
+/**
+ * A fault that affects all connections between two hosts. If its rule has `isBroken`, new ones are refused
+ * too.
+ */
 interface LinkFault {
   readonly hosts: readonly [string, string];
   readonly rule: StreamRule;
@@ -30,14 +33,17 @@ export interface Dial {
   readonly to: Address;
   /** False once the caller has given up. */
   readonly isWanted: () => boolean;
-  /** `isInjected`: a fault between the two hosts has made it fail. */
+  /** Receives the result. `isInjected` is true if a fault between the two hosts made the attempt fail. */
   readonly onResult: (result: ConnectionEnd | SystemErrorCode, isInjected: boolean) => void;
 }
 
 /** Linux sends a SYN again after these times, and then gives up. */
 const synTimeoutsMs = [1000, 2000, 4000, 8000, 16_000, 32_000, 64_000];
 const handshakeMs = 2;
-/** More than clients retry by default. Further attempts would cost time and show nothing new. */
+/**
+ * How many connections one fault refuses. This exceeds the default retries of clients; more would only cost
+ * time.
+ */
 const refusalsMax = 25;
 
 export class Network {
@@ -46,7 +52,7 @@ export class Network {
   readonly #hosts: Host[] = [];
   readonly #connections = new Set<Connection>();
   readonly #faults = new Set<LinkFault>();
-  /** Never zero, so that time passes in a loop of messages. */
+  /** The base latency. It is never zero, so that time passes even in an endless exchange of messages. */
   readonly #latency: StreamRule;
   #dials = 0;
 
@@ -129,7 +135,8 @@ export class Network {
       caller: { host: caller.name, address: from, observer },
       callee: { host: callee.name, address: to, observer: listener.observer },
       scheduler: this.#scheduler,
-      // A connection keeps its latencies when shrinking removes a fault on another host.
+      // Each connection has its own random stream, so its latencies stay the same when shrinking removes a
+      // fault elsewhere.
       random: this.#random.stream(`${caller.name}/${from.port}`),
       onClosed: () => this.#connections.delete(connection),
     });

@@ -4,49 +4,49 @@ import type { Direction } from '../../foundation/faults/streams/connection.ts';
 import type { StreamRule } from '../../foundation/faults/streams/stream.ts';
 import type { Message } from './protocols/message.ts';
 
-/** Is told what one process does on the network. */
+/** Observes what one process does on the network. */
 export interface NetworkObserver {
   onListen(port: number | string): void;
   /** The program calls `connect`, which may look up the address first. */
   onOpen(isByFetch: boolean): void;
   /** May inject faults, which includes killing the process. `peer` is the host and the port. */
   beforeConnect(peer: string, callee: string): void;
-  /** A fault has lost its attempt to connect, and the next one is made after this time. */
+  /** Called when a fault has dropped the connection attempt. The next attempt follows after `ms`. */
   onConnectDelayed(ms: number): void;
   /** An attempt to connect has ended. `callee` is empty if no host has the address. */
   afterConnect(callee: string, port: number | string, result: ConnectResult): void;
-  /** May inject faults, too. */
+  /** Called before the process sends data. May inject faults, like `beforeConnect`. */
   beforeSend(send: Send): void;
   /** The process has read a message, this long after it was sent. */
   onReceive(message: Message, afterMs: number, sender: string): void;
   /** The process closes or resets the connection. */
   onClose(connection: ObservedConnection): void;
-  /** The process learns that the connection has ended. `direction`: that in which it sends. */
+  /** Called when the process sees that the connection has ended. `direction` is the one in which it sends. */
   onEnd(connection: ObservedConnection, direction: Direction, code: string): void;
-  /** `request`: the oldest one that is still waiting for its response. */
+  /** Called when a connection fails. `request` is the oldest request that is still waiting for a response. */
   onFailure(failure: NetworkFailure, request: Message | null): void;
 }
 
 export interface ObservedConnection {
-  /** The caller, and the callee. */
+  /** The host that connected, and the host that accepted. */
   readonly hosts: readonly [string, string];
-  /** By the direction in which each one sends. */
+  /** The two ends, by the direction in which each one sends. */
   readonly ends: Readonly<
     Record<Direction, { readonly isOver: boolean; readonly isClosed: boolean }>
   >;
-  /** A fault that refuses connections has reset it, possibly right after its handshake. */
+  /** True if a `refuse` fault has reset the connection, possibly right after its handshake. */
   readonly wasRefused: boolean;
   /** The requests whose response the caller is still waiting for. */
   readonly unanswered: readonly Message[];
 }
 
-/** `injected`: a fault between the two hosts has made it fail. */
+/** How a connection attempt ended. `injected` means that a fault between the two hosts made it fail. */
 export type ConnectResult = 'connected' | 'injected' | 'failed';
 
 /** One write that begins at least one message. */
 export interface Send {
   readonly connection: ObservedConnection;
-  /** The caller of the connection, and its callee. */
+  /** The host that connected, and the host that accepted. */
   readonly hosts: readonly [string, string];
   readonly direction: Direction;
   readonly messages: readonly [Message, ...Message[]];
@@ -59,6 +59,6 @@ export interface NetworkFailure {
   readonly during: 'connect' | 'connection';
   readonly peer: string;
   readonly code: string;
-  /** The address at which the peer listens instead, if that explains it. */
+  /** The address on which the peer listens instead, if that explains the failure. */
   readonly boundTo?: string;
 }

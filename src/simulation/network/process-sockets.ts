@@ -14,7 +14,7 @@ export function hasSockets(guest: Guest): boolean {
   return attached.has(guest);
 }
 
-/** Refuses a guest that has no network. `call`: what it has called. */
+/** Returns the guest's sockets. If it has no network, refuses the use of the function that `call` names. */
 export function socketsOf(guest: Guest, call: string): ProcessSockets {
   const sockets = attached.get(guest);
   if (sockets !== undefined) return sockets;
@@ -25,7 +25,7 @@ export class ProcessSockets {
   readonly guest: Guest;
   readonly network: Network;
   readonly host: Host;
-  /** Undo what the process has left in objects that outlive it. */
+  /** Functions that remove what the process has left in objects that outlive it. */
   readonly cleanUps = new Map<unknown, () => void>();
   /** The peers to which it is trying to connect. Deleting one cancels the attempt. */
   readonly dialing = new Map<object, string>();
@@ -47,8 +47,8 @@ export class ProcessSockets {
   }
 
   /**
-   * `onResult` is not called in an event of the guest. `attempt` identifies it in `dialing`. With
-   * `pathError`, the path of a Unix domain socket leads to none.
+   * Starts a connection attempt, which `attempt` identifies in `dialing`. `onResult` is called outside the
+   * guest's events. `pathError` is set if the path of a Unix domain socket could not be resolved.
    */
   connect(
     to: Address,
@@ -99,7 +99,7 @@ export class ProcessSockets {
     if (this.#ends.delete(end)) end.close(how);
   }
 
-  /** The machine goes down for this long, and tells nobody. Call it before `closeAll`. */
+  /** Cuts the host's power for `durationMs` without notifying its peers. Call this before `closeAll`. */
   cutPower(durationMs: number): void {
     const { host } = this;
     host.hasPower = false;
@@ -118,7 +118,7 @@ export class ProcessSockets {
   }
 }
 
-/** Many servers listen on localhost by default, where no other program can reach them. */
+/** Detects a server that listens on localhost only, a common default that no other program can reach. */
 function whyNot(callee: Host | undefined, to: Address): { readonly boundTo?: string } {
   const ip = callee?.boundAddresses.find(({ port }) => port === to.port)?.ip;
   return ip && isLoopback(ip) && !isLoopback(to.ip ?? '') ? { boundTo: ip } : {};

@@ -1,11 +1,11 @@
-// When Linux gives up a connection whose other side has gone silent, behind a split or without power. Probes
-// that are answered change nothing, so they are calculated and not sent. There is an event only during a
-// silence, and a run in which nothing else can happen still ends at once.
+// Models when Linux drops a connection whose peer has gone silent, because of a split or a power cut.
+// Keep-alive probes that would be answered change nothing, so they are calculated instead of sent. Events
+// are scheduled only during a silence, so an idle run can still end immediately.
 
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { ConnectionEnd } from './connection-end.ts';
 
-/** With the default of `tcp_retries2`. */
+/** How long Linux retransmits before it gives up, with the default `tcp_retries2`. */
 const retransmissionMs = 924_600;
 
 /** Watches one end of a connection. */
@@ -15,7 +15,7 @@ export class SilenceTimer {
   readonly #peer: ConnectionEnd;
   /** When a packet last arrived, which includes acknowledgments. */
   #heardMs: number;
-  /** null: the other side can be reached. */
+  /** When the peer became unreachable, or null while it is reachable. */
   #silentSinceMs: number | null = null;
   #isRetransmitting = false;
   #cancel = (): void => undefined;
@@ -43,7 +43,7 @@ export class SilenceTimer {
     this.restart();
   }
 
-  /** Either side has sent something. */
+  /** Called when either side has sent something. */
   onTraffic(): void {
     if (this.#silentSinceMs === null) this.#heardMs = this.#scheduler.nowMs;
     else if (this.#hasUnacknowledged) this.restart();
@@ -65,7 +65,9 @@ export class SilenceTimer {
     return this.#end.sentBytes > this.#peer.arrivedBytes;
   }
 
-  /** Linux sends no probes while it retransmits. */
+  /**
+   * The time until the connection times out, or null for never. Linux sends no probes while it retransmits.
+   */
   get #timeoutMs(): number | null {
     if (this.#isRetransmitting) return retransmissionMs;
     const { keepAlive } = this.#end;

@@ -18,7 +18,7 @@ export type SystemErrorCode =
   | 'EPROTO'
   | 'ETIMEDOUT';
 
-/** As libuv returns it. */
+/** Returns the negative error number, as libuv does. */
 export function errnoOf(code: SystemErrorCode): number {
   return -constants.errno[code];
 }

@@ -1,5 +1,5 @@
-// Recognizes a call of `simulate` by the lines of source code that have made it. This is for test runners
-// that do not tell the name of the test, where the number of a call changes when a test is added above it.
+// Identifies a call of `simulate` by the source lines that made it. This is for test runners that do not
+// expose the test's name, where a call's number would change whenever a test is added above it.
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ export interface NotedPlace extends CallPlace {
 
 const calls = new Map<string, number>();
 
-/** Counts the call. */
+/** Records the source lines of the current call, and how many calls have come from them. */
 export function notePlace(): NotedPlace {
   const frames = framesIn(stackHere()).filter(({ owner }) => owner === 'user');
   const files = new Map(frames.map(({ path }) => [path, linesOf(path)]));
@@ -27,7 +27,9 @@ export function notePlace(): NotedPlace {
   return { lines, call, hasLines };
 }
 
-/** null: the lines of `wanted` have been edited, so only the number of the call can tell. */
+/**
+ * Is this the wanted call? Null if its source lines have been edited, so only the call's number can decide.
+ */
 export function isAtPlace(here: NotedPlace, wanted: CallPlace): boolean | null {
   if (here.lines.join() === wanted.lines.join()) return here.call === wanted.call;
   return here.hasLines(wanted.lines) ? false : null;

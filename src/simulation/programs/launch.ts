@@ -8,16 +8,16 @@ import type { Program, World } from './types.ts';
 import { currentWorld } from './world.ts';
 
 export interface LaunchOptions extends GuestOptions {
-  /** For a file, besides its own. */
+  /** Environment variables for a program that is a file, in addition to its own. */
   readonly env: Readonly<Record<string, string>>;
   /** The function has returned, or the main module of the file has been evaluated. */
   readonly onLoaded: () => void;
-  /** The process of a file has ended by itself. */
+  /** Called when a program that is a file exits by itself. */
   readonly onExit: (code: number) => void;
   readonly onExitCode: () => void;
 }
 
-/** The program begins in a later event. By then, the guest must have its world. */
+/** Starts the program in a later event. The caller must give the guest its `World` before then. */
 export function launch(program: Program | FileProgram, options: LaunchOptions): Guest {
   if (typeof program !== 'function') return launchFile(program, options);
   const guest = new Guest(options);

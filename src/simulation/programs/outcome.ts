@@ -1,4 +1,4 @@
-// Tells the user how a process has ended, and how much of a search that has passed was excused.
+// Describes how a process ended, and how many errors were excused in a search that passed.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
@@ -8,7 +8,7 @@ import { withoutNumbers } from '../search/search.ts';
 import type { Step } from '../trace/steps.ts';
 import type { FaultName, SimulateResult } from './types.ts';
 
-/** An end of a process that a fault has caused. */
+/** A crash or exit of a process that was caused by a fault. */
 export interface Excuse {
   readonly program: string;
   readonly message: string;
@@ -17,7 +17,7 @@ export interface Excuse {
 
 interface End {
   readonly error: unknown;
-  /** null: nothing has caught the error. */
+  /** The exit code, or null if the process ended with an uncaught error. */
   readonly exitCode: number | null;
   readonly isCheckAfterFault?: boolean;
 }
@@ -41,7 +41,7 @@ export function describeEnd(who: string, { error, exitCode, isCheckAfterFault }:
   const text = stripVTControlCharacters(String(message));
   const why = exit === null ? text : `${exit}: ${text}`;
   const location = locationIn(String(stack));
-  // Without its cause, `fetch failed` says nothing.
+  // Add the message of the cause, because `fetch failed` alone explains nothing.
   const reason: unknown = Object(cause).message;
   const told = typeof reason === 'string' && reason !== text ? `${why}: ${reason}` : why;
   const symptom = error instanceof DsysError ? error.code : (location ?? withoutNumbers(why));
@@ -54,7 +54,7 @@ export function describeEnd(who: string, { error, exitCode, isCheckAfterFault }:
 /** The excuses of all runs of a search. */
 export class ExcuseCounts {
   excusedCrashes = 0;
-  /** By the program and its message without numbers. */
+  /** The excuses, grouped by program and by message with its numbers removed. */
   readonly #groups = new Map<string, Excuse[]>();
 
   add(excuses: readonly Excuse[]): void {

@@ -41,7 +41,7 @@ import type { FaultName } from './types.ts';
 import { Watchdog } from './watchdog.ts';
 
 export interface ProgramRunResult extends RecordedResult, Observations {
-  /** With the faults that were chosen. It repeats this run. */
+  /** The plan that replays this run, including the faults that were chosen. */
   readonly plan: FaultPlan;
   /** For each label of `sometimes`, whether its condition was true. */
   readonly situations: Readonly<Record<string, boolean>>;
@@ -56,7 +56,10 @@ export interface ProgramRunResult extends RecordedResult, Observations {
 }
 
 export interface RunOptions {
-  /** `explained`: steps get their lines in the source. `recorded`: also with the events for the page. */
+  /**
+   * How much to collect. `explained` adds source lines to the steps; `recorded` also adds the events for
+   * the web UI.
+   */
   readonly detail?: 'explained' | 'recorded';
   readonly isExamined?: boolean;
   readonly onStep?: (steps: readonly Step[]) => void;
@@ -66,19 +69,22 @@ type Ending = Pick<ProgramRunResult, 'verdict' | 'why' | 'symptom' | 'note' | 'c
 
 const hang = 'never ends';
 const restartMs = 300;
-/** After the faults have ended, programs get this time to learn of broken connections. */
+/** How long programs get to notice broken connections after the faults have ended. */
 const settleMs = 20;
 /**
- * One program that exits can make the next one exit. But programs that still do that to each other after this
- * time will never recover.
+ * How long after the faults programs may keep crashing. One exit can cause the next, but programs that
+ * still do this to each other after this time will never recover.
  */
 const restartsMs = 30_000;
-/** For ports that a restarted server does not have to open again. */
+/** How long to wait for ports that a restarted server is not required to reopen. */
 const optionalPortsMs = 30_000;
-/** After a fault of the cluster, it may have to elect a leader, and clients have to find that one. */
+/** The time that the cluster gets after a fault to elect a leader, and that clients get to find it. */
 const electionMs = 1000;
 
-/** A run begins without a cluster, because starting one takes longer than many whole runs. */
+/**
+ * Runs the plan. It tries without a cluster first, because starting one takes longer than many whole runs,
+ * and starts over with one if a program needs it.
+ */
 export async function play(
   plan: ProgramPlan,
   settings: Settings,
@@ -94,7 +100,7 @@ function crashEventOf(exitCode: number | null): Step['event'] {
     : { kind: 'exit', code: exitCode };
 }
 
-/** Of a run without a cluster. */
+/** Creates the first timeline event of a run without a cluster. */
 function openingOf(seed: string): TimelineEvent {
   const cluster = `seed ${seed}`;
   return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
@@ -125,13 +131,13 @@ class ProgramSimulation implements RunContext {
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
   #isSetUp = false;
-  /** Only the run without faults has them, and the other runs take them from its plan. */
+  /** The server roles that the fault-free run has learned. The other runs get them from their plan. */
   #learnedRoles: ServerRoles = {};
   readonly #clusterFaults = new Map<object, Delay | undefined>();
   readonly #excuses: Excuse[] = [];
-  /** The programs that wait for servers to listen again. The run itself has an empty name. */
+  /** The programs that are waiting for servers to listen again. The empty name stands for the run itself. */
   readonly #healers = new Set<string>();
-  /** null: the run is over. An ending of null asks for a cluster. */
+  /** Ends the run, and is null once it has ended. Passing null restarts the run with a cluster. */
   #resolve: ((ending: Ending | null | Promise<never>) => void) | null = null;
 
   constructor(plan: ProgramPlan, settings: Settings, options: RunOptions) {
@@ -162,7 +168,7 @@ class ProgramSimulation implements RunContext {
     );
   }
 
-  /** null: it needs a cluster, and has none. */
+  /** Runs the test. Returns null if it turns out to need a cluster and was started without one. */
   async play(): Promise<ProgramRunResult | null> {
     const over = new Promise<Ending | null>((resolve, reject) => {
       this.#resolve = resolve;
@@ -265,7 +271,7 @@ class ProgramSimulation implements RunContext {
       this.history.addDelay(cause.fault, name, restartMs);
       program.crash(restartMs, cause.fault, crashEventOf(exitCode));
     } else {
-      // Its sockets stay open, so that the other programs need not deal with its end.
+      // Leave its sockets open, so that the other programs do not have to handle its end.
       this.record(step);
       void this.#finish({ ...ending, verdict: 'unknown' });
     }
@@ -365,13 +371,13 @@ class ProgramSimulation implements RunContext {
     this.#isSetUp = true;
     for (const program of [...this.#programs.values(), this.#test]) program.start();
     await this.#test.returned;
-    // A rejection that the test has left unhandled is reported first.
+    // Yield once, so that an unhandled rejection of the test is reported first.
     await this.scheduler.sleep(0);
     this.record({ who: 'test', event: { kind: 'return' } });
     await this.#finish({ verdict: 'valid', why: '', symptom: '' });
   }
 
-  /** The test may have ended while a server was down. That server must still prove that it can recover. */
+  /** Ends the run. If a server is down, first waits for it to prove that it can recover. */
   async #finish(ending: Ending): Promise<void> {
     if (this.seed === baselineSeed) this.#learnedRoles = this.servers.learnRoles();
     if (this.servers.describeMissing() !== null) {

@@ -1,4 +1,4 @@
-// The search of `simulate`: what its plans and runs are, and what it collects over all seeds.
+// Connects `simulate` to the seed search: defines its plans and runs, and collects totals over all seeds.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { outside } from '../runtime/guest.ts';
@@ -56,7 +56,7 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
   return { ...found, run: { ...found.run, story }, sometimes, excuses };
 }
 
-/** A run that takes long says what it is doing. */
+/** Returns a function that reports the progress of a slow run on stderr. */
 function progressOf(seed: string): (steps: readonly Step[]) => void {
   let dueMs = monotonicMs() + progressMs;
   const report = (steps: readonly Step[]): void => {

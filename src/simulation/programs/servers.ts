@@ -1,4 +1,5 @@
-// Knows which programs must listen again after the faults, and whether a fault explains a refused connection.
+// Tracks which programs must listen again after the faults, and whether a fault explains a refused
+// connection.
 
 import { type Address, isLoopback } from '../network/address.ts';
 import type { Host } from '../network/host.ts';
@@ -11,21 +12,32 @@ type Port = Address['port'];
 
 interface Server {
   readonly host: Host;
-  /** Where its process has listened. */
+  /** The addresses on which the server's process has listened. */
   readonly opened: Set<Address>;
-  /** The ports that it has lost, each with the fault that is the reason. */
+  /** The ports that the server has lost, each with the fault that caused the loss. */
   readonly lost: Map<Port, FaultName>;
-  /** Those on which it first listened after a fault, as a standby does when it takes over. */
+  /** The ports on which it first listened after a fault, as a standby does when it takes over. */
   readonly takenOver: Set<Port>;
-  /** Those whose refusal has excused an error. The excuse holds only if it listens on them in the end. */
+  /**
+   * The ports whose refused connections have excused an error. The excuse holds only if they are open in
+   * the end.
+   */
   readonly promised: Set<Port>;
-  /** It must listen on as many ports again. Their numbers may be different at each start. */
+  /**
+   * The addresses that it had before a fault. It must listen on as many ports again, though not on the same
+   * numbers.
+   */
   needed: readonly Address[];
-  /** Its process has received a request. If it stops listening after that, it has still recovered. */
+  /**
+   * True if its process has received a request. It then counts as recovered, even if it stops listening
+   * later.
+   */
   hasServed: boolean;
-  /** It has exited with the code 0 in response to a failure, before it ever listened. */
+  /** True if it exited with code 0 in response to a failure, before it ever listened. */
   hasGivenUp: boolean;
-  /** Another program has taken over its port, so it may come back as a standby that does not listen. */
+  /**
+   * True if another program has taken over its port, so it may come back as a standby that does not listen.
+   */
   isReplaced: boolean;
 }
 
@@ -56,7 +68,10 @@ export class Servers {
     });
   }
 
-  /** At the end of the run without faults. Returns what the other runs need to know. */
+  /**
+   * Called at the end of the fault-free run. Returns which servers are permanent and which stop by
+   * themselves.
+   */
   learnRoles(): ServerRoles {
     const names = (isListening: boolean) =>
       [...this.#servers.values()]
@@ -91,11 +106,11 @@ export class Servers {
     this.#serverOf(program).hasServed = true;
   }
 
-  /** It has crashed, or has closed its ports in response to a failure. */
+  /** Records that the program has crashed, or has closed its ports in response to a failure. */
   onDown(program: string, fault: FaultName): void {
     const server = this.#serverOf(program);
     const { host, opened, lost, takenOver } = server;
-    // A port that the system has chosen may be one for a single transfer.
+    // Prefer fixed ports, because a port that the system chose may have been for a single transfer.
     const fixed = host.boundAddresses.filter(({ port }) => !host.hasChosen(port));
     const needed = fixed.length > 0 ? fixed : [...opened].slice(0, 1);
     if (portsOf(needed).size > portsOf(server.needed).size) server.needed = needed;
@@ -106,13 +121,13 @@ export class Servers {
     this.#findReplacedServers();
   }
 
-  /** It has exited with the code 0, although it had not recovered from a failure. */
+  /** Records that the program exited with code 0 without having recovered from a failure. */
   onGiveUp(program: string): void {
     const server = this.#serverOf(program);
     server.hasGivenUp = !server.host.hasListened && this.#isPermanent(server);
   }
 
-  /** From now on, no fault explains a closed port. */
+  /** Called when all faults are healed. From now on, no fault explains a closed port. */
   onHealed(): void {
     for (const { lost } of this.#servers.values()) lost.clear();
   }
@@ -126,7 +141,10 @@ export class Servers {
     return this.#describe(this.#serverOf(program)) !== null;
   }
 
-  /** Why the run cannot pass yet; null: all servers listen. `except`: a program that waits for the others. */
+  /**
+   * Describes a server that is not listening yet, or returns null if all are. `except` names a program to
+   * ignore.
+   */
   describeMissing(except = ''): { readonly program: string; readonly what: string } | null {
     for (const [program, server] of this.#servers) {
       const what = program === except ? null : this.#describe(server);
@@ -157,8 +175,8 @@ export class Servers {
   }
 
   /**
-   * Long after the faults, only a server that is still recovering explains a crash. It does not if it is down
-   * because this program has refused it in turn, directly or through others.
+   * Can a crash long after the faults be excused? Only if a server that is still recovering refused the
+   * connection, and that server is not itself waiting for this program, directly or indirectly.
    */
   excuseLateCrash(program: string, { resource, closedPort }: Cause): boolean {
     if (closedPort === undefined || resource === null) return false;
@@ -191,7 +209,10 @@ export class Servers {
       : null;
   }
 
-  /** Replicas that listen side by side without faults do not replace each other. */
+  /**
+   * Marks servers whose port another program has taken over. Replicas that all listen in the fault-free run
+   * do not count.
+   */
   #findReplacedServers(): void {
     const servers = [...this.#servers.values()];
     for (const server of servers)
@@ -207,7 +228,7 @@ function portsOf(addresses: Iterable<Address>): ReadonlySet<Port> {
   return new Set(Array.from(addresses, ({ port }) => port));
 }
 
-/** The needed ports that are closed, unless as many others are open. */
+/** Returns the needed ports that are closed, or none if at least as many ports are open. */
 function lacking(needed: readonly Address[], open: readonly Address[]): readonly Port[] {
   const neededPorts = portsOf(needed);
   const openPorts = portsOf(open);

@@ -30,7 +30,7 @@ export interface Settings
   extends Required<
     Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs' | ServiceName>
   > {
-  /** Those that the options ask for. */
+  /** The built-in services that the options enable. */
   readonly services: readonly ServiceName[];
   readonly seeds: readonly string[];
   readonly test: Program;
@@ -40,9 +40,9 @@ export interface Settings
 }
 
 export interface FileProgram extends Required<Omit<ProgramFile, 'file'>> {
-  /** Absolute, and without symbolic links. */
+  /** The absolute path of the file, without symbolic links. */
   readonly path: string;
-  /** The modules that it must not load afresh, by name. */
+  /** The modules that the program shares with the test instead of loading its own copy, by name. */
   readonly shared: Readonly<Record<string, unknown>>;
 }
 

@@ -54,7 +54,8 @@ export type {
 } from './types.ts';
 export { sometimes };
 
-// Now, because the modules of the program may keep references to timers when they are loaded.
+// Install the runtime on import, because the program's modules may capture the timer functions when they
+// load.
 installRuntime();
 connectOverride.connect = () => currentWorld()?.connect();
 
@@ -93,7 +94,7 @@ export async function simulate(
     });
   } catch (error) {
     if (!(error instanceof DsysError) || error.hint === '') throw error;
-    // Test runners print only the message.
+    // Append the advice to the message, because test runners print nothing else.
     const message = `${error.message}\n${formatAdvice(error.advice)}`;
     const failure = error.with({ message, cause: error.cause });
     // Node.js prints the source line of the first frame, which should be the user's call. After a new turn
@@ -137,7 +138,10 @@ async function search(
   }
 }
 
-/** Runs the plan once more. If that fails, only the page reports it. */
+/**
+ * Runs the plan again to record its events and logs. If that fails, the error shows only in the HTML
+ * report.
+ */
 async function recordedParts(
   plan: ProgramPlan,
   settings: Settings,
@@ -166,7 +170,10 @@ const skipped: SimulateResult = {
   sometimes: {},
 };
 
-/** null: no replay is wanted. If it is that of another call, this one is skipped. */
+/**
+ * Handles a request from `dsys replay`. Returns null if there is none, and skips this call if the request
+ * is for another.
+ */
 async function replay(
   caller: Omit<NotedCall, 'onFailure'>,
   settings: Settings,
@@ -182,7 +189,7 @@ async function replay(
     });
   try {
     const plan = decodePlan(request.plan);
-    // A search begins with the run without faults too, in which packages fill their caches and pools.
+    // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
     await inRuntime(() => play(baselinePlan(settings), settings));
     if (request.port !== null) awaitDebugger(request.port);
     const { cause, uses, excuses, ...run } = await record(plan, settings);

@@ -14,14 +14,14 @@ import type { Scheduler } from '../runtime/scheduler.ts';
 
 const partitions = 4;
 const readyMsMax = 30_000;
-/** Before and after a jump, the cluster gets this time to elect leaders and to let values expire. */
+/** The time that the cluster gets before and after a jump to elect leaders and expire values. */
 const settleMs = 1000;
 
 interface SimulatedClusterOptions {
   readonly scheduler: Scheduler;
   readonly seed: string;
   readonly nodes: number;
-  /** With the events for the page. */
+  /** True if timeline events are recorded for the web UI. */
   readonly isRecorded: boolean;
   /** True while a program waits for the cluster, which may then wake it at any time. */
   readonly isAwaited: () => boolean;
@@ -34,18 +34,19 @@ export class SimulatedCluster {
   readonly nemesis: TriggerNemesis;
   readonly timeline: TimelineObserver | null;
   readonly #scheduler: Scheduler;
-  /** All jumps of the cluster, whether they are wanted or save ticks. */
+  /** The total of all time jumps, both those requested with `advance` and those made to save ticks. */
   #aheadMs = 0;
   #skippedMs = 0;
   /** For how long nothing has happened but ticks. */
   #quietMs = 0;
   readonly #isAwaited: () => boolean;
-  /** Questions to the cluster that are open. Their timers are not on the scheduler. */
+  /** The number of dsys's own pending queries to the cluster. Their timers are not on the scheduler. */
   #questions = 0;
 
   constructor({ scheduler, seed, nodes, isRecorded, isAwaited, onFault }: SimulatedClusterOptions) {
     const usual = planOf({ nodes, consensus: 'raft' }, seed);
-    // The programs are under test, not the nodes.
+    // Give the cluster an instant network and disks, because the programs are under test and the nodes are
+    // not.
     const quick = { delayMin: 0, delayMax: 0 };
     const plan = { ...usual, partitions, network: { ...usual.network, ...quick }, disk: quick };
     this.#scheduler = scheduler;
@@ -78,7 +79,7 @@ export class SimulatedCluster {
     await this.untilReady();
   }
 
-  /** A scan needs a leader in every partition. */
+  /** Resolves when every partition has a leader, which is what a scan needs. */
   untilReady(): Promise<void> {
     return this.#ask(async () => {
       for await (const _ of this.system.db.scan({ limit: 1, timeoutMs: readyMsMax })) break;
@@ -91,7 +92,7 @@ export class SimulatedCluster {
     );
   }
 
-  /** Resolves when what is due has expired. */
+  /** Moves the clock forward, and resolves when everything that became due has expired. */
   async advance(byMs: number): Promise<void> {
     this.#jump(byMs);
     const look = async () =>
@@ -99,7 +100,7 @@ export class SimulatedCluster {
     await this.#ask(() => repeatUntil(this.system, readyMsMax, look, (groups) => groups === 0));
   }
 
-  /** Returns for how long the next tick can wait. */
+  /** Skips time if everything is idle. Returns how long the next tick can be postponed. */
   #skip(): number {
     const { freeMs } = this.#scheduler;
     const isQuiet = freeMs > settleMs && this.#questions === 0 && !this.#isAwaited();

@@ -45,7 +45,10 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   readonly isExplained: boolean;
   readonly isHealed: boolean;
   readonly uses: UseLog | null;
-  /** null: the run has none, and ends now so that it can begin again with one. */
+  /**
+   * Returns the cluster. If the run has none, returns null and ends the run so that it can restart with
+   * one.
+   */
   needCluster(): SimulatedCluster | null;
   wallMs(): number;
   advance(time: string | number): Promise<void>;
@@ -54,9 +57,9 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   reach(point: InjectionPoint): readonly CallFault[];
   sometimes(label: string, isReached: boolean): void;
   onFault(kind: FaultName, program: string, durationMs: number, delayMs?: number): void;
-  /** The process has been stopped. It is for the run to fail, or to restart it. */
+  /** Called when a process has ended. The run decides whether to fail or to restart it. */
   onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void;
-  /** A bug that has not ended the process. */
+  /** Called for a bug that did not end the process, such as a logged assertion failure. */
   onBug(program: SimulatedProgram, error: Error): void;
   programNamed(name: string): SimulatedProgram | undefined;
   onRefusal(error: DsysError): void;
@@ -67,7 +70,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
 
 /** An error that nothing has caught, or an exit with a code other than 0. */
 export interface ProcessEnd extends Decision {
-  /** null: it is an error. */
+  /** The exit code, or null for an uncaught error. */
   readonly exitCode: number | null;
   readonly startMs: number;
 }
@@ -95,7 +98,7 @@ export class SimulatedProgram {
   readonly returned: Promise<void>;
   readonly #program: Program | FileProgram;
   readonly #context: RunContext;
-  /** A built-in service can crash, but its timers, calls and errors are not under test. */
+  /** True for a built-in service. It can crash, but its timers, calls and errors are not under test. */
   readonly #isService: boolean;
   readonly #host: Host;
   readonly #disk: Disk;
@@ -105,7 +108,7 @@ export class SimulatedProgram {
   #clients = 0;
   #clockOffMs = 0;
   #hasChangedDisk = false;
-  /** Ends its pause, or starts it after a crash; null: it runs. */
+  /** Resumes the paused program, or restarts the crashed one. Null while it is running. */
   #recover: (() => void) | null = null;
 
   constructor(name: string, program: Program | FileProgram, context: RunContext) {
@@ -125,7 +128,7 @@ export class SimulatedProgram {
     return (this.#process?.clients?.openCalls.length ?? 0) > 0;
   }
 
-  /** The fault because of which it has stopped listening, to exit when its requests have ended. */
+  /** The fault that made the program stop listening and begin a graceful shutdown, if any. */
   get shutdownFault(): FaultName | null {
     return this.#process?.site.excuses.shutdown?.fault ?? null;
   }
@@ -174,7 +177,10 @@ export class SimulatedProgram {
     if (context.isExplained && !this.#isService) trackOrigins(guest);
   }
 
-  /** `event` tells the user why. `fault` explains the errors that other programs get from the crash. */
+  /**
+   * Kills the process for `forMs`. `event` is shown to the user, and `fault` excuses the errors of other
+   * programs.
+   */
   crash(forMs: number, fault: FaultName, event: ProgramEvent, location: Location = null): void {
     const { history, network, servers } = this.#context;
     if (this.#process === null) return;
@@ -200,7 +206,7 @@ export class SimulatedProgram {
     this.#recover?.();
   }
 
-  /** For the report of a hang. */
+  /** Records what the program is waiting for, for the report of a hang. */
   recordWhatItAwaits(): void {
     if (this.#process === null || this.#isService) return;
     const { guest, clients, sockets } = this.#process;
@@ -261,14 +267,17 @@ export class SimulatedProgram {
       this.#onReturn();
   }
 
-  /** Without this injection point, a server that gets no request would never have to restart. */
+  /**
+   * Makes listening an injection point. Without it, a server that gets no requests would never be
+   * restarted.
+   */
   #onListen(site: SiteContext, port: number | string): void {
     this.#context.servers.onListen(this.name);
     this.#onProgress('hasListened');
     if (this.#isService || this.name === 'test' || this.name === 'setup') return;
-    // The name is without the port, which may be different in each run.
+    // Leave the port out of the name, because it may differ between runs.
     const name = `${this.name}: listen`;
-    // The crash is an event of its own, so that the program can first complete its start.
+    // Crash in a separate event, so that the program can finish starting first.
     for (const fault of this.#context.reach({
       name,
       kinds: this.#crashes,
@@ -284,7 +293,10 @@ export class SimulatedProgram {
     this.#onReturn();
   }
 
-  /** The decision takes a few promises, so it is known before the next event. */
+  /**
+   * Kills the process and reports its end. `decide` only awaits promises, so it finishes before the next
+   * event.
+   */
   #onEnd(exitCode: number | null, decide: () => Promise<Decision>): void {
     const process = this.#process;
     if (process === null) return;
@@ -329,7 +341,8 @@ export class SimulatedProgram {
   #worldOf(process: Process): World {
     const context = this.#context;
     const { guest } = process;
-    // The program goes on in an event of its own, so not while it is paused or after it has crashed.
+    // Resume the program in an event of its own, so that it does not continue while paused or after a
+    // crash.
     const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
     const world: World = {
       seed: Number(context.seed),
@@ -369,7 +382,7 @@ export class SimulatedProgram {
     if (cluster === null) return retiredClient;
     process.clients ??= new ClientSite(process.site, cluster, context.scheduler);
     this.#clients += 1;
-    // The name of a client is short and plain.
+    // Client names must be short and have no special characters.
     const id = process.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
     const aheadMs = () => context.aheadMs;

@@ -21,7 +21,10 @@ export class Tally {
     this.#faults.push(kind);
   }
 
-  /** `error` is null if it has succeeded. After an error of a connection, the outcome is unknown. */
+  /**
+   * Counts an operation. `error` is null on success. After a connection error, the outcome counts as
+   * unknown.
+   */
   addOperation(error: unknown): void {
     if (error instanceof DsysError && error.code === 'invalid-argument') return;
     this.#operations += 1;

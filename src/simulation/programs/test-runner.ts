@@ -1,5 +1,5 @@
-// A function cannot be saved in a file, so `dsys replay` runs the user's test again. This finds out which
-// test calls `simulate`, and is both ends of the request to repeat one run there.
+// A function cannot be saved in a file, so `dsys replay` runs the user's test again. This module finds out
+// which test calls `simulate`, and implements both sides of the request to replay one run in that test.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,9 +15,9 @@ import { isAtPlace, type NotedPlace, notePlace } from './call-place.ts';
 
 export interface ReplayRequest {
   readonly caller: TestCall;
-  /** In its stored form, because the test may import another release of dsys. */
+  /** The plan in its stored form, because the test may import a different release of dsys. */
   readonly plan: StoredPlan;
-  /** For a debugger; null: none. */
+  /** The port on which to wait for a debugger, or null for none. */
   readonly port: number | null;
 }
 
@@ -31,7 +31,10 @@ interface RunnerState {
 
 export interface NotedCall extends Omit<TestCall, 'args'> {
   readonly place?: NotedPlace;
-  /** They are only needed after a failure. */
+  /**
+   * Returns the Node.js arguments that rerun the test. They are computed lazily, because only a failure
+   * needs them.
+   */
   readonly args: () => readonly string[];
   readonly onFailure: () => void;
 }
@@ -39,7 +42,7 @@ export interface NotedCall extends Omit<TestCall, 'args'> {
 const calls = new Map<string, { count: number; readonly failed: number[] }>();
 const noTimeout = `--testTimeout=${2 ** 31 - 1}`;
 
-/** Counts the call. */
+/** Identifies the current call of `simulate` by its test and its number within that test. */
 export function noteCall(): NotedCall {
   const vitest: RunnerState | undefined = Reflect.get(
     globalThis,
@@ -74,7 +77,7 @@ export function noteCall(): NotedCall {
   return { test, call, ...earlier, ...place, args, onFailure: () => void known.failed.push(call) };
 }
 
-/** What a replay of `wanted` does with this call. */
+/** Decides whether this call is replayed, skipped or made to fail when `wanted` is being replayed. */
 export function roleInReplay(
   { test, call, place }: Pick<NotedCall, 'test' | 'call' | 'place'>,
   wanted: TestCall,
@@ -82,11 +85,12 @@ export function roleInReplay(
   if (test !== wanted.test) return 'skip';
   if ((place && wanted.place && isAtPlace(place, wanted.place)) ?? call === wanted.call)
     return 'repeat';
-  // Otherwise the test would go on to calls that it did not make, and the numbers would be others.
+  // Calls that failed originally must fail again, or the test would make extra calls and shift their
+  // numbers.
   return wanted.failedCalls?.includes(call) ? 'fail' : 'skip';
 }
 
-/** null: this process was not started by `dsys replay`. */
+/** Returns the request from `dsys replay`, or null if this process was not started by it. */
 export function replayRequest():
   | (ReplayRequest & { readonly respond: (response: ReplayResponse) => void })
   | null {
@@ -100,7 +104,7 @@ const outputLines = 15;
 const outputLengthMax = 10_000;
 
 interface Launch {
-  /** Runs the test here; empty: as it was run before, in `directory`. */
+  /** The command that runs the test. If empty, the test is run as it was originally, in `directory`. */
   readonly command: readonly string[];
   readonly directory: string;
   readonly signal: AbortSignal;
@@ -117,7 +121,7 @@ export async function replayInTest(
   const child = spawn(words[0] ?? '', words.slice(1), {
     cwd: command.length === 0 && existsSync(directory) ? directory : '.',
     env: { ...env, DSYS_REPLAY: JSON.stringify({ ...request, file }) },
-    // The address for the debugger is on stderr.
+    // With a debugger, pass stderr through, because Node.js prints the debugger's address there.
     stdio: ['ignore', 'pipe', request.port === null ? 'pipe' : 'inherit'],
     signal,
   });

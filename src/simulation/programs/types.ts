@@ -1,12 +1,12 @@
-// The types of `dsys/sim`. They refer to no others than those of the client library and the evidence.
+// The public types of `dsys/sim`. They depend only on the types of the client library and of the evidence.
 
 import type { Db } from '../../database/client/api.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
 /**
- * Of a program: `pause`, `crash`, `skew` its clock. Of a message: `lose`, `delay`, `slice` it into pieces.
- * Of a connection: `reset`, `half-open`, `refuse`. Between programs or nodes: `split`, `slow`.
- * Of a node: `kill`. Of a disk: `power-cut`, `disk-full`, `disk-error`.
+ * A kind of fault. Programs: `pause`, `crash`, and clock `skew`. Messages: `lose`, `delay`, and `slice`
+ * into pieces. Connections: `reset`, `half-open`, `refuse`. Links between programs or nodes: `split`,
+ * `slow`. Nodes: `kill`. Disks: `power-cut`, `disk-full`, `disk-error`.
  */
 export type FaultName =
   | 'lose'
@@ -28,13 +28,13 @@ export type FaultName =
 /** What a simulated program can do besides ordinary JavaScript. */
 export interface World {
   readonly seed: number;
-  /** Of this program. The test itself is `test`. */
+  /** The name of this program. The test itself is called `test`. */
   readonly name: string;
-  /** 1 at first, and one more after each crash. */
+  /** How often this program has been started: 1 at first, and one more after each crash. */
   readonly starts: number;
   /** A directory on the disk of this program. It is empty at first, and survives crashes. */
   readonly dir: string;
-  /** Of the Redis gateway, which runs with the option `redis`. */
+  /** The URL of the Redis gateway, which runs if the option `redis` is set. */
   readonly redisUrl: string;
   /** A client of the simulated cluster. `connect` of `dsys` does the same while a simulation runs. */
   connect(): Promise<Db>;
@@ -44,12 +44,17 @@ export interface World {
    * program; for the test, the leader.
    */
   crash(target?: string): Promise<void>;
-  /** Lets the time of day jump for the cluster and all programs, by `'1h'` or by milliseconds. */
+  /**
+   * Moves the clock of the cluster and all programs forward, by a duration such as `'1h'` or by
+   * milliseconds.
+   */
   advance(time: string | number): Promise<void>;
-  /** Ends all faults, and no more come. Resolves when the cluster works and servers listen again. */
+  /**
+   * Ends all faults and injects no further ones. Resolves when the cluster works and servers listen again.
+   */
   heal(): Promise<void>;
   /**
-   * Resolves when these programs have returned; a file, when it listens or has exited. Default: all other
+   * Resolves when the named programs have returned or, for files, listen or have exited. Default: all other
    * programs.
    */
   finished(...programs: readonly string[]): Promise<void>;
@@ -69,24 +74,28 @@ export interface ProgramFile {
 }
 
 export interface SimulateOptions {
-  /** How many runs. Default 100; with `seed`, 1. */
+  /** The number of runs. Default: 100, or 1 if `seed` is given. */
   readonly seeds?: number;
   /** The first seed. Default: the environment variable DSYS_SEED, or 1. */
   readonly seed?: number | string;
-  /** Of the cluster. Default 3. */
+  /** The number of nodes in the cluster. Default: 3. */
   readonly nodes?: number;
-  /** They run beside the test, each on a host with its name. After a crash, they start again. */
+  /**
+   * Programs that run alongside the test, each on a host of the same name. They are restarted after a
+   * crash.
+   */
   readonly programs?: Readonly<Record<string, Program | ProgramFile>>;
-  /** True: the Redis gateway runs on the host `redis`. */
+  /** If true, the Redis gateway runs on the host `redis`. */
   readonly redis?: boolean;
   /** Runs first in each run, without faults. */
   readonly setup?: Program;
-  /** Default: all. */
+  /** The kinds of faults to inject. Default: all. */
   readonly faults?: readonly FaultName[];
-  /** True: an error that a fault has caused and that nothing catches is a failure, too. */
+  /** If true, an uncaught error fails the test even if a fault caused it. */
   readonly strict?: boolean;
   /**
-   * A run fails if it takes more simulated time after its last fault, besides long sleeps. Default 300,000.
+   * How much simulated time a run may take after its last fault, not counting long sleeps. Default:
+   * 300,000.
    */
   readonly timeMs?: number;
   /** Directory for the file that repeats a failure. Default: `test.replays` in DSYS_HOME. */
@@ -101,11 +110,14 @@ export interface SimulateResult {
   readonly undecided: number;
   /** How often a program has crashed with an error, or has exited, because of a fault. */
   readonly excusedCrashes: number;
-  /** Of the undecided runs and the excused crashes; null if there are none. */
+  /** The most common cause of the undecided runs and excused crashes, or null if there are none. */
   readonly mostCommonCause: string | null;
-  /** The same whenever the programs have done the same. */
+  /** A hash of all steps. It is the same whenever the programs behave the same. */
   readonly traceHash: string;
-  /** Of all runs together. Operations are calls of clients, requests, accesses to files, and timers. */
+  /**
+   * The evidence of all runs together. Client calls, requests, file accesses and timers count as
+   * operations.
+   */
   readonly evidence: Evidence;
   /** For each label of `sometimes`, the number of decided runs in which its condition was true. */
   readonly sometimes: Readonly<Record<string, number>>;

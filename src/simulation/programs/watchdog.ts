@@ -10,7 +10,7 @@ import type { Step } from '../trace/steps.ts';
 interface WatchdogOptions {
   readonly scheduler: Scheduler;
   readonly timeMs: number;
-  /** The faults have kept the programs busy for too long, and must end. */
+  /** Called when the faults have kept the programs busy for too long and must be ended. */
   readonly onLongFaults: () => void;
   /** `what` completes the sentence "the test …". */
   readonly onHang: (what: string) => void;
@@ -50,7 +50,7 @@ export class Watchdog {
     this.#faultsUntilMs = Math.min(this.#faultsUntilMs, this.#options.scheduler.nowMs);
   }
 
-  /** `steps`: all so far. */
+  /** Called after each step, with all steps so far. */
   onStep(steps: readonly Step[]): void {
     this.#steps = steps;
     if (steps.length === stepsMax)
@@ -58,7 +58,7 @@ export class Watchdog {
     else if (this.#isFaulty && ++this.#faultySteps === faultyStepsMax) this.#options.onLongFaults();
   }
 
-  /** `isDeserted`: no program has anything left to wait for. */
+  /** Called as time passes. `isDeserted` is true if no program has anything left to wait for. */
   onTimePassed(ms: number, isDeserted: boolean): void {
     const { timeMs, onLongFaults, onHang } = this.#options;
     if (this.#isFaulty) this.#faultyMs += ms;
@@ -70,7 +70,9 @@ export class Watchdog {
     } else if (this.#isFaulty && this.#faultyMs > faultyMsMax) onLongFaults();
   }
 
-  /** For a run without the ticks of a cluster. A long sleep counts as one interval. */
+  /**
+   * Checks the time periodically in a run that has no cluster to tick. A long sleep counts as one interval.
+   */
   checkRegularly(): void {
     const { scheduler, timeMs } = this.#options;
     const intervalMs = Math.min(checkMs, timeMs);
@@ -88,7 +90,9 @@ export class Watchdog {
   }
 }
 
-/** A clause that names the loop in which a run is; empty if its latest steps show none. */
+/**
+ * Describes the loop that the latest steps show, as a clause for the error message. Empty if there is none.
+ */
 export function loopIn(steps: readonly Step[]): string {
   const counts = new Map<string, number>();
   for (const { who, event } of steps.slice(-1000).filter((step) => step.event.kind !== 'log')) {

@@ -9,7 +9,7 @@ export function setWorld(guest: Guest, world: World): void {
   worlds.set(guest, world);
 }
 
-/** That of the simulated program that calls this. */
+/** Returns the `World` of the simulated program that is calling, if any. */
 export function currentWorld(): World | undefined {
   const guest = currentGuest();
   return guest && worlds.get(guest);

@@ -13,7 +13,10 @@ export function replaceAddons(): void {
   });
 }
 
-/** A package that needs its addon may at once throw an error of its own, which its stack trace shows. */
+/**
+ * Returns the error for loading an addon. If the package then fails immediately with its own error, the
+ * addon is blamed.
+ */
 export function declineAddon(guest: Guest, path: string): Error {
   const [folder = path] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(path) ?? [];
   const triedMs = guest.uptimeMs();

@@ -9,12 +9,12 @@
 // unsupported-apis.ts makes its refusals from these tables. A test fails when the running Node.js has a
 // module, a global, or a function in a mixed module that is not listed.
 
-/** Names are separated by spaces. Of a module, only the functions and classes are listed. */
+/** Space-separated lists of names. For a module, only its functions and classes are listed. */
 export interface Members {
   readonly pure?: string;
   readonly simulated?: string;
   readonly real?: string;
-  /** `*`: all others. */
+  /** The refused names, by the hint that is shown. `*` stands for all names that are not listed. */
   readonly refused?: { readonly [Hint in keyof typeof hints]?: string };
 }
 
@@ -43,7 +43,7 @@ export const hints = {
   webSocket: 'use a package such as ws',
 } as const;
 
-/** The modules that are of one kind as a whole. */
+/** The modules whose members all belong to the same category. */
 export const wholeModules: Members = {
   pure: `assert assert/strict constants events path path/posix path/win32 punycode querystring readline
     readline/promises sea stream stream/consumers stream/promises stream/web string_decoder sys test/reporters
@@ -233,7 +233,7 @@ export function namesIn(list = ''): readonly string[] {
   return list.split(/\s+/).filter((name) => name !== '');
 }
 
-/** Without `*`. */
+/** Returns all names that are listed explicitly, leaving out wildcards. */
 export function listedNames({ pure, simulated, real, refused = {} }: Members): readonly string[] {
   const all = [pure, simulated, real, ...Object.values(refused)].flatMap((list) => namesIn(list));
   return all.filter((name) => !name.endsWith('*'));

@@ -24,7 +24,7 @@ function replaceCalendar(): void {
   });
   const { prototype } = Intl.DateTimeFormat;
   replace(prototype, { formatToParts: ({ real }, date = Date.now()) => real(date) });
-  // A program may keep this function from a time when no guest was running.
+  // Look up the guest on each call, because a program may have saved this function before any guest ran.
   const withDate = (format: AnyFunction) => (date?: unknown) =>
     format(date === undefined ? currentGuest()?.wallMs() : date);
   wrapGetter(prototype, 'format', (format) => withDate(format as AnyFunction));
@@ -45,10 +45,10 @@ function replaceCalendar(): void {
 function replaceUptime(process: NodeJS.Process): void {
   const nanoseconds = ({ guest }: Call): number => Math.round(guest.uptimeMs() * 1e6);
   const uptime = ({ guest }: Call): number => guest.uptimeMs() / 1000;
-  // The real functions reject wrong arguments.
+  // Call the real function so that invalid arguments are rejected, and return its fields as zeros.
   const unused = ({ real }: Call, ...given: unknown[]): object =>
     Object.fromEntries(Object.keys(real(...given) as object).map((name) => [name, 0]));
-  // The machine has started before its first process.
+  // The machine started before its first process, so its uptime is never zero.
   replace(os, { uptime: (call) => Math.max(0.01, uptime(call)) });
   replace(process.hrtime, { bigint: (call) => BigInt(nanoseconds(call)) });
   replace(process, {
@@ -133,7 +133,7 @@ function replaceTimestamps(): void {
 
 const wrappers = new WeakSet<object>();
 
-/** `wrap` gets the real value, and is called for guests and for all other code. */
+/** Wraps a getter. `wrap` receives the real value, and is called for guests and all other code alike. */
 function wrapGetter(
   owner: object,
   name: string,

@@ -78,7 +78,7 @@ export class CommonJs {
   readonly Module: ModuleClass;
   readonly #host: CommonJsHost;
   #main: CommonJsModule | undefined;
-  /** From the variable NODE_PATH, unless it is that of the host. */
+  /** The directories in NODE_PATH, unless the variable has the same value as in the host. */
   #nodePaths: readonly string[] = [];
 
   constructor(host: CommonJsHost) {
@@ -199,7 +199,8 @@ export class CommonJs {
     try {
       return this.#find(name, parent, options);
     } catch (error) {
-      // Node.js knows only the extensions that the host has registered.
+      // Also try the extensions that the guest has registered, because Node.js only knows those of the
+      // host.
       const added = Object.keys(this.Module._extensions).filter(
         (each) => !standardExtensions.includes(each),
       );
@@ -234,7 +235,7 @@ export class CommonJs {
     return locateFrom(name, filename, JSON.stringify({ paths, options }));
   }
 
-  /** The longest one that is registered decides. */
+  /** Returns the loader for the longest registered extension that matches. */
   #extensionFor(filename: string): Extension {
     const { _extensions } = this.Module;
     const name = basename(filename);
@@ -302,7 +303,10 @@ const unfinishedExports = new Proxy(
   },
 );
 
-/** Compiled ES modules handle cycles themselves, and a proxy would notice the change. */
+/**
+ * Swaps the prototype of a module's exports. Skips compiled ES modules, which handle cycles themselves, and
+ * proxies, which would notice.
+ */
 function swapPrototype(exports: unknown, from: object, to: object): void {
   if (!exports || types.isProxy(exports) || Object.getPrototypeOf(exports) !== from) return;
   if (to === Object.prototype || !Object(exports).__esModule) Reflect.setPrototypeOf(exports, to);

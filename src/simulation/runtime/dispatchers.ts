@@ -4,7 +4,7 @@
 
 import { runInThisContext } from 'node:vm';
 
-/** One for each version of the interface of dispatchers. */
+/** The global symbols that hold the dispatcher, one for each version of undici's interface. */
 const names = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 /** Jest gives tests a global object that Node's `fetch` does not see. */
 const realGlobal: Record<symbol, object | undefined> = runInThisContext('globalThis');
@@ -27,8 +27,9 @@ export function hasDispatcher(): boolean {
 }
 
 /**
- * Before each event of a guest, and without one after the last simulation. A guest with its own modules
- * starts without a dispatcher, because the first copy of undici that it loads makes one.
+ * Switches to the dispatchers of `guest` before each of its events, or back to the host's if none is given.
+ * A guest with its own modules starts without one, because the first copy of undici that it loads creates
+ * it.
  */
 export function enterDispatchers(guest: object = host, hasOwnModules = false): void {
   if (guest === active) return;
@@ -42,7 +43,10 @@ export function enterDispatchers(guest: object = host, hasOwnModules = false): v
   if (known === undefined && !hasOwnModules) startLikeHost();
 }
 
-/** The modules of the host expect a dispatcher, and may include a newer undici than Node.js has. */
+/**
+ * Creates dispatchers like the host's. The host's modules expect one, and may include a newer undici than
+ * Node.js has.
+ */
 function startLikeHost(): void {
   installDefault();
   for (const [at, name] of names.entries()) {

@@ -26,7 +26,7 @@ interface Copy {
 }
 
 const realProcess: NodeJS.Process = runInThisContext('process');
-/** Of the guests that are alive. */
+/** The copy of the module for each live guest. */
 const copies = new Map<Guest | undefined, Copy>();
 /** The domain that was active when each promise was settled. */
 const settledIn = new WeakMap<object, EventEmitter>();
@@ -34,12 +34,15 @@ let evaluate: AnyFunction | undefined;
 let restoreEmitters = (): void => undefined;
 let isInstalled = false;
 
-/** A function imports the real module. dsys does not load that, because it would change the test runner. */
+/**
+ * Redirects the real module, which programs that are functions import, once it is loaded. dsys never loads
+ * it itself, because that would affect the test runner.
+ */
 export function replaceDomains(): void {
   if (isInstalled) return;
   isInstalled = true;
   if (Reflect.get(EventEmitter, 'usingDomains')) redirectRealModule();
-  // The module sets this after it has defined its exports.
+  // The module sets `usingDomains` after defining its exports, so a setter detects when it is loaded.
   else
     Reflect.defineProperty(EventEmitter, 'usingDomains', {
       get: () => copies.has(currentGuest()),
@@ -54,7 +57,7 @@ export function domainModuleOf(guest: Guest): DomainModule {
   return (copies.get(guest) ?? load(guest)).exports;
 }
 
-/** It gets the rejection of this promise, if nothing handles that. */
+/** Returns the domain that receives this promise's rejection if nothing handles it. */
 export function domainOfPromise(promise: object): EventEmitter | undefined {
   return settledIn.get(promise);
 }
@@ -78,7 +81,10 @@ function redirectRealModule(): void {
   );
 }
 
-/** A function can use a domain from before its start. That goes on the stack of the function's own copy. */
+/**
+ * Lets a program that is a function use a domain that was created before it started, on its own stack of
+ * domains.
+ */
 function shareDomains(prototype: object): void {
   const method =
     (name: string) =>
@@ -99,7 +105,10 @@ function shareDomains(prototype: object): void {
   replace(prototype, { enter: method('enter'), exit: method('exit') });
 }
 
-/** `ownerIn` returns the object whose property a guest with a copy gets instead. */
+/**
+ * Redirects a property for guests that have a copy of the module. `ownerIn` returns the object to use
+ * instead.
+ */
 function redirect(
   owner: object,
   name: string,
@@ -146,7 +155,10 @@ function compile(): AnyFunction {
   return compileFunction(source, parameters, { filename: 'node:domain' }) as AnyFunction;
 }
 
-/** An exception ends a function, so no domain can let it go on. */
+/**
+ * Creates a stand-in `process` for a program that is a function. An exception always ends such a program,
+ * so a domain cannot catch it.
+ */
 function processOfFunction(guest: Guest): object {
   let isCapturing = false;
   const what = 'an exception that a domain catches in a function';
@@ -159,7 +171,10 @@ function processOfFunction(guest: Guest): object {
   });
 }
 
-/** Without `destroy`, which the garbage collector calls. What the hook remembers ends with the guest. */
+/**
+ * Creates an async hook that lasts as long as the guest. It omits `destroy`, which depends on the garbage
+ * collector.
+ */
 function hookFor(guest: Guest, { init, before, after }: Required<HookCallbacks>): object {
   const hook = createHook({
     init: (...given) => currentGuest() === guest && init(...given),
@@ -180,7 +195,10 @@ function createStandIn(): typeof EventEmitter {
   return Object.assign(Emitter, { init: originals.init }) as typeof EventEmitter;
 }
 
-/** Only while a guest has the module, because every event of every program gets slower. */
+/**
+ * Makes EventEmitter aware of domains. This slows down every event, so it is active only while a guest uses
+ * the module.
+ */
 function redirectEmitters(): void {
   preserve(EventEmitter);
   const undos = [
@@ -231,7 +249,9 @@ const errorClasses = Object.entries(errorMessages).map(([code, message]) => [
   new Proxy(Error, { construct: () => nodeError(code, message) }),
 ]);
 
-/** It is a strong reference, so that nothing depends on the garbage collector. */
+/**
+ * Stands in for Node's weak reference with a strong one, so that nothing depends on the garbage collector.
+ */
 class WeakReference {
   readonly get: () => object;
 
@@ -246,7 +266,7 @@ class WeakReference {
 
 const internalModules = {
   'internal/errors': { codes: Object.fromEntries(errorClasses) },
-  // Only native addons need it.
+  // Only native addons need the trampoline, so it is a stub.
   'internal/async_hooks': { useDomainTrampoline: () => undefined },
   'internal/util': { WeakReference },
 };

@@ -32,21 +32,26 @@ export function exposesGc(guest: Guest): boolean {
 
 type Inspector = typeof import('node:inspector');
 
-/** The other domains belong to Node.js, and work on other threads. */
+/** The inspector domains that V8 implements. The others belong to Node.js and work on other threads. */
 const engineDomains = /^(Console|Debugger|HeapProfiler|Profiler|Runtime|Schema)\./;
 
 export function replaceInspector(exports: object): void {
   replace((exports as Inspector).Session.prototype, { connect, post });
 }
 
-/** If this module was loaded before dsys, it has wrapped the original `post`. */
+/**
+ * Rebuilds the promise form of `post`, which has wrapped the original if its module was loaded before dsys.
+ */
 export function replaceInspectorPromises(exports: object): void {
   const { prototype } = (exports as Inspector).Session;
   const withPromise = promisify(Object.getPrototypeOf(prototype).post as AnyFunction);
   replace(prototype, { post: ({ self }, ...given) => Reflect.apply(withPromise, self, given) });
 }
 
-/** Breakpoints and profilers end with their session. */
+/**
+ * Connects the session, and disconnects it when the guest ends, which removes its breakpoints and
+ * profilers.
+ */
 function connect({ guest, self, real }: Call): void {
   real();
   if (!isLoadingModule(guest)) guest.atEnd(() => (self as { disconnect(): void }).disconnect());

@@ -43,7 +43,7 @@ export function environmentProxy(
   return proxy;
 }
 
-/** `structuredClone` accepts the real `process.env`, but no proxy. */
+/** Unwraps a simulated `process.env`, because `structuredClone` accepts the real one but rejects proxies. */
 export function withoutEnvironmentProxy(value: unknown): unknown {
   return targets.get(value as object) ?? value;
 }

@@ -41,7 +41,7 @@ export class EsModule {
   #setters: readonly ((to: unknown) => void)[] = [];
   #state: 'new' | 'linked' | 'started' = 'new';
   #failure: { readonly error: unknown } | null = null;
-  /** While it or one of its dependencies is in a top-level await. */
+  /** Set while this module or one of its dependencies is suspended in a top-level await. */
   #pending: Promise<void> | undefined;
   #namespace: object | undefined;
 
@@ -81,7 +81,7 @@ export class EsModule {
     return this.#namespace;
   }
 
-  /** Whether it cannot be evaluated at once. */
+  /** True if this module or a dependency has a top-level await, so it cannot be evaluated synchronously. */
   isAsync(seen = new Set<EsModule>()): boolean {
     if (this.#state === 'started' || seen.has(this)) return this.#pending !== undefined;
     seen.add(this);
@@ -124,7 +124,7 @@ export class EsModule {
     return [...this.#source.exports.keys(), ...inherited.filter((name) => name !== 'default')];
   }
 
-  /** `path`: the modules through whose `export *` the search has come. */
+  /** Resolves an export. `path` lists the modules already visited through `export *`, to stop at cycles. */
   binding(name: string, path: readonly EsModule[] = []): Binding | undefined {
     const target = this.#source.exports.get(name);
     if (typeof target === 'string') return this.#bindings.get(target);
@@ -199,7 +199,7 @@ export class ForeignModule {
     for (const binding of this.#bindings.values()) binding.update();
   }
 
-  /** They are known only once it has run, so `export *` makes it run early. */
+  /** Returns the export names. They are known only after the module has run, so `export *` runs it early. */
   names(): readonly string[] {
     this.evaluate();
     return Object.keys(this.namespace);

@@ -1,27 +1,30 @@
-// Gives each simulated process its own global variables, although all share one realm. With a realm for each,
-// `instanceof` and deep comparisons would fail on every object that comes from Node.js.
+// Gives each simulated process its own global variables, although all share one realm. With a realm for
+// each, `instanceof` and deep comparisons would fail on every object that comes from Node.js.
 //
-// What a process has added to `globalThis` or replaced in it is put away while another guest runs. Guests
-// that are plain functions use the globals of the host, that is, of the test runner.
+// What a process has added to `globalThis` or replaced in it is swapped out while another guest runs.
+// Guests that are plain functions use the globals of the host, that is, of the test runner.
 
 import { enterTimeZone } from './time-zone.ts';
 
 type Name = string | symbol;
 
-/** Those of a process are empty while it runs, because they are in `globalThis` then. */
+/**
+ * The saved globals of a process. The map is empty while the process runs, because they are then in
+ * `globalThis`.
+ */
 export type GlobalVariables = Map<Name, PropertyDescriptor>;
 
-/** In place of the descriptor of a global that a process has deleted. */
+/** Marks a global that a process has deleted. */
 const deleted: PropertyDescriptor = {};
 
-/** As they were when the host last ran. */
+/** The host's globals, as they were when the host last ran. */
 const host: GlobalVariables = new Map();
 /** The descriptors that `redirectGlobal` has replaced. */
 const redirected: GlobalVariables = new Map();
-/** undefined: those of the host. */
+/** The globals that are currently in `globalThis`, or undefined for the host's. */
 let active: GlobalVariables | undefined;
 
-/** Before each event of a guest. undefined: it uses those of the host. */
+/** Switches to a guest's globals before each of its events. Undefined selects the host's globals. */
 export function enterGlobals(variables: GlobalVariables | undefined): void {
   if (variables === active) return;
   if (active !== undefined) putAway(active);
@@ -54,7 +57,7 @@ export function isNewGlobal(target: unknown, name: Name): boolean {
   return active !== undefined && target === globalThis && !Object.hasOwn(globalThis, name);
 }
 
-/** After the last simulation. */
+/** Restores the host's globals after the last simulation. */
 export function restoreGlobals(): void {
   enterGlobals(undefined);
   for (const [name, descriptor] of redirected) Reflect.defineProperty(globalThis, name, descriptor);
@@ -77,7 +80,7 @@ function putAway(variables: GlobalVariables): void {
   for (const name of changed) {
     const descriptor = descriptorOf(name);
     const original = host.get(name);
-    // Node.js defines some globals for good when they are first needed, such as the dispatcher of `fetch`.
+    // Skip globals that Node.js defines permanently on first use, such as the dispatcher of `fetch`.
     if (!descriptor.configurable) continue;
     variables.set(name, descriptor);
     if (original === undefined) Reflect.deleteProperty(globalThis, name);
@@ -85,7 +88,10 @@ function putAway(variables: GlobalVariables): void {
   }
 }
 
-/** It calls no getter of the host: those of Node.js load a module, and then replace themselves. */
+/**
+ * Finds the globals that differ from the host's. Getters are not called, because those of Node.js load a
+ * module.
+ */
 function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
   const names = Reflect.ownKeys(globalThis);
   const changed = names.filter((name) => {
@@ -93,7 +99,7 @@ function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
     if (known === undefined) return true;
     return known.writable === true && !Object.is(known.value, Reflect.get(globalThis, name));
   });
-  // This runs at every switch between processes, so the count spares the search for deleted names.
+  // This runs at every process switch, so compare the counts to avoid searching for deleted names.
   if (changed.length === 0 && names.length === host.size) return { changed, missing: [] };
   return { changed, missing: [...host.keys()].filter((name) => !Object.hasOwn(globalThis, name)) };
 }

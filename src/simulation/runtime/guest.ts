@@ -21,7 +21,7 @@ export interface Resource {
   readonly owner?: object;
 }
 
-/** Is told what becomes of one event that a guest has scheduled. */
+/** Is notified when an event that a guest has scheduled starts or is canceled. */
 export interface EventWatcher {
   onStart(): void;
   onCancel?(): void;
@@ -34,29 +34,33 @@ export interface GuestOptions {
   readonly log: (line: string) => void;
   /** An exception or a rejection that the program has not handled. */
   readonly onError: (error: unknown, event: ErrorEvent) => void;
-  /** It has used something that is not simulated. This counts even if the program catches the error. */
+  /** Called when the guest uses something that is not simulated, even if the program catches the error. */
   readonly onRefusal: (error: DsysError) => void;
-  /** Default: it uses those of the host. */
+  /** The guest's own global variables. By default, it uses the host's. */
   readonly globals?: GlobalVariables;
-  /** Nothing holds it any more, so a process would exit. It is called in an event of the guest. */
+  /** Called in an event of the guest when nothing keeps it alive any more, so a real process would exit. */
   readonly onIdle?: () => void;
-  /** Of its run, to explain why two runs differ. */
+  /** Logs what the guest uses in this run, to explain why two runs differ. */
   readonly uses?: UseLog;
-  /** Before each of its events. */
+  /** Called before each event of the guest. */
   readonly onTurn?: () => void;
-  /** Whenever one of its events is scheduled. */
+  /** Called whenever an event of the guest is scheduled. */
   readonly onSchedule?: (ms: number) => EventWatcher;
-  /** Before `onError`, and before a process can handle the error itself. */
+  /** Called for an uncaught error, before `onError` and before the process can handle it. */
   readonly onUncaught?: (error: unknown) => void;
-  /** When the program sets a timer. */
+  /** Called when the program sets a timer. */
   readonly onTimerSet?: (ms: number) => void;
-  /** Before a timer of the program fires. It may pause or kill the guest. */
+  /** Called before a timer of the program fires. The callback may pause or kill the guest. */
   readonly onTimer?: (ms: number) => void;
 }
 
-/** Within one event, time stands still. A program that looks this often waits for it to move. */
+/**
+ * Time stands still within an event, so a program that reads the clock this often is stuck in a busy wait.
+ */
 const clockReadsMax = 1_000_000;
-/** Further immediates in a row take a millisecond each, so that a loop that polls lets time pass. */
+/**
+ * After this many consecutive immediates, each takes a millisecond, so that a polling loop lets time pass.
+ */
 const freeImmediates = 100;
 
 const running = new AsyncLocalStorage<Guest | undefined>();
@@ -65,7 +69,7 @@ export function currentGuest(): Guest | undefined {
   return running.getStore();
 }
 
-/** For work that dsys does for a guest with the real functions of Node.js. */
+/** Runs `work` outside any guest, so that it gets the real functions of Node.js. */
 export function outside<Result>(work: () => Result): Result {
   return running.run(undefined, work);
 }
@@ -76,7 +80,7 @@ export class Guest {
   readonly timeOrigin: number;
   readonly #options: GuestOptions;
   readonly #startMs: number;
-  /** The events that became due in a pause; null: it is not paused. */
+  /** The events that became due while the guest is paused. Null if it is not paused. */
   #held: { readonly turn: () => void; readonly isTimer: boolean }[] | null = null;
   #isAlive = true;
   #clockReads = 0;
@@ -123,7 +127,9 @@ export class Guest {
     return [...this.#resources.values()];
   }
 
-  /** For dsys itself. It does not count as a look at the clock. */
+  /**
+   * The time since the guest started. For dsys's own use: it does not count as a clock read by the program.
+   */
   get ageMs(): number {
     return this.#options.scheduler.nowMs - this.#startMs;
   }
@@ -147,8 +153,8 @@ export class Guest {
   }
 
   /**
-   * Runs code of the guest later, unless it has died by then. Returns what cancels it. It holds the guest
-   * only if `ms` is 0.
+   * Schedules a callback in the guest, which is skipped if the guest has died. Returns a cancel function.
+   * The event keeps the guest alive only if `ms` is 0.
    */
   after(ms: number, callback: () => void): () => void {
     let isCanceled = false;
@@ -171,7 +177,10 @@ export class Guest {
     };
   }
 
-  /** For a timeout that is no timer of the program, because it fires even when nothing waits any more. */
+  /**
+   * Reports a timeout's duration without treating it as a program timer, because it fires even if nothing
+   * waits for it.
+   */
   noteTimeout(ms: number): void {
     this.#options.onTimerSet?.(ms);
   }
@@ -193,7 +202,7 @@ export class Guest {
     return new Promise((resolve) => this.after(ms, () => resolve(release())));
   }
 
-  /** For real work of Node.js. Simulated time stands still until it has ended. */
+  /** Runs real asynchronous work of Node.js. Simulated time stands still until it has finished. */
   waitFor<Result>(start: () => Promise<Result>): Promise<Result> {
     const work = outside(start);
     const ended = Promise.allSettled([work]);
@@ -201,7 +210,7 @@ export class Guest {
     return new Promise<void>((resolve) => this.soon(resolve)).then(() => work);
   }
 
-  /** As `setImmediate`. */
+  /** Schedules a callback like `setImmediate`. Returns a cancel function. */
   soon(callback: () => void): () => void {
     const inRow = this.#immediates + 1;
     return this.after(inRow > freeImmediates ? 1 : 0, () => {
@@ -229,7 +238,10 @@ export class Guest {
     });
   }
 
-  /** Ends the simulation. Returns the error for the caller of `what`. */
+  /**
+   * Ends the simulation because the guest used `what`, which is not simulated. Returns the error to throw
+   * at the caller.
+   */
   refuse(what: string, hint: string): DsysError {
     return outside(() => {
       const error = refusalOf(what, hint);
@@ -249,7 +261,10 @@ export class Guest {
     this.#held ??= [];
   }
 
-  /** Whether a real process sees its timers or its input first depends on where it was stopped. */
+  /**
+   * Ends a pause. The held events may be reordered, because a real process may see its timers or its input
+   * first.
+   */
   resume(): void {
     const held = this.#held ?? [];
     if (this.random.chance(0.7)) held.sort((a, b) => Number(b.isTimer) - Number(a.isTimer));
@@ -257,16 +272,16 @@ export class Guest {
     this.#held = null;
   }
 
-  /** What it waits for never happens, so no `finally` runs, as after SIGKILL. */
+  /** Kills the guest as SIGKILL would: what it awaits never happens, so no `finally` block runs. */
   kill(): void {
     this.#isAlive = false;
     for (const undo of this.#undos.splice(0).reverse()) outside(undo);
   }
 
-  /** For a change to the real process, which must not outlive the guest. */
+  /** Registers a function that undoes a change to the real process when the guest ends. */
   atEnd(undo: () => void): void {
     this.#undos.push(undo);
-    // The code of a guest that has crashed runs on to the end of its event.
+    // Undo immediately if the guest has already crashed, because its code runs on to the end of the event.
     if (!this.#isAlive) this.kill();
   }
 
@@ -279,7 +294,10 @@ export class Guest {
     running.run(this, () => this.attempt(callback));
   }
 
-  /** In an event of its own, because the promises of the current one may hold the guest again. */
+  /**
+   * Checks whether the guest is idle. This uses a separate event, because pending promises may keep it
+   * alive again.
+   */
   #checkIdle(): void {
     const { onIdle, scheduler } = this.#options;
     if (onIdle === undefined || this.#isIdleCheckDue) return;

@@ -16,7 +16,10 @@ import { stackHere } from './source-locations.ts';
 
 type Name = string | symbol;
 
-/** A module that Node.js loads during a run stays loaded, so what it has set up must stay too. */
+/**
+ * Is Node.js loading a module of the host? That module stays loaded after the run, so its changes must not
+ * be undone.
+ */
 export function isLoadingModule(guest: Guest): boolean {
   if (scriptProcessOf(guest) !== undefined) return false;
   return /\(node:internal\/modules\/(cjs\/loader|esm\/module_job):/.test(stackHere());
@@ -57,7 +60,7 @@ class Changes implements ProxyHandler<object> {
       const at = earlier.indexOf(entry);
       const later = earlier[at + 1];
       earlier.splice(at, 1);
-      // The value of a guest that still runs stays until that one ends.
+      // If another guest has changed the property since, keep its value until that guest ends too.
       if (later === undefined) entry.restore();
       else later.restore = entry.restore;
     });
@@ -90,10 +93,10 @@ class ProcessChanges extends Changes {
 }
 
 const watchedProcess = new Proxy<NodeJS.Process>(realProcess, new ProcessChanges());
-/** null: no function has run since the simulations began. */
+/** The real `process.env` and its watched proxy. Null until a program that is a function has run. */
 let environments: { readonly real: NodeJS.ProcessEnv; readonly watched: object } | null = null;
 
-/** Before a guest that is a function begins. */
+/** Starts tracking changes to `process`. Called before a program that is a function starts. */
 export function watchHostProcess(guest: Guest): void {
   setOwnObjects(guest, { process: watchedProcess });
   redirectGlobal('process', () => ownerOfGlobal('process'));
@@ -104,7 +107,7 @@ export function watchHostProcess(guest: Guest): void {
   syncBuiltinESMExports();
 }
 
-/** After the last simulation. */
+/** Restores the real `process.env` after the last simulation. */
 export function releaseHostProcess(): void {
   if (environments === null) return;
   if (realProcess.env === environments.watched) realProcess.env = environments.real;
@@ -112,10 +115,13 @@ export function releaseHostProcess(): void {
   syncBuiltinESMExports();
 }
 
-/** The listeners that guests have added. Those of the test runner are not theirs to remove. */
+/** The listeners that guests have added. Guests may not remove those of the test runner. */
 const ofGuests = new WeakSet<object>();
 
-/** `once` and `prependOnceListener` end in these methods. */
+/**
+ * Tracks the listeners that guests add to `process`. `once` and `prependOnceListener` call these methods
+ * too.
+ */
 export function replaceProcessListeners(): void {
   replace(realProcess, { on: add, addListener: add, prependListener: add, removeAllListeners });
 }

@@ -3,21 +3,24 @@
 
 import { packageIn, usersLocationIn } from './source-locations.ts';
 
-/** `pool`: so many random bytes at once that they are probably kept for later. */
+/**
+ * What a program has used. `pool` is a request for so many random bytes that they are probably kept for
+ * later.
+ */
 export type UseKind = 'clock' | 'randomness' | 'pool' | 'timer' | 'call';
 
 interface Use {
   readonly kind: UseKind;
   readonly atMs: number;
-  /** V8 formats it only when it is read. */
+  /** The stack trace of the use. V8 formats it only when it is read. */
   readonly stack: string;
 }
 
-/** Leftover state shows early in a run. */
+/** How many uses are logged. Leftover state shows up early in a run. */
 const usesMax = 300;
 const suspectsMax = 3;
 
-/** From all runs, because a pool can last for many of them. */
+/** The packages that have filled a random pool, in any run, because one pool can last for many runs. */
 const poolOwners = new Set<string>();
 
 /** What the programs of one run have asked of their environment. */
@@ -35,7 +38,10 @@ export class UseLog {
     else this.#uses.push(use);
   }
 
-  /** Packages and places in the program, the most likely first. `other`: a run that should be the same. */
+  /**
+   * Returns the packages and source locations that may have made this run differ from `other`, most likely
+   * first.
+   */
   suspects(other: UseLog): readonly string[] {
     const differing = this.#firstDifference(other);
     const packages = [...differing.flatMap(packageOf), ...this.#idGenerators(), ...poolOwners];
@@ -53,7 +59,10 @@ export class UseLog {
     return [];
   }
 
-  /** A package that combines the time with randomness makes ordered ids, and remembers the last one. */
+  /**
+   * Returns packages that use both the clock and randomness. They typically generate ordered ids and
+   * remember the last one.
+   */
   #idGenerators(): readonly string[] {
     const usersOf = (wanted: UseKind) =>
       this.#uses.filter(({ kind }) => kind === wanted).flatMap(packageOf);

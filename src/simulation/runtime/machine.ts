@@ -1,5 +1,5 @@
 // What a guest can measure of its machine and of the JavaScript engine. These values would differ in every
-// run, so they stand still: nothing uses the processor, and no garbage is collected.
+// run, so they are fixed: nothing uses the processor, and no garbage is collected.
 
 import os from 'node:os';
 import tty from 'node:tty';
@@ -52,7 +52,7 @@ export function replaceMachine(): void {
     setFlagsFromString,
   });
   replace(nodeModule, {
-    // The cache would be written to the real disk.
+    // Disable the compile cache, which would be written to the real disk.
     enableCompileCache: () => ({ status: cacheDisabled }),
     flushCompileCache: () => undefined,
     setSourceMapsSupport: () => undefined,
@@ -82,7 +82,7 @@ function networkInterfaces({ guest }: Call): ReturnType<typeof os.networkInterfa
   return { lo, eth0: entry(socketsOf(guest, 'os.networkInterfaces').host.ip, false) };
 }
 
-/** They have no effect, because computation takes no time. */
+/** The priority that each guest has set. It has no effect, because computation takes no simulated time. */
 const priorities = new WeakMap<Guest, number>();
 
 function getPriority({ guest, real }: Call, pid: unknown = 0): unknown {
@@ -105,7 +105,7 @@ function keepTarget({ guest, real }: Call, target: unknown): unknown {
   return real(target);
 }
 
-/** A new context has a `Date` and a `Math` of its own, which would be real. */
+/** Creates a `vm` context, and replaces its `Date` and `Math`, which would otherwise be the real ones. */
 function createContext({ guest, real }: Call, ...given: unknown[]): unknown {
   const context = real(...given) as vm.Context;
   const inner: typeof globalThis = vm.runInContext('globalThis', context);
@@ -123,7 +123,7 @@ function runInNewContext({ real }: Call, code: unknown, sandbox: unknown, option
   return real(code, contextFor(sandbox, options), options);
 }
 
-/** Node.js would make the context without the function that is replaced here. */
+/** Creates the context explicitly, because Node.js would bypass the replaced `createContext`. */
 function contextFor(sandbox: unknown, options: unknown): unknown {
   const { contextName, contextOrigin, contextCodeGeneration, microtaskMode } = Object(options);
   return vm.createContext(sandbox as vm.Context, {

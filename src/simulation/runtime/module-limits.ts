@@ -12,7 +12,10 @@ const hints = {
   paths: 'compile the program with a tool that resolves them, such as esbuild or tsc-alias',
 };
 
-/** `text`: what a hook of `require` has made of the file. */
+/**
+ * Compiles a module, or refuses it if it is not supported. `text` may have been transformed by a `require`
+ * hook.
+ */
 export function usableSource(guest: Guest, path: string, text = moduleText(guest, path)): Source {
   const source = sourceOf(path, text);
   if (source.format === 'decorated')
@@ -77,7 +80,10 @@ function nearestConfig(directory: string): string | undefined {
   );
 }
 
-/** `seen`: the files that extend this one. */
+/**
+ * Reads the path options of a tsconfig file, following `extends`. `seen` lists the files that extend this
+ * one.
+ */
 function pathOptionsIn(file: string, seen: readonly string[] = []): PathOptions {
   const directory = dirname(file);
   const config = readConfig(file);

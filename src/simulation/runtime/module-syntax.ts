@@ -7,12 +7,12 @@
 import * as acorn from 'acorn';
 import { full } from 'acorn-walk';
 
-/** As long as `import`, which it replaces in `import()` and `import.meta`. */
+/** Replaces `import` in `import()` and `import.meta`. It has the same length, so columns do not shift. */
 export const importName = '$mport';
 /** The variable behind `export default`. */
 export const defaultName = '$dflt';
 
-/** An export of another module. null: its namespace. */
+/** An export of another module. If `name` is null, it is the module's namespace. */
 export interface Reference {
   readonly from: string;
   readonly name: string | null;
@@ -21,11 +21,11 @@ export interface Reference {
 export interface ModuleSyntax {
   /** The modules that it depends on, in the order of their evaluation. */
   readonly requests: string[];
-  /** By the name of the variable. */
+  /** The module's imports, by local variable name. */
   readonly imports: Map<string, Reference>;
   /** Its own variables that it exports. */
   readonly variables: string[];
-  /** Each is one of `variables`, or belongs to another module. */
+  /** The module's exports by name: either one of `variables` or a re-export from another module. */
   readonly exports: Map<string, string | Reference>;
   /** The modules of `export * from`. */
   readonly stars: string[];
@@ -40,13 +40,16 @@ export interface RewrittenModule extends ModuleSyntax {
   readonly body: string;
 }
 
-/** What the function calls. The numbers are positions in `variables`. */
+/** The hooks that a rewritten module calls. The numbers are indexes into `variables`. */
 export interface ModuleHooks {
   declare(getters: readonly (() => unknown)[], setters: readonly ((to: unknown) => void)[]): void;
   assigned<Value>(value: Value, ...variables: number[]): Value;
 }
 
-/** The function stops once after `declare`. At that point, its function declarations can be imported. */
+/**
+ * Rewrites a module as a generator. It yields once after `declare`, when its function declarations can be
+ * imported.
+ */
 export function rewriteModule(source: string): RewrittenModule {
   // Node.js 20 also accepts the former keyword for import attributes.
   const text = source.replaceAll(/(?<=\.json['"] *)assert(?= *\{)/g, 'with  ');
@@ -153,7 +156,10 @@ function renameImport(node: acorn.AnyNode, edits: Edits): void {
     edits.replace(node.start, node.start + importName.length, importName);
 }
 
-/** Scopes do not matter: a report about an inner variable of the same name changes nothing. */
+/**
+ * Instruments assignments to exported variables. Scopes are ignored, because reporting a shadowing variable
+ * is harmless.
+ */
 function reportAssignment(node: acorn.AnyNode, variables: readonly string[], edits: Edits): void {
   const positionsOf = (names: readonly string[]): readonly number[] =>
     names.map((name) => variables.indexOf(name)).filter((at) => at !== -1);
@@ -164,7 +170,7 @@ function reportAssignment(node: acorn.AnyNode, variables: readonly string[], edi
     edits.insert(node.end, `, ${assigned})`);
   } else if (node.type === 'VariableDeclarator' && node.init) {
     const assigned = positionsOf(namesIn(node.id));
-    // An empty pattern declares nothing.
+    // Use an empty destructuring pattern to call the hook inside the declaration without adding a variable.
     if (assigned.length > 0) edits.insert(node.end, `, {} = $hooks.assigned(0, ${assigned})`);
   } else if (node.type === 'ClassDeclaration' || node.type === 'ExportDefaultDeclaration') {
     const assigned = positionsOf(node.type === 'ClassDeclaration' ? namesIn(node) : [defaultName]);

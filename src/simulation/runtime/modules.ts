@@ -29,13 +29,13 @@ export class Modules implements CommonJsHost {
     this.#provided = new Map(Object.entries({ ...provided, 'node:process': process }));
   }
 
-  /** With a top-level await, it may never resolve. */
+  /** Runs the main module. With a top-level await, the promise may never resolve. */
   async runMain(): Promise<void> {
     if (usableSource(this.guest, this.#main).format === 'module') await this.#import(this.#main);
     else this.#commonJs.Module._load(this.#main, null, true);
   }
 
-  /** As `process.getBuiltinModule`. */
+  /** Implements `process.getBuiltinModule`. */
   builtin(name: string): unknown {
     return nodeModule.isBuiltin(name) ? this.provide(name) : undefined;
   }
@@ -105,7 +105,7 @@ export class Modules implements CommonJsHost {
   async #import(id: string): Promise<object> {
     const module = this.#moduleOf(id);
     if (module instanceof EsModule) module.link();
-    // A module never runs within the call of `import()`.
+    // Yield first, because `import()` never evaluates a module synchronously.
     await undefined;
     await module.evaluate();
     return module.namespace;

@@ -81,7 +81,7 @@ class Test {
   #children = new Promise<void>((resolve) => {
     this.start = resolve;
   });
-  /** A test that is still to do may fail. */
+  /** True for a test that is marked as `todo`, which is allowed to fail. */
   #isTodo = false;
   #pendingChildren = 0;
 
@@ -122,7 +122,10 @@ class Test {
     return this.#children;
   }
 
-  /** The last hooks of a program may close its servers, so they cannot wait for its exit. */
+  /**
+   * Runs the `after` hooks once no test is left. They cannot wait for the program's exit, because they may
+   * close its servers.
+   */
   async #endIfLast(): Promise<void> {
     await this.guest.sleep(0);
     if (!this.isBusy) await this.#callAll(this.hooks.after.splice(0));
@@ -140,12 +143,14 @@ class Test {
     this.mocks.reset();
   }
 
-  /** The outermost is first. */
+  /** Returns the hooks of this test and its ancestors, outermost first. */
   #inherited(hook: Hook): AnyFunction[] {
     return [...(this.#parent === null ? [] : this.#parent.#inherited(hook)), ...this.hooks[hook]];
   }
 
-  /** A function with a second parameter calls it when it is done. */
+  /**
+   * Calls the functions in order. One that takes a second parameter signals its end through that callback.
+   */
   async #callAll(functions: readonly AnyFunction[]): Promise<void> {
     const context = this.#context;
     for (const each of functions)
@@ -160,7 +165,8 @@ class Test {
     try {
       this.mocks.reset();
     } catch {
-      // Node.js cannot restore a getter that an object has inherited, and then does not get to the timers.
+      // Node.js throws when it restores an inherited getter, before it gets to the timers, so reset them
+      // here.
       this.mocks.timers.reset();
     }
   }

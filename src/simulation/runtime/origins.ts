@@ -5,7 +5,7 @@ import { createHook, executionAsyncResource } from 'node:async_hooks';
 import { currentGuest, type Guest } from './guest.ts';
 import { traceHere, usersLocationIn } from './source-locations.ts';
 
-/** Formatting a stack trace is slow, and few steps are ever shown. */
+/** Computes a source location on demand, because formatting a stack trace is slow and few steps are shown. */
 export type LazyLocation = () => string | null;
 
 /** Where a promise, a timer or a socket was created. Its text is made only when it is needed. */
@@ -31,7 +31,7 @@ const hook = createHook({
   promiseResolve: (id) => pendingHere()?.delete(id),
 });
 
-/** Only during `work` does `trackOrigins` have an effect. */
+/** Runs `work` with the async hook enabled that `trackOrigins` needs. */
 export async function withOrigins<Result>(work: () => Promise<Result>): Promise<Result> {
   if (trackers++ === 0) hook.enable();
   try {
@@ -46,8 +46,9 @@ export function trackOrigins(guest: Guest): void {
 }
 
 /**
- * null unless the current guest is tracked. A client may send a command long after it was called, from a
- * queue. With the name of its `method`, the call is found by the promise that it has returned.
+ * Returns the line of user code behind the current operation, or null if the guest is not tracked. A client
+ * may send a queued command long after the call, so `method` is used to find that call by its pending
+ * promise.
  */
 export function originHere(method?: string): LazyLocation | null {
   const pending = pendingHere();

@@ -1,5 +1,6 @@
-// `PerformanceObserver` for guests. Node.js would measure and notify in real time, and tell each observer of
-// all programs. Here an observer gets the entries of its own guest, in an immediate of that guest.
+// `PerformanceObserver` for guests. Node.js would measure and notify in real time, and pass the entries of
+// all programs to every observer. Here an observer gets the entries of its own guest, in an immediate of
+// that guest.
 
 import channels from 'node:diagnostics_channel';
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
@@ -55,7 +56,10 @@ export function publishEntry<Kind extends Entry>(guest: Guest, entry: Kind): Kin
   return entry;
 }
 
-/** Returns what publishes the entry when the operation has ended. undefined: the guest has no observer. */
+/**
+ * Starts timing an operation. Returns a function that publishes the entry, or undefined if the guest has no
+ * observer.
+ */
 export function startEntry(guest: Guest, entryType: string, name: string) {
   if (!observations.has(guest)) return undefined;
   const startTime = guest.ageMs;
@@ -71,7 +75,7 @@ export function startEntry(guest: Guest, entryType: string, name: string) {
 
 function observe({ guest, self, real }: Call, options?: ObserveOptions): void {
   const observer = self as PerformanceObserver;
-  // The real function only checks the options.
+  // Call the real function only to validate the options.
   real(options?.buffered ? { ...options, buffered: false } : options);
   outside(() => observer.disconnect());
   const known = observations.get(guest) ?? new Map<PerformanceObserver, Observation>();
@@ -99,7 +103,7 @@ function methodKey(description: string): symbol {
   return keys.find((key) => key.description === description) as symbol;
 }
 
-/** The entries of `fetch` have simulated times already. This takes them before any real callback. */
+/** Passes the resource entries of `fetch`, which already have simulated times, to the guest's observers. */
 function watchFetch(guest: Guest): void {
   const observer = new PerformanceObserver(() => undefined);
   Reflect.set(observer, methodKey('kMaybeBuffer'), (entry: Entry) => {

@@ -12,7 +12,7 @@ import { type Call, replace } from './replacement.ts';
 
 /** Jest gives tests a copy of `process`, which gets no events. */
 const realProcess: NodeJS.Process = runInThisContext('process');
-/** While a guest is told of a rejection. */
+/** The promise whose rejection is currently being reported to a guest. */
 let rejected: Promise<unknown> | undefined;
 
 export function replaceProcessEvents(): void {
@@ -35,7 +35,7 @@ function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknow
   return true;
 }
 
-/** The promises whose rejection a guest has survived. */
+/** Promises whose unhandled rejection was reported to a guest that kept running. */
 const reported = new WeakMap<object, Guest>();
 let listeningGuests = 0;
 
@@ -56,7 +56,7 @@ function onHandled(promise: Promise<unknown>): void {
   guest?.after(0, () => scriptProcessOf(guest)?.emit('rejectionHandled', promise));
 }
 
-/** What a listener of `uncaughtException` gets for a rejection. */
+/** Converts a rejection reason to the error that an `uncaughtException` listener receives. */
 export function asException(reason: unknown): unknown {
   if (typeof reason === 'object' && reason !== null && 'stack' in reason) return reason;
   const message = `A promise was rejected with the reason ${inspect(reason)}, and nothing has handled it.`;

@@ -32,7 +32,10 @@ type CaptureCallback = (error: unknown) => void;
 const deprecation = 'DeprecationWarning';
 const captureCallbacks = new WeakMap<object, CaptureCallback>();
 
-/** Not the listeners and streams of the real process, nor its channel to a test runner. */
+/**
+ * The members that are not inherited from the real process: its listeners, its streams, and its channel to
+ * a test runner.
+ */
 const notInherited = /^(_[^g]|std|(send|channel|connected|disconnect|mainModule|exitCode)$)/;
 
 export function createProcess(parts: ProcessParts): NodeJS.Process {
@@ -68,12 +71,14 @@ export function createProcess(parts: ProcessParts): NodeJS.Process {
   });
 }
 
-/** It takes the place of the listeners of `uncaughtException`. */
+/**
+ * Returns the capture callback of the process, which takes the place of its `uncaughtException` listeners.
+ */
 export function captureCallbackOf(process: NodeJS.Process): CaptureCallback | undefined {
   return captureCallbacks.get(process);
 }
 
-/** For a warning that Node.js has made for this process. */
+/** Delivers a warning from Node.js to this process, honoring its deprecation settings. */
 export function deliverWarning(process: NodeJS.Process, warning: Error): void {
   const isDeprecation = warning.name === deprecation;
   if (isDeprecation && process.noDeprecation) return;
@@ -88,7 +93,7 @@ function formatWarning(warning: Error, pid: number): string {
 }
 
 function waysToEnd(process: NodeJS.Process, { pid, exit, end, signal }: ProcessParts): object {
-  // Synchronous code cannot be stopped, only unwound.
+  // Throwing is the only way to stop synchronous code after an exit.
   const unwind = (): never => {
     throw new Error('the process has ended');
   };

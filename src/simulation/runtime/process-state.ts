@@ -18,21 +18,27 @@ export interface OwnObjects {
 }
 
 const ownObjects = new WeakMap<Guest, OwnObjects>();
-/** Only of the guests that have changed theirs. */
+/** The current directory of each guest that has changed it. */
 const directories = new WeakMap<Guest, string>();
 
 export function setOwnObjects(guest: Guest, objects: OwnObjects): void {
   ownObjects.set(guest, objects);
 }
 
-/** undefined: the caller gets the real global of this name. */
+/**
+ * Returns the object that holds the guest's own version of this global, or undefined if the caller gets the
+ * real one.
+ */
 export function ownerOfGlobal(name: keyof OwnObjects): object | undefined {
   const guest = currentGuest();
   const objects = guest && ownObjects.get(guest);
   return objects?.[name] && objects;
 }
 
-/** undefined: it is a function, which shares the process and the modules of the test. */
+/**
+ * Returns the guest's own `process`. Undefined for a function, which shares the process and modules of the
+ * test.
+ */
 export function scriptProcessOf(guest: Guest): NodeJS.Process | undefined {
   const objects = ownObjects.get(guest);
   return objects?.console && objects.process;

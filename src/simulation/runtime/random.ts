@@ -9,7 +9,7 @@ import type { Random } from '../../core/model/random.ts';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
-/** More than any id or key needs. */
+/** A request for this many bytes is taken for a pool, because no id or key needs as many. */
 const poolBytesMin = 256;
 
 export function replaceRandomness(): void {
@@ -38,7 +38,7 @@ function streamOf(guest: Guest, name: string): Random {
   return stream;
 }
 
-/** With 53 bits, because programs make ids of it. */
+/** Returns a number in [0, 1) with all 53 random bits, because programs derive ids from it. */
 function fraction(guest: Guest, random: Random): number {
   guest.noteUse('randomness');
   return (random.below(2 ** 21) * 2 ** 32 + random.below(2 ** 32)) / 2 ** 53;
@@ -61,7 +61,7 @@ function fill<Target extends ArrayBufferView | ArrayBuffer>(
   return target;
 }
 
-/** Version 4 (RFC 9562). */
+/** Generates a version 4 UUID (RFC 9562). */
 function randomUUID({ guest }: Call): string {
   const random = streamOf(guest, 'UUIDs');
   const digits = (count: number): string =>
@@ -70,7 +70,7 @@ function randomUUID({ guest }: Call): string {
   return `${digits(8)}-${digits(4)}-4${digits(3)}-${variant}${digits(3)}-${digits(12)}`;
 }
 
-/** Version 7, which begins with the time. */
+/** Generates a version 7 UUID, which begins with the time. */
 function randomUUIDv7(call: Call): string {
   const time = call.guest.wallMs().toString(16).padStart(12, '0');
   return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID(call).slice(15)}`;
@@ -78,7 +78,7 @@ function randomUUIDv7(call: Call): string {
 
 function randomInt({ guest, real }: Call, first: number, second?: number): number {
   const [min, max] = second === undefined ? [0, first] : [first, second];
-  // Throws if the range is invalid.
+  // Call the real function so that an invalid range throws.
   real(min, max);
   return min + Math.floor(fraction(guest, streamOf(guest, 'integers')) * (max - min));
 }

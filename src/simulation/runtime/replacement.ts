@@ -33,7 +33,7 @@ export function replace(owner: object, replacements: Readonly<Record<string, Rep
   }
 }
 
-/** Like `replace`, but also for every function that is later assigned to this property. */
+/** Like `replace`, but also wraps any function that is later assigned to the property. */
 export function keepReplaced(owner: object, name: string, replacement: Replacement): void {
   const current = { [name]: Reflect.get(owner, name) };
   const set = (value: unknown): void => {

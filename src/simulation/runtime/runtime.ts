@@ -29,7 +29,9 @@ import { realIoDetector, refuseUnsupportedApis, unsupportedHost } from './unsupp
 import { replaceUserTiming } from './user-timing.ts';
 import { replaceWarnings } from './warnings.ts';
 
-/** Can be repeated, for example after a test has installed fake timers. */
+/**
+ * Installs the replacements. It is safe to call again, for example after a test has installed fake timers.
+ */
 export function installRuntime(): void {
   if (unsupportedHost() !== null) return;
   replaceWarnings();
@@ -60,7 +62,7 @@ export function installRuntime(): void {
 
 let simulations = 0;
 
-/** Guests may run during `work`. */
+/** Runs `work` with the runtime installed. Guests may run only during such a call. */
 export async function inRuntime<Result>(work: () => Promise<Result>): Promise<Result> {
   const refusal = unsupportedHost();
   if (refusal !== null) throw refusal;
@@ -96,8 +98,8 @@ const languageObjects = new Set<unknown>(
 );
 
 /**
- * A global that is not configurable would outlive its process, and such a property of `Array.prototype` could
- * not be defined again by the next one.
+ * Forces new globals and properties of shared prototypes to be configurable. Otherwise they would outlive
+ * the process, and the next one could not define them again.
  */
 function defineProperty({ real }: Call, target: unknown, name: string, given: object): unknown {
   const isShared =
@@ -107,6 +109,6 @@ function defineProperty({ real }: Call, target: unknown, name: string, given: ob
 }
 
 function guarded({ guest, real }: Call, callback: AnyFunction, ...given: unknown[]): void {
-  // Node.js rejects anything else with its own error.
+  // Pass a non-function through, so that Node.js rejects it with its own error.
   real(typeof callback === 'function' ? () => guest.attempt(() => callback(...given)) : callback);
 }

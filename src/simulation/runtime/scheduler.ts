@@ -5,9 +5,9 @@ import { clearImmediate, setImmediate } from '../../foundation/real-time.ts';
 
 interface ScheduledEvent {
   readonly atMs: number;
-  /** Decides between events of the same time. */
+  /** A sequence number that orders events with the same time. */
   readonly number: number;
-  /** null: it is canceled. */
+  /** The callback, or null if the event was canceled. */
   event: (() => unknown) | null;
 }
 
@@ -33,7 +33,10 @@ export class Scheduler {
     return (this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY) - this.#nowMs;
   }
 
-  /** Returns what cancels it. If the event returns a promise, time stands still until that settles. */
+  /**
+   * Schedules an event and returns a cancel function. If the event returns a promise, time stands still
+   * until it settles.
+   */
   after(ms: number, event: () => unknown): () => void {
     const scheduled: ScheduledEvent = { atMs: this.#nowMs + ms, number: this.#made++, event };
     this.#push(scheduled);
@@ -67,7 +70,8 @@ export class Scheduler {
    * unhandled rejections, as after any callback. Within a promise, the ticks would come last.
    */
   #runNext(step: () => void, onError: (error: unknown) => void): void {
-    // Before the event, so that the next one inherits no context that this one enters.
+    // Schedule the next step before running the event, so that it inherits no async context that the event
+    // enters.
     const next = setImmediate(step);
     try {
       this.#dropCanceled();

@@ -28,16 +28,16 @@ export interface ScriptOptions
   readonly env: NodeJS.ProcessEnv;
   /** The exports of modules that it shares with its host, by the names under which it imports them. */
   readonly shared?: Readonly<Record<string, unknown>>;
-  /** Without one, it is refused all files. */
+  /** The program's disk. Without one, all file access is refused. */
   readonly disk?: Disk;
   readonly fileObserver?: FileObserver;
   readonly onStdout: (text: string) => void;
   readonly onStderr: (text: string) => void;
   /** The main module has been evaluated, including its top-level await. */
   readonly onLoaded?: () => void;
-  /** It calls `process.exit` with a code, or sets `process.exitCode`. */
+  /** Called when the script calls `process.exit` with a code, or sets `process.exitCode`. */
   readonly onExitCode?: () => void;
-  /** It has ended by itself, and not by `guest.kill()`. */
+  /** Called when the script exits by itself, but not after `guest.kill()`. */
   readonly onExit: (code: number) => void;
   /** Gets an error for which the script has no handler. Default: it prints the error and exits with 1. */
   readonly onError?: GuestOptions['onError'];
@@ -58,7 +58,7 @@ export class ScriptProcess {
   #inside = (work: () => void): void => work();
   #isLoaded = false;
   #isExiting = false;
-  /** An error ends it, whatever its listeners of `exit` do. */
+  /** True while an uncaught error is ending the process, which its `exit` listeners cannot prevent. */
   #isDying = false;
 
   constructor(options: ScriptOptions) {
@@ -94,7 +94,7 @@ export class ScriptProcess {
     this.guest.after(0, () => void this.#load().catch((error) => this.guest.fail(error)));
   }
 
-  /** To its standard input. */
+  /** Writes to the script's standard input. */
   write(text: string): void {
     this.guest.after(0, () => this.#stdin.push(text));
   }
@@ -159,7 +159,7 @@ export class ScriptProcess {
     this.#inside(() => {
       try {
         if (this.#callHandlers(error, event)) {
-          // The handler has dealt with an error of the main module too.
+          // A handler has dealt with the error, so the main module counts as loaded even if it threw.
           this.#isLoaded = true;
           return;
         }
@@ -171,7 +171,7 @@ export class ScriptProcess {
     });
   }
 
-  /** Returns false if it has none for this error. */
+  /** Passes an uncaught error to the script's handlers. Returns false if it has none for this error. */
   #callHandlers(error: unknown, event: ErrorEvent): boolean {
     const process = this.#process;
     const promise = rejectedPromise(this.guest);

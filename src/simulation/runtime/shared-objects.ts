@@ -24,17 +24,19 @@ type Name = string | symbol;
 interface Snapshot {
   readonly owner: Record<Name, unknown>;
   readonly names: readonly Name[];
-  /** Only those with a value. Getters are not called, because they may load a module. */
+  /** The data properties. Getters are not called, because they may load a module. */
   readonly values: readonly (readonly [Name, PropertyDescriptor])[];
 }
 
-/** By the exports of a module. They are used again for as long as they are right. */
+/** The snapshots of each module, keyed by its exports. They are reused until they are out of date. */
 const snapshots = new WeakMap<object, readonly Snapshot[]>();
 /** The modules that the running processes have loaded. */
 const inUse = new Set<object>();
 let processes = 0;
 
-/** When a program that is a file starts. */
+/**
+ * Called when a program that is a file starts. Restores the shared modules when the last such program ends.
+ */
 export function undoChangesAtEnd(guest: Guest): void {
   processes += 1;
   // Packages for source maps change how all stack traces look.
@@ -46,11 +48,11 @@ export function undoChangesAtEnd(guest: Guest): void {
   });
 }
 
-/** Before such a program gets these exports. */
+/** Takes a snapshot of a module's exports before a program that is a file receives them. */
 export function preserve(exports: object): void {
   if (inUse.has(exports) || processes === 0) return;
   inUse.add(exports);
-  // These classes are behind getters.
+  // The stream classes are behind getters, so the snapshot of `fs` would miss them.
   if (exports === fs) for (const each of [fs.ReadStream, fs.WriteStream]) preserve(each);
   if (snapshots.get(exports)?.every(isCurrent)) return;
   const own = snapshotOf(exports);
@@ -82,7 +84,7 @@ function restore(snapshot: Snapshot): void {
   const { owner, names, values } = snapshot;
   for (const [name, descriptor] of values)
     if (!isReplacement(owner[name])) Reflect.defineProperty(owner, name, descriptor);
-  // Node.js itself adds data to some of its objects.
+  // Delete only added functions, because Node.js itself adds data to some of its objects.
   for (const name of Reflect.ownKeys(owner).filter((each) => !names.includes(each))) {
     const { value } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
     if (typeof value === 'function' && !isReplacement(value)) Reflect.deleteProperty(owner, name);
@@ -105,7 +107,10 @@ export function replaceSubscriptions(): void {
     replace(owner, { setDefaultResultOrder: resetAtEnd(dns.getDefaultResultOrder) });
 }
 
-/** For a function that sets a default. It is reset when all guests that have set it have ended. */
+/**
+ * Creates a replacement for a function that sets a process-wide default. The default is restored when all
+ * guests that set it have ended.
+ */
 function resetAtEnd(get: () => unknown): Replacement {
   let first: unknown;
   let changes = 0;
@@ -136,7 +141,10 @@ function subscribe({ guest, self, real }: Call, subscriber: AnyFunction): void {
     guest.atEnd(() => (self as channels.Channel).unsubscribe(subscriber));
 }
 
-/** Node.js calls each enabled hook and storage for every promise, so they would slow down all later runs. */
+/**
+ * Disables the created hook or storage when the guest ends. Node.js calls each enabled one for every
+ * promise, which would slow down later runs.
+ */
 function disabledAtEnd({ guest, real }: Call, ...given: unknown[]): unknown {
   const made = real(...given) as { disable(): unknown };
   if (scriptProcessOf(guest) !== undefined) guest.atEnd(() => made.disable());

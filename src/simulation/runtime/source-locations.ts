@@ -12,7 +12,7 @@ export function isOwnFile(path: string): boolean {
   return ownFolders.some((folder) => path.startsWith(folder));
 }
 
-/** V8 formats its stack when that is first read. */
+/** Captures a stack trace cheaply: V8 formats `stack` only when it is first read. */
 export function traceHere(): Error {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = framesMax;
@@ -26,7 +26,7 @@ export function stackHere(): string {
 }
 
 export interface Frame {
-  /** `runtime`: Node.js or dsys. */
+  /** Whose code the frame is in. `runtime` means Node.js or dsys. */
   readonly owner: 'user' | 'package' | 'runtime';
   readonly package: string | null;
   readonly path: string;
@@ -36,7 +36,7 @@ export interface Frame {
 
 const framePattern = /^ +at (?:.*? \(|async )?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm;
 
-/** The innermost first. */
+/** Parses all frames of a stack trace, innermost first. */
 function allFramesIn(stack: string): readonly Frame[] {
   return Array.from(stack.matchAll(framePattern), ([, file = '', line, column]) => {
     const path = file.startsWith('file:') ? fileURLToPath(file) : file;
@@ -53,19 +53,22 @@ export function framesIn(stack: string): readonly Frame[] {
   return allFramesIn(stack.split(/^ +at (?:async |_?Scheduler\.)/m)[0] ?? '');
 }
 
-/** Of the user's code and of packages. */
+/** Returns the frames in the user's code and in packages. */
 function programFramesIn(stack: string): readonly Frame[] {
   return allFramesIn(stack).filter(({ owner }) => owner !== 'runtime');
 }
 
-/** For example `shop.js:12:5`. A package is named only if the program itself is not on the stack. */
+/** Returns a location such as `shop.js:12:5`. It is in a package only if no user code is on the stack. */
 export function locationIn(stack: string): string | null {
   const frames = programFramesIn(stack);
   const frame = frames.find(isUsers) ?? frames[0];
   return frame === undefined ? null : locationOf(frame);
 }
 
-/** Never in a package. With `innermost`, null if the program has called a package. */
+/**
+ * Returns a location in the user's own code. With `innermost`, returns null if the innermost frame is in a
+ * package.
+ */
 export function usersLocationIn(stack: string, which: 'any' | 'innermost'): string | null {
   const frame = programFramesIn(stack)
     .slice(0, which === 'any' ? undefined : 1)
@@ -74,10 +77,13 @@ export function usersLocationIn(stack: string, which: 'any' | 'innermost'): stri
 }
 
 const usersFramesMax = 4;
-/** By the text of the stack, because a program has only a few. */
+/** A cache by the text of the stack trace. A program has only a few different ones. */
 const usersStacks = new Map<string, readonly string[]>();
 
-/** The innermost places in the user's code. The first one is often in a helper, such as `send`. */
+/**
+ * Returns the innermost few locations in the user's code. One is not enough, because it is often a helper
+ * such as `send`.
+ */
 export function usersStackHere(): readonly string[] {
   const stack = stackHere();
   const places =
@@ -96,7 +102,7 @@ export function packageIn(stack: string): string | null {
   return allFramesIn(stack).find((frame) => frame.package !== null)?.package ?? null;
 }
 
-/** The frames of dsys and of Node.js say nothing about the program. */
+/** Removes the frames of dsys and Node.js from a stack trace, because they say nothing about the program. */
 export function withoutOwnFrames(stack: string): string {
   const isOwn = (line: string): boolean =>
     /^ +at /.test(line) && locationIn(line.replace(/ \{$/, '')) === null;
@@ -106,10 +112,10 @@ export function withoutOwnFrames(stack: string): string {
     .join('\n');
 }
 
-/** A guest may have changed its own current directory. */
+/** The real `process.cwd`, because a guest may have changed its own current directory. */
 const realCwd = process.cwd.bind(process);
 
-/** Relative to the current directory, if it is inside of it. */
+/** Formats a frame's location. Paths inside the current directory are made relative. */
 function locationOf({ path, line, column }: Frame): string {
   const short = relative(realCwd(), path);
   return `${short.startsWith('..') ? path : short}:${line}:${column}`;

@@ -28,7 +28,7 @@ interface CommonJsSource {
   readonly namespaces: readonly string[];
 }
 
-/** It cannot be compiled, because of a decorator in this line. */
+/** A module that cannot be compiled because it has a decorator on this line. */
 interface DecoratedSource {
   readonly format: 'decorated';
   readonly line: number;
@@ -84,7 +84,10 @@ export function warningOf(name: string, parent: string) {
   return warnings.size === 0 ? undefined : warnings.get(`${name}\0${parent}`);
 }
 
-/** Node.js would warn the test runner, and only if the result is not in its cache. */
+/**
+ * Resolves a name and captures any warning. Node.js would send it to the test runner, and only on a cache
+ * miss.
+ */
 function resolveWithWarnings(name: string, parent: string): string {
   const { emitWarning } = realProcess;
   const { _pathCache } = nodeModule;
@@ -99,7 +102,7 @@ function resolveWithWarnings(name: string, parent: string): string {
   }
 }
 
-/** As `import.meta.resolve`. */
+/** Implements `import.meta.resolve`, with a cache. */
 export const resolveUrl = remembered(importMetaResolve);
 
 /** Like `locate`, for a `require` with its own folders. `search`: the JSON of `paths` and `options`. */
@@ -117,7 +120,7 @@ export const textOf = remembered((path: string) =>
   readFileSync(path, 'utf8').replace(/^\uFEFF/, ''),
 );
 
-/** For each path, by its text. A hook of `require` can change the text. */
+/** Compiled modules, by path and then by text, because a `require` hook can change the text. */
 const compiled = new Map<string, Map<string, () => Source | DecoratedSource>>();
 
 export function sourceOf(path: string, text = textOf(path)): Source | DecoratedSource {
@@ -127,7 +130,10 @@ export function sourceOf(path: string, text = textOf(path)): Source | DecoratedS
   return versions.get(text)();
 }
 
-/** As Node.js decides the format: by the extension, then by package.json, then by the syntax. */
+/**
+ * Compiles a module. As in Node.js, its format follows from the extension, then package.json, then the
+ * syntax.
+ */
 function compileFile(path: string, saved: string): Source | DecoratedSource {
   const extension = extname(path);
   const isTyped = isTypeScript(path);
@@ -151,7 +157,7 @@ function compileFile(path: string, saved: string): Source | DecoratedSource {
   }
 }
 
-/** null: it may be an ES module. */
+/** Compiles the text as CommonJS. Returns null if that fails and it may be an ES module. */
 function commonJsFunction(text: string, path: string, isCertain: boolean): AnyFunction | null {
   const head = `function (${commonJsNames}, ${importName}) {`;
   try {
@@ -181,13 +187,13 @@ function compile(head: string, body: string, path: string, filename: string): An
   return evalInOwnContext(`${code}\n//# sourceURL=${pathToFileURL(path)}`);
 }
 
-/** The parser names the line, but not the file. */
+/** Adds the path to a syntax error, because the parser only gives the line. */
 function located(error: unknown, path: string): unknown {
   if (!(error instanceof SyntaxError && 'loc' in error)) return error;
   return new SyntaxError(`${path}: ${error.message}`);
 }
 
-/** Also remembers errors, because packages look for optional modules at every start. */
+/** Memoizes `find`. Errors are cached too, because packages look for optional modules at every start. */
 export function remembered<Given extends string[], Result>(find: (...given: Given) => Result) {
   const known = new Map<string, () => Result>();
   return (...given: Given): Result => {
@@ -198,7 +204,7 @@ export function remembered<Given extends string[], Result>(find: (...given: Give
   };
 }
 
-/** Returns a function that returns or throws what `find` has. */
+/** Calls `find` once, and returns a function that returns its result or throws its error. */
 function outcomeOf<Given extends string[], Result>(
   find: (...given: Given) => Result,
   ...given: Given
@@ -225,7 +231,7 @@ export function isFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 }
 
-/** TypeScript lets a program name the compiled file, or leave the extension out. */
+/** Finds the file for a TypeScript import, which may name the compiled file or omit the extension. */
 export function typedFile(path: string): string | undefined {
   return [path, path.replace(/js$/, 'ts'), `${path}.ts`, `${path}.js`, join(path, 'index.ts')].find(
     isFile,

@@ -29,10 +29,10 @@ interface Sqlite {
   readonly StatementSync: { readonly prototype: Statement };
 }
 
-/** Those that guests may use. */
+/** The databases that guests are allowed to use. */
 const accepted = new WeakSet<Database>();
 const databaseOf = new WeakMap<object, Database>();
-/** Computes dates with the original functions. */
+/** An internal database that computes dates with SQLite's original functions. */
 let calendar: Database | undefined;
 
 export function replaceSqlite(exports: object): void {
@@ -69,7 +69,10 @@ function construct({ guest, real }: Call, given: unknown, ...rest: unknown[]): D
   return database;
 }
 
-/** Even a reader creates files next to a database that has a write-ahead log. */
+/**
+ * Can the real file be read as it is? Not if it has a write-ahead log, because even a reader then creates
+ * files.
+ */
 function isPlainRealFile(guest: Guest, path: string): boolean {
   if (path.startsWith('file:') || mountOf(guest)?.calls.hasWritten(path)) return false;
   const absolute = resolve(path);
@@ -101,7 +104,7 @@ function runStatement({ guest, self, real }: Call, ...values: unknown[]): unknow
   return real(...values);
 }
 
-/** A store prepares the statements of its templates without `prepare`. */
+/** Checks the queries of a tag store, which prepares its statements without calling `prepare`. */
 function createTagStore({ guest, self, real }: Call, ...given: unknown[]): object {
   expectAccepted(guest, self as Database);
   const store = real(...given) as object;
@@ -117,7 +120,7 @@ function loadExtension({ guest }: Call): never {
   throw guest.refuse('an extension of SQLite', hints.addons);
 }
 
-/** One from before the simulation is accepted if it is in memory. */
+/** Refuses a database that was opened before the simulation, unless it is in memory. */
 function expectAccepted(guest: Guest, database: Database | undefined): void {
   if (database !== undefined && accepted.has(database)) return;
   if (!database?.isOpen || database.location?.() !== null)
@@ -163,7 +166,10 @@ function defineFunctions(database: Database): void {
   database.function('randomblob', {}, (size) => crypto.randomBytes(Math.max(1, Number(size) | 0)));
 }
 
-/** A time that is left out means now, and so does the modifier `subsec` in its place. */
+/**
+ * Replaces "now" in the arguments with the simulated time. An omitted time, or `subsec` in its place, also
+ * means now.
+ */
 function withTime(given: readonly unknown[], positions: readonly number[]): readonly unknown[] {
   const values = [...given];
   for (const at of positions) {

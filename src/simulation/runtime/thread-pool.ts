@@ -31,7 +31,7 @@ export function withCallback({ guest, real }: Call, ...given: unknown[]): unknow
   if (typeof callback !== 'function') return real(...given);
   const start = (): Promise<unknown[]> => {
     let done = (_: unknown[]): void => undefined;
-    // Not within the promise, because invalid arguments must throw.
+    // Call the real function outside the promise, because invalid arguments must throw synchronously.
     real(...given.slice(0, -1), (...results: unknown[]) => done(results));
     return new Promise((resolve) => {
       done = resolve;

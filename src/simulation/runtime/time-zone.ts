@@ -6,13 +6,15 @@ import { isMainThread } from 'node:worker_threads';
 
 /** The real variables, even while `process.env` is watched. */
 const realEnv = env;
-/** By the global variables of a process. Most have the zone of the host, and no entry. */
+/**
+ * The time zone of each process, keyed by its global variables. Most use the host's zone and have no entry.
+ */
 const zones = new WeakMap<object, string>();
-/** null: the zone of the host is in effect. */
+/** The host's zone, saved while another is in effect. Null while the host's zone is in effect. */
 let putAway: { readonly zone: string | undefined } | null = null;
 let active: object | undefined;
 
-/** undefined: the host, or a guest that shares its global variables. */
+/** Switches to the time zone of a process. Undefined selects the host's zone. */
 export function enterTimeZone(process: object | undefined): void {
   const zone = process && zones.get(process);
   active = process;

@@ -43,7 +43,7 @@ export function replaceTimers(): void {
 
 export const delayMsMax = 2 ** 31 - 1;
 
-/** The timers that a guest has turned into numbers. The number is the position, counted from 1. */
+/** The timers that a guest has converted to numbers. A timer's number is its position in the list, from 1. */
 const numbered = new WeakMap<Guest, Timeout[]>();
 
 const timeoutResource = { type: 'Timeout' };
@@ -75,7 +75,7 @@ abstract class Timer {
   }
 
   unref(): this {
-    // In Node.js, it can be bound to any object.
+    // In Node.js, this method can be called on any object.
     if (!(#hasRef in this)) return this;
     this.#hasRef = false;
     return this.#updateHold();
@@ -98,7 +98,7 @@ abstract class Timer {
     return this.#cancel !== null;
   }
 
-  /** Replaces its event by the one that `cancel` cancels. */
+  /** Cancels the timer's pending event, and stores the cancel function of the new one. */
   setPending(cancel: (() => void) | null): this {
     this.#cancel?.();
     this.#cancel = cancel;
@@ -112,7 +112,7 @@ abstract class Timer {
     this.#context.runInAsyncScope(this.#guest.attempt, this.#guest, run);
   }
 
-  /** It holds its guest while it is pending and referenced. */
+  /** Keeps the guest alive while the timer is pending and referenced. */
   #updateHold(): this {
     const resource = this instanceof Timeout ? timeoutResource : immediateResource;
     if (this.isPending && this.#hasRef) this.#release ??= this.#guest.hold(resource);
@@ -125,7 +125,7 @@ abstract class Timer {
 }
 
 export class Timeout extends Timer {
-  /** -1: it is cleared. */
+  /** The delay, or -1 once the timer is cleared. */
   _idleTimeout: number;
   _idleStart = 0;
   _onTimeout: AnyFunction | null;
@@ -201,7 +201,10 @@ class Immediate extends Timer {
   }
 }
 
-/** For dsys itself, because a program can delete or replace the global functions. */
+/**
+ * Starts a simulated timeout for dsys's own use, because a program may delete or replace the global
+ * functions.
+ */
 export function startTimeout(guest: Guest, ms: number, callback: () => void): Timeout {
   return new Timeout(guest, callback, [], Math.max(ms, 1), false);
 }
@@ -212,7 +215,10 @@ function clear({ guest, real }: Call, timer: unknown): void {
   else numbered.get(guest)?.[Number(timer) - 1]?.close();
 }
 
-/** For any other object, Node.js would count one immediate less, and then never run that of the scheduler. */
+/**
+ * Implements `clearImmediate`. Other objects are ignored: Node.js would decrement its count of immediates,
+ * and then never run the scheduler's.
+ */
 function clearSoon({ real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();
   else if ('_onImmediate' in Object(timer)) real(timer);
@@ -254,7 +260,7 @@ function checked({ real }: Call, callback: unknown): AnyFunction {
   return callback as AnyFunction;
 }
 
-/** Node.js takes everything that is not between 1 and 2^31 - 1 for 1. */
+/** Normalizes a delay. As in Node.js, anything outside 1 to 2^31 - 1 becomes 1. */
 function delayOf(given: unknown): number {
   const ms = Number(given);
   if (ms > delayMsMax) warnOfOverflow(ms, 'Timeout duration was set to 1.');
@@ -286,7 +292,7 @@ function failsAtOnce({ ms, options = {} }: Wait): boolean {
   return typeof ref !== 'boolean' || (ms !== undefined && typeof ms !== 'number');
 }
 
-/** `fail` calls the real function. */
+/** Implements the waits of `timers/promises`. `fail` calls the real function to get its error. */
 function wait(guest: Guest, wanted: Wait, fail: () => unknown): unknown {
   if (failsAtOnce(wanted)) return fail();
   const { signal, ref = true } = wanted.options ?? {};
@@ -308,7 +314,7 @@ function wait(guest: Guest, wanted: Wait, fail: () => unknown): unknown {
   });
 }
 
-/** The beats keep their pace while the consumer is busy. */
+/** Implements `setInterval` of `timers/promises`. The ticks keep their pace while the consumer is busy. */
 async function* beats({ guest, real }: Call, ms: unknown, value: unknown, options?: Abortable) {
   const fail = () => (real(ms, value, options) as AsyncGenerator).next();
   if (failsAtOnce({ ms, options })) await fail();

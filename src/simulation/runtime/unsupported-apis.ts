@@ -1,7 +1,8 @@
-// What guests cannot use, because its result or its timing would not follow from the seed. This keeps honest
-// programs from being failed by a false positive. It is no protection against hostile ones.
+// Refuses the APIs whose results or timing would not follow from the seed. This protects ordinary programs
+// from false positives; it is not a sandbox against hostile ones.
 //
-// Only a use is refused. Any module can be imported, because packages import much that they never use.
+// Only using such an API is refused. Any module can be imported, because packages import much that they
+// never use.
 
 import { createHook } from 'node:async_hooks';
 import { runInThisContext } from 'node:vm';
@@ -52,7 +53,10 @@ export function unsupportedHost(): DsysError | null {
   return new DsysError({ code: 'not-simulated', message, hint: 'start the test with node' });
 }
 
-/** After the simulated functions have been replaced, which then stay as they are. */
+/**
+ * Installs the refusals. Call this after the simulated functions are installed, so that they are left
+ * alone.
+ */
 export function refuseUnsupportedApis(): void {
   const loaded: readonly string[] = Reflect.get(realProcess, 'moduleLoadList');
   for (const name of Object.keys(mixedModules))
@@ -96,7 +100,10 @@ function isAvailable(name: string): boolean {
   }
 }
 
-/** An experimental module warns when it is loaded, although the user may never have asked for it. */
+/**
+ * Loads a module with warnings suppressed, because an experimental one would warn although the user never
+ * asked for it.
+ */
 function load(name: string): object {
   const { emitWarning } = realProcess;
   realProcess.emitWarning = () => undefined;
@@ -164,12 +171,15 @@ const realWork: readonly (readonly [RegExp, string])[] = [
   [/^(PROCESSWRAP|WORKER$)/, 'another process or thread'],
 ];
 
-/** Notices what has bypassed the replacements, for example with a reference from before them. */
+/**
+ * Detects real I/O that bypassed the replacements, for example through a reference taken before they were
+ * installed.
+ */
 export const realIoDetector = createHook({
   init(_, type) {
     if (type === 'PROMISE') return;
     const guest = currentGuest();
-    // Node.js itself yields like this, for example in the stream of a Blob. Time waits until it goes on.
+    // Allow immediates that Node.js itself uses, as in the stream of a Blob. Simulated time waits for them.
     if (guest && type === 'Immediate' && /\(node:timers:.*\n.*\(node:/.test(stackHere()))
       return void guest.waitFor(() => new Promise((resolve) => setImmediate(resolve)));
     const what = guest && realWork.find(([types]) => types.test(type))?.[1];

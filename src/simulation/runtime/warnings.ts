@@ -24,17 +24,17 @@ interface Deprecation {
 const realProcess: NodeJS.Process = runInThisContext('process');
 /** The types and codes of the warnings that Node.js gives only once. */
 const givenOnce = /^(DeprecationWarning|ExperimentalWarning|UNDICI-)/;
-/** The codes of the warnings that each guest has got, or the messages of those without a code. */
+/** The warnings that each guest has received, by code, or by message if they have no code. */
 const received = new WeakMap<Guest, Set<string>>();
-/** Of the deprecated function that is running. */
+/** The deprecation of the function that is currently running, if any. */
 let running: Deprecation | undefined;
 let isInstalled = false;
 
-/** Before the other replacements, which call the functions that are wrapped here. */
+/** Must run before the other replacements, which call the functions that are wrapped here. */
 export function replaceWarnings(): void {
   if (isInstalled) return;
   isInstalled = true;
-  // Not the method `open` of the streams of `fs`, which would then take it for an override.
+  // `fs` is left out: its streams would mistake a wrapped `open` method for an override.
   for (const owner of [crypto, net, process, timers, util])
     Object.defineProperties(owner, wrapDeprecated(owner));
   // These accessors cannot be redefined, so they are hidden by others in front of them.
@@ -66,7 +66,10 @@ export function isCalledByNode(callee: AnyFunction): boolean {
   return /[ (]node:\S+$/.test(trace.stack);
 }
 
-/** The descriptors of its deprecated members. Node.js gives nearly all such functions the same name. */
+/**
+ * Returns wrapped descriptors for the owner's deprecated members. They are recognized by the function name
+ * that Node.js gives nearly all of them.
+ */
 function wrapDeprecated(
   owner: object,
   which: 'configurable' | 'all' = 'configurable',
@@ -120,14 +123,17 @@ function emitWarning(
   }
 }
 
-/** The garbage collector would have removed them from their signal, but it is not simulated. */
+/**
+ * Is this a warning about too many abort listeners from `fetch`? The garbage collector would have removed
+ * them, but it is not simulated.
+ */
 function isAboutListenersOfFetch(warning: unknown): boolean {
   const { name, target } = Object(warning);
   if (name !== 'MaxListenersExceededWarning' || !(target instanceof AbortSignal)) return false;
   return /(node:internal\/deps|node_modules)\/undici\//.test(stackHere());
 }
 
-/** Node.js remembers the codes of packages for the real process too. */
+/** Makes `util.deprecate` warn once per guest. Node.js would warn only once for the whole real process. */
 function deprecate({ real }: Call, ...given: [AnyFunction, string, string?]): AnyFunction {
   const [, message, code] = given;
   const warning = [message, 'DeprecationWarning', code] as const;

@@ -6,7 +6,7 @@ import type { SystemCalls } from '../files/system-calls.ts';
 import type { Guest } from './guest.ts';
 import { textOf } from './sources.ts';
 
-/** `path` has no symbolic links. */
+/** Reads a module from the simulated disk, or else from the real one. `path` must have no symbolic links. */
 export function moduleText(guest: Guest, path: string): string {
   const file = writtenFile(guest, path);
   if (file === undefined) return textOf(path);
@@ -16,15 +16,18 @@ export function moduleText(guest: Guest, path: string): string {
 }
 
 export interface Search {
-  /** That of the importing module. */
+  /** The directory of the importing module. */
   readonly directory: string;
   /** The folders for packages. */
   readonly paths: readonly string[];
-  /** null: the name of a file must be complete, as in an ES module. */
+  /** The extensions to try, or null if the file name must be complete, as in an ES module. */
   readonly extensions: readonly string[] | null;
 }
 
-/** For a name that Node.js has not found among the real files. Returns a path without symbolic links. */
+/**
+ * Looks on the simulated disk for a module that Node.js did not find. Returns a path without symbolic
+ * links.
+ */
 export function findWritten(guest: Guest, name: string, search: Search): string | undefined {
   const calls = mountOf(guest, 'if-used')?.calls;
   if (calls === undefined) return undefined;
@@ -39,7 +42,7 @@ export function findWritten(guest: Guest, name: string, search: Search): string 
   return undefined;
 }
 
-/** In the order in which `require` tries them. */
+/** Yields the files that `require` would try for this path, in order. */
 function* candidates(calls: SystemCalls, path: string, extensions: readonly string[]) {
   const asFile = (stem: string) => [stem, ...extensions.map((each) => stem + each)];
   const asFolder = (folder: string) => asFile(join(folder, 'index')).slice(1);

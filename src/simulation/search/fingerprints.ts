@@ -15,13 +15,13 @@ import { javaScriptOf, nodeModule } from '../runtime/sources.ts';
 export interface CodeFingerprint {
   /** Relative to the directory of the test. */
   readonly path: string;
-  /** Of a package, relative to `path` and separated by line breaks. */
+  /** For a package: its loaded files, relative to `path` and separated by line breaks. */
   readonly files?: string;
   readonly hash: string;
 }
 
 const digitsPerStep = 6;
-/** A run that never ends has many more, and they repeat. */
+/** How many steps are hashed. Only a run that is stuck in a loop has more. */
 const stepsMax = 10_000;
 
 export function shortHash(text: string | Buffer, digits: number): string {
@@ -33,7 +33,7 @@ export function hashSteps(trace: string): string {
   return lines.map((line) => shortHash(line, digitsPerStep)).join('');
 }
 
-/** Counted from 1. null: the steps that the file has stored are the same. */
+/** Returns the number of the first step that differs from the stored hashes, from 1. Null if none differs. */
 export function firstDifferentStep(stored: string, trace: string): number | null {
   const actual = hashSteps(trace);
   if (actual === stored) return null;
@@ -42,7 +42,7 @@ export function firstDifferentStep(stored: string, trace: string): number | null
   return Math.floor(length / digitsPerStep) + 1;
 }
 
-/** Of everything that this process has loaded, except dsys. undefined: this Node.js has no inspector. */
+/** Hashes all code that this process has loaded, except dsys. Undefined if this Node.js has no inspector. */
 export function fingerprintLoadedCode(): readonly CodeFingerprint[] | undefined {
   if (!process.features.inspector) return undefined;
   const packages = new Map<string, string[]>();
@@ -72,13 +72,17 @@ export function changedCode(
   return code.filter(hasChanged).map(({ path }) => path);
 }
 
-/** Only the inspector knows them all, whether Node.js, a test runner or the simulator has loaded them. */
+/**
+ * Lists the loaded files. Only the inspector knows them all, whether Node.js, a test runner or the
+ * simulator loaded them.
+ */
 function loadedFiles(): readonly string[] {
   const { Session }: typeof import('node:inspector') = createRequire(import.meta.url)(
     'node:inspector',
   );
   const session = new Session();
-  // V8 forgets a script that has left no function behind, and a JSON file is no script.
+  // Start with the `require` cache, because V8 does not list JSON files, or scripts that left no function
+  // behind.
   const files = new Set(Object.keys(nodeModule.createRequire(import.meta.url).cache));
   session.connect();
   session.on('Debugger.scriptParsed', ({ params: { url } }) => {
@@ -96,7 +100,7 @@ function hashPackage(folder: string, files: string): string {
   return shortHash(hashes.join(''), 12);
 }
 
-/** Comments, indentation and the kind of line breaks are no change of the code. */
+/** Hashes a source file, ignoring comments, indentation and the kind of line breaks. */
 function hashSource(path: string): string {
   const saved = contentOf(path).toString();
   try {
@@ -109,7 +113,7 @@ function hashSource(path: string): string {
     });
     return shortHash(words.join(''), 12);
   } catch {
-    // A test runner can load other languages too.
+    // Hash the plain text if it does not parse, because a test runner can load other languages too.
     return shortHash(saved, 12);
   }
 }

@@ -17,14 +17,14 @@ export class ProcessWorker<Result> implements PoolWorker<string, Result> {
   readonly #ended: Promise<void>;
   #stderrTail = '';
 
-  /** `args`: those of Node.js. */
+  /** Starts Node.js with these arguments. */
   constructor(args: readonly string[]) {
     const child = spawn(process.execPath, args, { env: ownEnvironment() });
     const keep = (text: unknown): void => {
       this.#stderrTail = `${this.#stderrTail}${text}`.slice(-stderrTailMax);
     };
     child.on('error', keep).stderr.on('data', keep);
-    // The exit status says more than an EPIPE error.
+    // Ignore EPIPE, because the exit status explains the failure better.
     child.stdin.on('error', () => child.stdin.destroy());
     this.#child = child;
     this.#results = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -48,7 +48,7 @@ export class ProcessWorker<Result> implements PoolWorker<string, Result> {
   }
 
   async close(): Promise<void> {
-    // It has nothing to clean up, and a busy event loop would not handle SIGTERM.
+    // Use SIGKILL: the worker has nothing to clean up, and a busy event loop would not handle SIGTERM.
     this.#child.kill('SIGKILL');
     await this.#ended;
   }
@@ -71,8 +71,8 @@ export function workerInput(): WorkerInput {
 }
 
 /**
- * For work that is spread over thousands of functions. V8 would spend a third of the processor time on
- * compiling them into each other, and with a worker on every core, no core is free for that.
+ * Limits V8's inlining. The work is spread over thousands of functions, and V8 would spend a third of the
+ * processor time inlining them, while a worker is already running on every core.
  */
 export function limitInlining(): void {
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');

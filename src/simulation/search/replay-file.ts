@@ -24,13 +24,13 @@ export interface ClusterReplay extends PlanFile {
 export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'story'> {
   readonly kind: 'program';
   readonly directory: string;
-  /** null: the plan is that of `dsys test`, and names its program. */
+  /** The test that called `simulate`. Null for a plan of `dsys test`, which names its own program. */
   readonly caller: TestCall | null;
   readonly traceHash: string;
   readonly plan: FaultPlan;
   /** A hash of each step. Older files have none. */
   readonly steps?: string;
-  /** Absent in older files, and for `dsys test`, whose nodes share nothing with other runs. */
+  /** Hashes of the loaded code. Absent in older files, and for `dsys test`, whose runs share no modules. */
   readonly code?: readonly CodeFingerprint[] | undefined;
 }
 
@@ -39,28 +39,28 @@ export interface ScenarioReplay {
   readonly scenario: Scenario;
 }
 
-/** A call of `simulate`, and how to get there again. */
+/** Identifies a call of `simulate`, and says how to run its test again. */
 export interface TestCall {
   /** The arguments of Node.js. */
   readonly args: readonly string[];
-  /** Empty if the test runner does not tell it. */
+  /** The name of the test. Empty if the test runner does not expose it. */
   readonly test: string;
-  /** Among the calls of that test, from 1. */
+  /** The number of this call within the test, from 1. */
   readonly call: number;
-  /** The earlier calls of that test that have failed, and so may have kept it from making others. */
+  /** The numbers of the test's earlier calls that failed, which may have kept it from making other calls. */
   readonly failedCalls?: readonly number[];
-  /** Only if `test` is empty. */
+  /** The source location of the call. Set only if `test` is empty. */
   readonly place?: CallPlace;
 }
 
 export interface CallPlace {
   /** The hashes of the user's lines on the stack. */
   readonly lines: readonly string[];
-  /** Among the calls from these lines, from 1. */
+  /** The number of this call among those made from these lines, from 1. */
   readonly call: number;
 }
 
-/** A run with its events for the page. */
+/** The result of a run, with its timeline events for the web UI. */
 export interface RecordedResult extends RunResult {
   readonly events: readonly TimelineEvent[];
   /** For `simulate`: the faults of the plan whose injection points the run has not reached. */
@@ -82,7 +82,7 @@ export async function readReplayFile(path: string): Promise<ReplayFile> {
   return { kind: 'cluster', ...parsePlanFile(text, path) };
 }
 
-/** Only what dsys has written is accepted, which the checksum shows. */
+/** Parses a replay file. Its checksum ensures that it was written by dsys and not edited. */
 function parseProgramReplay(text: string, path: string): ProgramReplay {
   const root = parseJsonFile(text, { path, schema: 1, hint: 'run the test again for a new file' });
   root.at('checksum').text('a checksum', () => true);
@@ -118,7 +118,7 @@ export function formatProgramReplay(
   return formatCheckedFile(stored);
 }
 
-/** Returns the path. The same text gets the same one. */
+/** Saves a replay file and returns its path. The name is a hash of the text. */
 export function saveReplay(
   text: string,
   extension: string,

@@ -13,7 +13,7 @@ export async function* runSeeds<Result>(
   let index = 0;
   for (const seed of seeds) {
     const started = run(seed, index++);
-    // Its error is thrown when its turn has come, or does not matter.
+    // Avoid an unhandled rejection. The error is thrown when this run's turn comes, if it ever does.
     started.catch(() => undefined);
     pending.push(started);
     if (pending.length === window) yield* pending.splice(0, 1);

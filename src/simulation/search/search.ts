@@ -26,30 +26,36 @@ export interface SearchPlan {
 }
 
 export interface RunResult {
-  /** `unknown`: the run has not come far enough to prove anything. */
+  /** `unknown` means that the run did not get far enough to prove anything. */
   readonly verdict: 'valid' | 'invalid' | 'unknown';
   readonly why: string;
-  /** The same for runs that fail in the same way. */
+  /** Identifies the failure: it is equal for runs that fail in the same way. */
   readonly symptom: string;
   /** The counterexample: the steps that matter, as lines for people. */
   readonly story: readonly string[];
   /** Everything that the program has done, one step on each line. */
   readonly trace: string;
   readonly evidence: Evidence;
-  /** The system did not recover from its faults. One such run denies the whole search a pass. */
+  /** True if the system did not recover from its faults. One such run keeps the whole search from passing. */
   readonly isUnresponsive?: boolean;
-  /** It was stopped in a loop. If that happens without faults, more runs would only take long. */
+  /**
+   * True if the run was stopped in an endless loop. If that happens without faults, further runs would only
+   * waste time.
+   */
   readonly isEndless?: boolean;
 }
 
 export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   /** How many runs can be in progress at the same time. */
   readonly concurrency: number;
-  /** `baseline`: the run without faults; null for the plan of that run itself. */
+  /**
+   * Generates the plan for a seed. `baseline` is the fault-free run, or null when generating that run's own
+   * plan.
+   */
   generate(seed: string, baseline: Run | null): Plan;
-  /** `isExamined`: `suspects` may be called for it. */
+  /** Runs a plan. If `isExamined` is true, the run collects what `suspects` needs. */
   run(plan: Plan, isExamined: boolean): Promise<Run>;
-  /** The modules that have probably made two such runs differ. Absent if runs share none. */
+  /** Names the modules that probably made two runs of one plan differ. Absent if runs share no modules. */
   suspects?(one: Run, other: Run): readonly string[];
   /** For a run that chooses its faults while it happens: the plan that repeats it. */
   planOf?(run: Run): Plan;
@@ -64,26 +70,32 @@ export interface Attempt<Plan, Run> {
   readonly run: Run;
 }
 
-/** The attempt is the simplest failure, or else the last run that has the verdict. */
+/**
+ * The result of a search. Its attempt is the simplest failure, or else the last run with the overall
+ * verdict.
+ */
 export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
-  /** Up to the first failure. */
+  /** The number of seeds that were run, up to the first failure. */
   readonly seeds: number;
   /** Runs with the verdict `unknown`. */
   readonly undecided: number;
-  /** Of all these runs. */
+  /** A hash over the traces of all runs. */
   readonly traceHash: string;
   readonly evidence: Evidence;
 }
 
 /** The seed of the run without faults. */
 export const baselineSeed = '0';
-/** So often, a run that passes is repeated to see whether it is deterministic. */
+/** Every this many seeds, a passing run is repeated to check that it is deterministic. */
 const repeatEvery = 25;
 const shrinkRunsMax = 100;
-/** If fewer runs have a verdict, the search has none. */
+/** The share of runs that must reach a verdict for the search to have one. */
 const decidedShareMin = 0.1;
 
-/** Rejects with `not-deterministic`, or with what a run rejects. */
+/**
+ * Runs the seeds until one fails, and shrinks that failure. Rejects with `not-deterministic`, or with the
+ * error of a run.
+ */
 export async function search<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
   seeds: readonly string[],
@@ -151,7 +163,8 @@ async function attempt<Plan extends SearchPlan, Run extends RunResult>(
   const run = await target.run(given, given.seed === baselineSeed);
   const result = { plan: target.planOf?.(run) ?? given, run };
   const hasFailed = run.verdict === 'invalid';
-  // A crash can leave a module in a state that fails every later run in the same way.
+  // Repeat the fault-free run too, because a crash can leave a module in a state that fails every later
+  // run.
   if (hasFailed && baseline && target.suspects) await expectRepeatable(target, baseline);
   if (hasFailed || repeats) await expectRepeatable(target, result);
   return result;
@@ -164,7 +177,8 @@ async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(
   const isBaseline = plan.seed === baselineSeed;
   const again = await target.run(plan, isBaseline);
   if (again.trace === run.trace) return;
-  // An examined run is slow. Only the first one must be examined at once, because it initializes modules.
+  // Examined runs are slow, so only the baseline, which initializes the modules, is examined from the
+  // start.
   const examined = async (known: Run) => (isBaseline ? known : target.run(plan, true));
   const suspects = target.suspects?.(await examined(run), await examined(again)) ?? [];
   throw notDeterministic(plan.seed, run, again, suspects);

@@ -81,7 +81,7 @@ export async function minimize<Item>(
   return left;
 }
 
-/** Starts at the end, because late items are rarely needed. */
+/** Tries removing each chunk of `size` items. Starts at the end, because late items are rarely needed. */
 async function withoutPieces<Item>(
   items: readonly Item[],
   size: number,

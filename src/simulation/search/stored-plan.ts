@@ -10,9 +10,9 @@ import {
 
 /** For `simulate`: what the run without faults shows about the programs that listen. */
 export interface ServerRoles {
-  /** They stop listening by themselves. After a crash, they may find that their work is done. */
+  /** Programs that stop listening by themselves. After a crash, they may find that their work is done. */
   readonly temporaryServers?: readonly string[];
-  /** They still listen at its end. */
+  /** Programs that are still listening at the end of the fault-free run. */
   readonly permanentServers?: readonly string[];
 }
 
@@ -22,7 +22,7 @@ export interface FaultPlan extends ServerRoles {
   /** The settings of `dsys test`; absent for `simulate`, which takes them from the user's test. */
   readonly test?: unknown;
   readonly faults: readonly PlannedFault[];
-  /** For `simulate`: its programs have not used the cluster, so none is started. */
+  /** For `simulate`: true if the programs did not use the cluster, so none is started. */
   readonly withoutCluster?: boolean;
 }
 
@@ -36,7 +36,7 @@ export interface StoredPlan extends ServerRoles {
 interface StoredCallFault {
   readonly cue: string;
   readonly call: number;
-  /** With `effect`, it is only a name for people. */
+  /** The kind of fault. If `effect` is present, this is only a label for readers. */
   readonly kind: string;
   readonly when: 'before' | 'after';
   /** The duration; for `skew`, the offset. */

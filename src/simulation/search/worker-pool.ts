@@ -2,11 +2,12 @@
 // `dsys test --simulate` uses threads.
 
 /**
- * It has one job at a time. After a job has failed, it must accept the next one, if only to reject it too.
+ * A worker runs one job at a time. After a job has failed, it must still accept the next, even if only to
+ * reject it.
  */
 export interface PoolWorker<Job, Result> {
   run(job: Job): Promise<Result>;
-  /** Stops it, also in the middle of a job. */
+  /** Stops the worker, even in the middle of a job. */
   close(): Promise<void>;
 }
 
@@ -36,7 +37,7 @@ export class WorkerPool<Job, Result> {
     }
   }
 
-  /** The jobs that are still waiting never start, and their promises stay pending. */
+  /** Stops all workers. Queued jobs never start, and their promises stay pending. */
   async close(): Promise<void> {
     this.#waiting.length = 0;
     await Promise.all(this.#all.map((worker) => worker.close()));

@@ -7,10 +7,13 @@ import { type ProgramEvent, roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
-/** A read must be nearer to a fault than a write to be shown. */
+/**
+ * Ranks steps by how unlikely they are to be shown. A read must be closer to a fault than a write to
+ * appear.
+ */
 const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 
-/** The steps near faults and near the end. */
+/** Formats the steps that matter most: those near faults and near the end. */
 export function counterexampleOf(steps: readonly Step[]): readonly string[] {
   const shown = mostRelevant(steps.filter((_, at) => !isImplied(steps, at)));
   const width = Math.max(...shown.map(({ step }) => step.who.length));
@@ -23,7 +26,7 @@ export function counterexampleOf(steps: readonly Step[]): readonly string[] {
   });
 }
 
-/** Without logs and locations, which differ between versions of Node.js and between machines. */
+/** Formats all steps, without logs and locations, which differ between machines and Node.js versions. */
 export function traceOf(steps: readonly Step[]): string {
   const lines = steps
     .filter(({ event }) => event.kind !== 'log')
@@ -31,7 +34,7 @@ export function traceOf(steps: readonly Step[]): string {
   return lines.join('\n');
 }
 
-/** A request needs no line of its own if its fault names it. Neither does a handshake. */
+/** Can the step be left out? This holds for handshakes, and for a request that its fault already names. */
 export function isRedundant(steps: readonly Step[], at: number): boolean {
   const { event, location } = steps[at] as Step;
   if (event.kind === 'waiting') return !location;
@@ -40,7 +43,7 @@ export function isRedundant(steps: readonly Step[], at: number): boolean {
   return isHit || event.message.name === handshake;
 }
 
-/** In a list, a response also stands for its request. */
+/** Can the step be left out of a counterexample? There, a response also stands for its request. */
 function isImplied(steps: readonly Step[], at: number): boolean {
   const { who, event } = steps[at] as Step;
   if (isRedundant(steps, at)) return true;

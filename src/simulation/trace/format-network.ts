@@ -26,7 +26,7 @@ export function formatNetworkFailure(
   return `${what} → ${code === 'EOF' ? 'connection closed' : code}`;
 }
 
-/** A noun phrase. */
+/** Describes a message or connection attempt as a noun phrase. */
 export function formatNetworkSite(site: NetworkSite, purpose: Purpose): string {
   if ('peer' in site) return `\`connect to ${site.peer}\``;
   const text = `\`${textOf(site.message, purpose)}\``;

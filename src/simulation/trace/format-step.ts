@@ -82,7 +82,7 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
     case 'waiting':
       return 'is waiting';
     case 'failure':
-      // Messages of assertions differ between versions of Node.js.
+      // Leave the message out of the trace, because assertion messages differ between Node.js versions.
       return purpose === 'trace' ? 'fails' : event.message;
     case 'witness': {
       const { key, outcome } = event.operation;
@@ -130,7 +130,9 @@ function formatSite(site: FaultSite, purpose: Purpose): string {
   return formatNetworkSite(site, purpose);
 }
 
-/** The names of temporary files contain the id of the real process, so a trace has none. */
+/**
+ * Describes a file access. Traces omit the path, because temporary file names contain the real process id.
+ */
 function formatFileAccess({ operation, directory }: FileAccess, purpose: Purpose): string {
   return purpose === 'trace' ? operation.method : formatFileOperation(operation, directory);
 }
@@ -140,7 +142,7 @@ function formatFileStep(access: FileAccess, errorCode: string | null, purpose: P
   return `${formatFileAccess(access, purpose)}${outcome ? ` → ${outcome}` : ''}`;
 }
 
-/** null: it is no short write. The program gets a count, and no error that it could catch. */
+/** Describes a short write, where the program gets a smaller count and no error. Null for anything else. */
 function formatShortWrite(site: FaultSite, purpose: Purpose): string | null {
   const written = 'operation' in site && purpose !== 'trace' ? site.operation.written : undefined;
   return written === undefined

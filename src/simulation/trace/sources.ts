@@ -1,4 +1,4 @@
-// The lines of the user's code that a timeline refers to, so that its page can show them anywhere.
+// Embeds the lines of user code that a timeline refers to, so that the web UI can show them on any machine.
 
 import { readFileSync } from 'node:fs';
 import type { Stack } from '../../database/events/node-events.ts';
@@ -10,7 +10,7 @@ export class Sources {
   readonly #files = new Map<string, readonly string[]>();
   readonly #known = new Set<string>();
 
-  /** For the places that no earlier stack has had. */
+  /** Returns source events for the locations in `stack` that have not been seen before. */
   eventsFor(t: number, stack: Stack): readonly SourceEvent[] {
     const places = [...new Set(stack)].filter((place) => !this.#known.has(place));
     return places.map((place) => {
@@ -32,7 +32,8 @@ function readLines(path: string): readonly string[] {
   try {
     return readFileSync(path, 'utf8').split(/\r\n?|[\n\u2028\u2029]/);
   } catch {
-    // A bundler or a test runner has made the name up. The place alone still helps.
+    // The file cannot be read, because a bundler or test runner made up its name. The location alone still
+    // helps.
     return [];
   }
 }

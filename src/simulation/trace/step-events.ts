@@ -8,7 +8,7 @@ import { isRedundant, mostRelevant, placeOf, sentenceOf } from './counterexample
 import { Sources } from './sources.ts';
 import { type FaultSite, roleOf, type Step } from './steps.ts';
 
-/** Finding the lines of more steps would make a long run slow to open. */
+/** How many steps get a source location. Finding more would make a long run slow to open. */
 const locatedMax = 2000;
 
 type Arrow = Pick<StepEvent, 'from' | 'to' | 'isLost'>;
@@ -42,7 +42,7 @@ export function eventsOfSteps(
   });
 }
 
-/** Some faults are over with the one message or call that they hit. */
+/** Returns how long the fault lasts on the timeline: 0 for faults that hit a single message or call. */
 function lengthOf({ effect, durationMs }: CallFault): number {
   const isSingle = effect.kind === 'connection' && ['reset', 'slice'].includes(effect.how);
   return isSingle || effect.kind === 'file' || effect.kind === 'lose' ? 0 : durationMs;

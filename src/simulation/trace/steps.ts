@@ -64,16 +64,16 @@ export type FaultSite =
   | NetworkSite
   | FileAccess;
 
-/** `peer`: it connects to that one. */
+/** A message, or an attempt to connect to `peer`. */
 export type NetworkSite = { readonly message: Message } | { readonly peer: string };
 
 export interface FileAccess {
   readonly operation: FileOperation;
-  /** That of the program. */
+  /** The program's own directory. */
   readonly directory: string;
 }
 
-/** Where a node was when it lost power. */
+/** The file operation that a node was performing when it lost power. */
 export interface InterruptedEvent extends FileAccess {
   /** The type of a message that it had sent in the same event. */
   readonly sent: string | null;
@@ -111,14 +111,14 @@ export type CallResult =
   | { readonly kind: 'ok' | 'end' }
   | { readonly kind: 'value'; readonly value: Value; readonly key?: string }
   | { readonly kind: 'number' | 'token'; readonly value: number }
-  /** null: the error is not one of dsys. */
+  /** A failed call. `code` is null if the error is not a DsysError. */
   | { readonly kind: 'error'; readonly code: ErrorCode | null };
 
 /** What the simulator of `dsys sim` has seen of its cluster. */
 export type ClusterEvent =
   | { readonly kind: 'scheduled-fault'; readonly fault: Fault; readonly phase: 'start' | 'end' }
   | { readonly kind: 'recovery' }
-  /** `entries`: in its recovered logs; null at its first start. */
+  /** `entries` is the number of entries in the node's recovered logs, or null at its first start. */
   | { readonly kind: 'node-start'; readonly entries: number | null }
   | { readonly kind: 'node-end'; readonly reason: EndReason }
   | { readonly kind: 'start-refused'; readonly refusal: MachineView['refusal'] }
@@ -132,7 +132,10 @@ export type ReplicaEvent =
   | { readonly kind: 'reconfigured'; readonly view: RaftView }
   | { readonly kind: 'log-truncated'; readonly from: number; readonly to: number };
 
-/** `trace`: replay files contain a hash of these lines, so their wording must never change. */
+/**
+ * Whom a sentence is for. Replay files contain a hash of the `trace` lines, so their wording must never
+ * change.
+ */
 export type Purpose = 'reader' | 'trace';
 
 /** Decides how a step is marked, and how likely it is to be shown. */

@@ -44,10 +44,10 @@ import type { Plan } from '../plans/plan.ts';
 import { checkCarts, checkCounters, checkKeys, checkWeakReads } from './histories.ts';
 import { misplacementIn, reachableMachines } from './placement.ts';
 
-/** How long a value may exist after its time, when all clocks are right. */
+/** How long a value may outlive its TTL when all clocks are correct. */
 const expiryMsMax = 3000;
 
-/** The cluster in the recovery phase. */
+/** The state of the cluster during the recovery phase, as the checks see it. */
 export interface CheckContext {
   /** Sorted by name. */
   readonly machines: readonly MachineView[];
@@ -56,7 +56,7 @@ export interface CheckContext {
 
 export interface Checks {
   readonly observers: readonly Observer[];
-  /** What the cluster still has to do, apart from operations of clients; null: nothing. */
+  /** Describes the work that the cluster has left, apart from client operations. Null if there is none. */
   openWork(context: CheckContext): string | null;
   /** A group whose replicas still have something to apply or merge. */
   firstLateGroup?(context: CheckContext): GroupId | undefined;
@@ -142,11 +142,11 @@ function countRetries(counts: Counts, { exactlyOnce, mergedOnce, outcomes }: Inv
 
 // Checks at the end of a run what clients saw of transactions, locks and watches.
 
-/** Thousands of steps. */
+/** Limits the checker's search. Each unit is a thousand steps. */
 const questionsMax = 400;
 const memoryBytesMax = 64 << 20;
 
-/** Returns how many histories are right, and how many could not be decided. */
+/** Checks the transaction histories. Returns how many are valid, and how many could not be decided. */
 function checkTransactions({ transactions }: Pick<ClientRecorder, 'transactions'>): {
   readonly decided: number;
   readonly undecided: number;
@@ -175,7 +175,7 @@ function checkTransactions({ transactions }: Pick<ClientRecorder, 'transactions'
   return { decided, undecided };
 }
 
-/** No lease ended while its client still relied on it. */
+/** Checks that no lease expired while its client still relied on it. */
 function checkHolds({ holds }: Pick<ClientRecorder, 'holds'>, { expired }: LockHolders): void {
   for (const { lease, until } of holds) {
     const end = expired.get(logIndex(lease));
@@ -185,7 +185,7 @@ function checkHolds({ holds }: Pick<ClientRecorder, 'holds'>, { expired }: LockH
   }
 }
 
-/** A watch delivers all changes between its cursors, in order. */
+/** Checks that each watch delivered all changes between its cursors, in order. */
 function checkWatches(
   { watches }: Pick<ClientRecorder, 'watches'>,
   references: References,
@@ -248,7 +248,7 @@ interface Held {
   readonly replica: ReplicaView;
 }
 
-/** What the replicas still have to apply or merge; null: nothing. */
+/** Describes what the replicas still have to apply or merge. Null if they have caught up. */
 export function openWorkOf(machines: readonly MachineView[], partitions: number): string | null {
   for (const [group, held] of byGroup(machines, partitions)) {
     const why = openWorkIn(group, held);
@@ -257,7 +257,7 @@ export function openWorkOf(machines: readonly MachineView[], partitions: number)
   return null;
 }
 
-/** The replicas of each group are equal. */
+/** Checks that the replicas of each group have the same state. */
 function checkReplicasEqual(machines: readonly MachineView[], partitions: number): void {
   const replicas = [...byGroup(machines, partitions)].flatMap(([group, held]) =>
     held.map(({ machine, replica }) => ({
@@ -310,7 +310,7 @@ function openWorkIn(group: GroupId, held: readonly Held[]): string | null {
   return null;
 }
 
-/** If all members run, every replica answers, so the last reads must succeed, also at `all`. */
+/** Checks that the final reads succeeded. If all members are running, even reads at `all` must succeed. */
 export function checkLastReads(
   machines: readonly MachineView[],
   recorded: readonly Recorded[],
@@ -354,7 +354,7 @@ function checkMerged(
   }
 }
 
-/** A failed write is in no log and in no journal, unless the log refused it. */
+/** Checks that no failed write is in a log or journal, unless it was rejected when its entry was applied. */
 export function checkFailed(
   recorded: readonly Recorded[],
   the: { partitions: number; exactlyOnce: ExactlyOnce; mergedOnce: MergedOnce },
@@ -461,7 +461,7 @@ class States implements Observer {
   }
 }
 
-/** What nodes still have to execute; null: nothing. */
+/** Describes what the nodes still have to execute. Null if they have caught up. */
 function openPbftWork(machines: readonly MachineView[]): string | null {
   const views = machines.flatMap(({ name, pbft }) => (pbft ? [{ name, ...pbft.view() }] : []));
   const most = Math.max(...views.map(({ executed }) => executed));

@@ -19,7 +19,7 @@ import type { Recorded } from '../clients/recorder.ts';
 import { Violation } from '../outcome.ts';
 import { classOf, isCart, isLinearizable } from '../plans/generate-operations.ts';
 
-/** Each is a thousand steps. Most keys need a few dozen at most. */
+/** Limits the search, in units of a thousand steps. Most keys need a few dozen units at most. */
 const questionsMax = 400;
 const memoryBytesMax = 64 << 20;
 
@@ -58,7 +58,7 @@ export function checkKeys(history: readonly Operation[]): HistoryResult {
   return { decided, undecided };
 }
 
-/** The holders of a lock count, too. */
+/** Guarded keys are counters too: the holders of a lock increment them. */
 function isCounted(key: string): boolean {
   return classOf(key) === 'counter' || classOf(key) === 'guarded';
 }
@@ -102,13 +102,19 @@ export function checkCounters(recorded: readonly Recorded[], mayLose = false): v
   }
 }
 
-/** Increments at `one` are merged some time later, but before the last reads at `all`. */
+/**
+ * Can this read serve as the final count? Increments at `one` are merged later, so for their keys only the
+ * final read at `all` is certain to include them.
+ */
 function isFinal({ key, consistency, planned }: Recorded): boolean {
   if (classOf(key) === 'tally') return planned < 0 && consistency === 'all';
   return consistency !== 'one';
 }
 
-/** Every acknowledged value of a cart is there at the end, unless a client that had read it replaced it. */
+/**
+ * Checks that every acknowledged value of a shopping cart still exists at the end, unless a client read it
+ * and then replaced it.
+ */
 export function checkCarts(recorded: readonly Recorded[]): void {
   const replaced = new Set<string>();
   const last = new Map<string, readonly string[]>();
@@ -129,7 +135,7 @@ export function checkCarts(recorded: readonly Recorded[]): void {
   }
 }
 
-/** A read at `one` returns a value whose write had begun and did not fail. */
+/** Checks that each read at `one` returned a value whose write had started and did not fail. */
 export function checkWeakReads(recorded: readonly Recorded[]): void {
   const writes = new Map<string, Recorded>();
   for (const each of recorded) {
@@ -175,7 +181,7 @@ const counter: ObjectKind = {
   },
 };
 
-/** `leaves`: the count after the operation, if the client knows it. */
+/** An operation on a counter. `leaves` is the count after the operation, or null if it is unknown. */
 interface CounterStep {
   readonly delta: number;
   readonly leaves: number | null;
@@ -187,7 +193,7 @@ class CounterModel implements Model {
   readonly #steps: CounterStep[] = [];
   readonly #kindOfName = new Map<string, number>();
   readonly #kindOf: readonly number[];
-  /** The counts by state. States are numbers from 0, but a count may be negative. */
+  /** Maps each state number to its count. The search numbers states from 0, but a count may be negative. */
   readonly #states: number[] = [];
   readonly #stateOfCount = new Map<number, number>();
 

@@ -17,8 +17,8 @@ interface Cluster {
 }
 
 /**
- * The machines without removed ones whose name has had another disk since. Members accept only the last disk
- * of each name, so nothing can tell such a machine that it was removed.
+ * Leaves out removed machines whose name has since been reused with another disk. Members accept only the
+ * latest disk of each name, so such a machine can never learn that it was removed.
  */
 export function reachableMachines({
   machines,
@@ -31,7 +31,7 @@ export function reachableMachines({
   return machines.filter((machine) => !isSuperseded(machine));
 }
 
-/** What is not in place yet; null: nothing. */
+/** Describes the first difference from the desired placement. Null if there is none. */
 export function misplacementIn(context: Cluster): string | null {
   const row = newestRow(context);
   if (row === null) return null;
@@ -43,7 +43,7 @@ export function misplacementIn(context: Cluster): string | null {
   );
 }
 
-/** From the node that has applied the most of the control group's log. */
+/** Returns the control row of the node that has applied the most of the control group's log. */
 export function newestRow({ machines, partitions }: Omit<Cluster, 'books'>): ControlRow | null {
   let newest: { readonly row: ControlRow; readonly index: number } | null = null;
   for (const machine of machines) {

@@ -56,7 +56,7 @@ interface ClientsOptions {
 interface ClientOptions {
   /** Unique; becomes the client id. */
   readonly name: string;
-  /** How far the clock of the client is off. */
+  /** The offset of the client's clock from the true time. */
   readonly clockOffMs?: number;
   /**
    * False: the client must ask a node for the number of partitions, as if it had no cluster.json.
@@ -115,7 +115,7 @@ export class SimulatedClients {
     return this.#options.wallMs;
   }
 
-  /** The faults are over: requests are no longer repeated. */
+  /** Called when the faults have ended. Stops duplicating requests. */
   onRecovery(): void {
     this.#duplicates.stop();
   }
@@ -144,7 +144,8 @@ export class SimulatedClients {
       name,
       node: nodeId(address.node),
       publicKey: address.publicKey,
-      // Most frames arrive in the tick in which they are sent: the cluster takes much longer.
+      // Most frames arrive in the tick in which they are sent, because the cluster takes much longer than
+      // the network.
       delay: () => (random.chance(0.2) ? random.between(1, 3) : 0),
       events: {
         onUp: () => this.loop.run(events.onUp),
@@ -183,7 +184,7 @@ export class EventLoop {
     return this.#nowMs;
   }
 
-  /** Would `settle` do nothing? */
+  /** True if no callback, promise or error is pending, so `settle` would do nothing. */
   get isSettled(): boolean {
     return !this.#hasWork && this.#failure === null;
   }
@@ -204,7 +205,7 @@ export class EventLoop {
     callback();
   }
 
-  /** Starts work that takes time. An error that it does not handle ends the simulation. */
+  /** Starts asynchronous work. If it rejects, the simulation ends with that error. */
   start(work: () => Promise<void>): void {
     this.run(() => {
       work().catch((error: unknown) => {
@@ -271,7 +272,7 @@ const sender: FabricClient = {
 interface DuplicatesOptions {
   readonly network: SimulatedNetwork;
   readonly random: Random;
-  /** Where copies may go. */
+  /** The nodes to which duplicates may be sent. */
   readonly nodes: () => readonly NodeId[];
 }
 
@@ -304,7 +305,7 @@ class Duplicates {
     }
   }
 
-  /** The frame as the client gets it. */
+  /** Returns the frame that the client receives, with the refusals of duplicated requests changed. */
   onReplies(socket: string, frame: Uint8Array): Uint8Array {
     const repeated = this.#repeated.get(socket);
     if (repeated.size === 0) return frame;
@@ -343,7 +344,10 @@ class Duplicates {
   }
 }
 
-/** The refusals that the log decides are the same for every attempt, so they stay as they are. */
+/**
+ * Changes the effect of a refusal from `none` to `unknown`. Refusals that the log decides are the same for
+ * every attempt, so they are left unchanged.
+ */
 function withoutProof(result: Result): Result {
   if (result.kind !== 'refused' || result.refusal.effect !== 'none') return result;
   const { refusal } = result;
@@ -351,7 +355,7 @@ function withoutProof(result: Result): Result {
   return { kind: 'refused', refusal: { ...refusal, effect: 'unknown' } };
 }
 
-// Counts which options of the library the clients of a run have used. What no run uses is not tested.
+// Counts which options of the client library a run has used, to reveal options that no run tests.
 
 interface OptionsOf {
   readonly put: PutOptions;
@@ -378,8 +382,8 @@ interface OptionsOf {
 }
 
 /**
- * Every method of the library with options. The compiler finds what is missing. Simulated clients do not
- * call `replicas`: another call would change what every existing seed does.
+ * Every method of the library with options. The compiler reports methods that the table lacks. Simulated
+ * clients do not call `replicas`: another call would change what every existing seed does.
  */
 type Method = Exclude<keyof Db, 'close' | 'replicas' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;
@@ -427,7 +431,7 @@ const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
 
 const methods = Object.keys(options) as readonly Method[];
 
-/** What a few hundred runs must use. */
+/** The options that must be used at least once in a few hundred runs. */
 export const expectedUsage: readonly string[] = methods.flatMap((method) =>
   Object.keys(options[method]).map((option) => `library ${method} ${option}`),
 );
@@ -435,7 +439,7 @@ export const expectedUsage: readonly string[] = methods.flatMap((method) =>
 class Usage {
   readonly #counts = new Map<string, number>();
 
-  /** The same client, whose calls are counted. */
+  /** Wraps the client so that its calls are counted. */
   watch(db: Db): Db {
     const counted: Partial<Record<Method, unknown>> = {};
     for (const method of methods) {
@@ -454,7 +458,7 @@ class Usage {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
   }
 
-  /** `given`: the last argument, which may also be a key or a value. */
+  /** `given` is the last argument of the call: the options, or else a key or value. */
   #count(method: Method, given: unknown): void {
     if (typeof given !== 'object' || given === null) return;
     for (const option of Object.keys(options[method])) {

@@ -1,5 +1,5 @@
-// Uses of the library that the planned operations do not need, with all options at once. Their keys begin
-// with `x` and are in no history, so only the invariants check what happens to them.
+// Calls the parts of the client library that the planned operations do not use, with all of their options.
+// The keys begin with `x` and appear in no history, so only the invariants check these calls.
 
 import { logIndex, type Origin } from '../../../core/model/ids.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
@@ -16,7 +16,7 @@ interface LibraryContext {
 
 const keys = ['x1', 'x2', 'x3'];
 
-/** Errors of the library are normal while faults last. */
+/** Makes one randomly chosen kind of call. Errors of the library are expected while faults are active. */
 export async function makeLibraryCalls(context: LibraryContext): Promise<void> {
   const signal = new AbortController().signal;
   const { random } = context;
@@ -98,7 +98,7 @@ async function holdOffice({ db }: LibraryContext, signal: AbortSignal): Promise<
   await office.resign();
 }
 
-/** A write at `one` that only a removed node had. */
+/** Submits a write at `one` that only a removed node had stored. */
 async function handIn(context: LibraryContext, _signal: AbortSignal): Promise<void> {
   const { db, random, partitions, wallMs } = context;
   const key = pick(random, keys);

@@ -29,7 +29,7 @@ import type { ClientRecorder, Recorded, TransactionModel } from './recorder.ts';
 
 /** Share of conditional writes that rely on an earlier read of the client. */
 const staleShare = 0.25;
-/** Share of other writes that name the version that their client has read. */
+/** Share of the other writes that pass the version that their client last read. */
 const contextShare = 0.3;
 /** Share of the writes whose values expire. */
 const ttlShare = 0.08;
@@ -166,7 +166,7 @@ export class OperationRun {
     if (entries !== null && entries < limit) for (const key of rest) report(key, null);
   }
 
-  /** null: there is no result. What the library said of it is recorded. */
+  /** Sends the request. If it fails, records the outcome that the library reported and returns null. */
   async #request<Result>(
     recorded: Recorded | null,
     send: () => Promise<Result>,
@@ -195,13 +195,13 @@ export class OperationRun {
     const isRecovering = this.#context.isRecovering();
     const timeoutMs =
       isRecovering && consistency === 'quorum' ? recoveryTimeoutMs : timeoutTicks * tickMs;
-    // The node may be gone for good.
+    // During recovery, let the client choose the node, because the planned one may be gone permanently.
     return via === 'leader' || isRecovering
       ? { consistency, timeoutMs }
       : { consistency, timeoutMs, via };
   }
 
-  /** Scans need the log, and increments of most keys. */
+  /** The level to use. Scans, and increments of most keys, go through the log and cannot use `one`. */
   get #consistency(): Consistency {
     const { kind, key, consistency } = this.#planned;
     if (isCart(key) && (kind === 'write' || kind === 'delete')) return 'one';
@@ -220,7 +220,9 @@ export class OperationRun {
     return context ? { context } : {};
   }
 
-  /** The value may be deleted at any time after the write. */
+  /**
+   * Sometimes gives the write a TTL. The expiry is recorded as a delete that may happen at any later time.
+   */
   #generateTtl(): { ttlMs?: number } {
     const { random, recorder, hasWriteOptions } = this.#context;
     if (this.#consistency === 'one' || !hasWriteOptions || !random.chance(ttlShare)) return {};
@@ -241,20 +243,20 @@ function seenIn({ value, version, siblings }: ReadResult): Seen {
   return { text: textOf(value), texts, index, context: version?.vector ?? null };
 }
 
-// Runs operations of clients with locks and watches.
+// Runs the client operations that use locks and watches.
 //
 // `guarded`: takes a lock, reads a counter and writes it back, one higher, both with the lock's fence. Some
-// holders disappear without a word, and write much later with their old token; so the counter is right only
-// if fences protect it.
+// holders disappear without releasing the lock, and write much later with their old token; so the counter
+// is right only if fences protect it.
 //
 // `watch`: follows the changes of a prefix for a while.
 
-/** Share of the holders that disappear. */
+/** Share of the lock holders that disappear without releasing the lock. */
 const vanishedShare = 0.3;
-/** They return when the next holder may be at work. */
+/** A holder that disappeared stays away long enough for the next holder to have started. */
 const absenceMsMin = 5500;
 const absenceMsMax = 11_000;
-/** How long the others wait between reading and writing. A few take very long. */
+/** How long the other lock holders usually wait between reading and writing. A few take much longer. */
 const holdMsUsual = 300;
 const holdMsMax = 12_000;
 const slowShare = 0.15;
@@ -317,7 +319,7 @@ async function increment(
   recorder.succeed(written, null);
 }
 
-/** A certain failure is recorded before it is thrown. */
+/** Sends the request. If it definitely failed, records the failure before rethrowing the error. */
 async function succeeds<Result>(
   recorder: OperationContext['recorder'],
   recorded: Recorded,
@@ -339,7 +341,7 @@ async function runWatch(planned: PlannedOperation, context: OperationContext): P
     const cursor = await follow(planned, context, {});
     if (random.chance(0.7)) await follow(planned, context, { from: cursor });
   } catch (error) {
-    // Nobody may have the changes any more: the limits are small, and nodes restart.
+    // The changes may no longer be available, because the limits are small and nodes restart.
     if (!(error instanceof DsysError)) throw error;
   }
 }
@@ -379,7 +381,7 @@ interface Seen {
 
 export interface OperationContext {
   readonly db: Db;
-  /** `client1`, as in the sessions of its writes. */
+  /** The client's id as it appears in the sessions of its writes, such as `client1`. */
   readonly clientName: string;
   readonly recorder: ClientRecorder;
   /** All keys of the plan, sorted. */
@@ -387,7 +389,7 @@ export interface OperationContext {
   readonly memory: Map<string, Seen>;
   readonly random: Random;
   readonly now: () => number;
-  /** The faults are over, so every operation that needs a quorum must succeed in the end. */
+  /** True once the faults have ended. Every operation that needs a quorum must then succeed eventually. */
   readonly isRecovering: () => boolean;
   readonly sleep: (ms: number) => Promise<void>;
   readonly loop: Pick<EventLoop, 'start'>;
@@ -407,7 +409,7 @@ export interface OperationContext {
 //
 // The value of the plan has one letter for each key: r reads, w writes, a appends, t transfers.
 
-/** What a step has seen and done. `before` is null when nothing was read. */
+/** What one step of a transaction read and wrote. `before` is null if it read nothing. */
 interface Done {
   readonly key: string;
   readonly letter: string;
@@ -447,11 +449,14 @@ async function runTransaction(
   }
 }
 
-/** Classes whose single steps do not use a transaction, so that both kinds meet. */
+/**
+ * Key classes whose one-step operations run without a transaction, so that plain and transactional
+ * operations conflict.
+ */
 const singles = { fields: true, fork: true } as const;
 
 class Steps {
-  /** Of the last run of the callback. */
+  /** The steps of the most recent attempt at the transaction. */
   done: Done[] = [];
   readonly #planned: PlannedOperation;
   readonly #keys: readonly string[];
@@ -494,7 +499,7 @@ class Steps {
   #after(key: string, at: number, before: string | null): string {
     const letter = this.#letter(at);
     if (letter === 'a') return `${before ?? ''}${this.#valueFor(key, at)},`;
-    // From the first account to the second.
+    // A transfer moves the amount from the first account to the second.
     if (letter === 't')
       return String(Number(before ?? 0) + (at === 0 ? -1 : 1) * amountOf(this.#planned));
     return this.#valueFor(key, at);
@@ -504,7 +509,7 @@ class Steps {
     return this.#planned.value?.[at] ?? 'r';
   }
 
-  /** Unique in the run. */
+  /** Returns a value that is unique in the run. */
   #valueFor(key: string, at: number): string {
     const number = 10 * this.#planned.id + at;
     return classOf(key) === 'register' || classOf(key) === 'mixed' ? `t${number}` : String(number);
@@ -533,7 +538,7 @@ function record(planned: PlannedOperation, context: OperationContext, outcome: O
   recorder.addTransaction({ model, client: planned.client, f, input, output, call, isKnown });
 }
 
-/** Like single operations, which all took effect between the call and the return. */
+/** Records each step as a single-key operation that took effect between the transaction's call and return. */
 function recordKeys(
   planned: PlannedOperation,
   { recorder, now }: OperationContext,

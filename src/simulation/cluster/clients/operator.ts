@@ -32,7 +32,7 @@ import type { EventLoop } from './clients.ts';
 
 /** Name of the member that is added when all the others are leaving. */
 const spare = nodeId('spare');
-/** Between two checks whether a refused join has taken effect. */
+/** The interval between checks of whether a refused join has taken effect after all. */
 const lateMs = 1000;
 
 interface OperatorOptions {
@@ -126,7 +126,7 @@ export class Operator {
     }
   }
 
-  /** The faults are over. */
+  /** Called when the faults have ended. */
   onRecovery(): void {
     this.#isRecovering = this.#options.isElastic;
     if (this.#isRecovering) this.#options.loop.start(() => this.#startLateMembers());
@@ -178,7 +178,7 @@ export class Operator {
     });
   }
 
-  /** A machine that is down already is left as it is. */
+  /** Kills the machine and wipes its disk. Does nothing if the machine is already down. */
   #destroy(node: NodeId): void {
     const machine = this.#options.machines.of(node);
     if (machine === null || machine.node === null) return;
@@ -186,7 +186,10 @@ export class Operator {
     machine.wipe();
   }
 
-  /** The last removed machine of that name, unless one of that name runs. */
+  /**
+   * Returns the most recently removed machine with this name, or null if a machine with the name is
+   * running.
+   */
   #removedMachine(node: NodeId): Machine | null {
     const machines = this.#options.machines.ofName(node);
     if (machines.some(({ isAlive }) => isAlive)) return null;
@@ -220,13 +223,13 @@ interface OperatorContext {
   /** Disks of members that the cluster refused to add. */
   readonly refused: Set<StorageId>;
   readonly sleep: (ms: number) => Promise<void>;
-  /** A member with a disk that no member had before. */
+  /** Creates a member with a new storage id. */
   readonly newMember: (node: NodeId, zone: string) => Member;
 }
 
-/** Between two checks whether the member is removed. */
+/** The interval between checks of whether the member has been removed. */
 const pollMs = 250;
-/** Short, so that requests are abandoned and repeated often. */
+/** The timeouts are short, so that requests are often abandoned and retried. */
 const timeoutMs = { min: 300, max: 3000 } as const;
 const pauseMsMax = 600;
 
@@ -254,7 +257,7 @@ class MembershipChange {
     if (member !== null) await this.#remove(member, { how: 'leaving', force });
   }
 
-  /** The machine is down, or its disk is gone. */
+  /** Replaces a member whose machine is down or whose disk is lost. */
   async replace(node: NodeId): Promise<void> {
     const member = this.#context.file.member(node);
     if (member === null) return;
@@ -270,7 +273,7 @@ class MembershipChange {
     await this.#request((options) => this.#context.db.configure({ ...settings, ...options }));
   }
 
-  /** False: the cluster refused, or the node that was declared lost is back. */
+  /** Returns false if the cluster refused, or if the node that was declared lost has come back. */
   async #remove(
     { node, storageId }: Member,
     leave: { readonly how: 'leaving' | 'lost'; readonly force: boolean },

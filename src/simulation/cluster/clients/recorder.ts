@@ -10,7 +10,7 @@ import {
   Recorder,
 } from '../../../verification/workloads/recorder.ts';
 
-/** What the simulator knows of an operation, in addition. */
+/** What the simulator knows about an operation beyond what goes into the history. */
 interface Facts {
   /** Id in the plan. One planned operation may be recorded as several. */
   readonly planned: number;
@@ -39,7 +39,7 @@ interface RecordedTransaction {
   readonly input: Json;
   readonly output: Json;
   readonly call: number;
-  /** False: it may have been committed or not. */
+  /** False if it is unknown whether the transaction committed. */
   readonly isKnown: boolean;
 }
 
@@ -55,7 +55,7 @@ export interface RecordedWatch {
   }[];
 }
 
-/** While a client relied on a lock, in ticks. */
+/** The period during which a client relied on a lock. `until` is in ticks, and null while it lasts. */
 interface Hold {
   readonly lease: number;
   until: number | null;
@@ -73,12 +73,12 @@ export class ClientRecorder extends Recorder<Facts> {
     super(() => this.nextRank());
   }
 
-  /** By model. */
+  /** The recorded transactions, grouped by the model that checks them. */
   get transactions(): ReadonlyMap<TransactionModel, readonly Operation[]> {
     return this.#transactions;
   }
 
-  /** The transaction has just returned. */
+  /** Records a transaction that has just returned. */
   addTransaction({ model, isKnown, ...asked }: RecordedTransaction): void {
     const operations = this.#transactions.get(model) ?? [];
     this.#transactions.set(model, operations);
@@ -86,7 +86,7 @@ export class ClientRecorder extends Recorder<Facts> {
     operations.push({
       id: operations.length,
       ...asked,
-      // A client runs several transactions at once, so their order is not the order of their calls.
+      // A client runs several transactions concurrently, so each is recorded as a client of its own.
       client: `client${asked.client}.${operations.length}`,
       key: null,
       output: isKnown ? asked.output : null,
@@ -101,7 +101,7 @@ export class ClientRecorder extends Recorder<Facts> {
     this.watches.push(watch);
   }
 
-  /** A client holds a lock from now on, until it says otherwise or `lost` is aborted. */
+  /** Records that a client holds a lock from now until `end` is called or `lost` is aborted. */
   beginHold(lease: number, lost: AbortSignal, now: () => number): { end(): void } {
     const hold: Hold = { lease, until: null };
     this.holds.push(hold);

@@ -1,4 +1,4 @@
-// The clients of a run: each plays its part of the plan through the client library and records what
+// The clients of a run: each runs its part of the plan through the client library and records what
 // it is told.
 //
 //   plan ─► PlannedClient (a session, a few operations at once) ─► OperationRun ─► Db (src/database/client)
@@ -20,7 +20,7 @@ import { makeLibraryCalls } from './library-calls.ts';
 import { type OperationContext, OperationRun } from './operation-run.ts';
 import { ClientRecorder, type Recorded } from './recorder.ts';
 
-/** Levels at which every key is read at the end. */
+/** The consistency levels at which every key is read at the end of the run. */
 export type LastLevel = 'quorum' | 'all';
 
 interface WorkloadOptions {
@@ -36,16 +36,16 @@ const inFlightMax = 6;
 /** Share of the clients that are closed and opened again during the run. */
 const reopenedShare = 0.25;
 const lastReadTicks = 400;
-/** Ticks between two uses of the library that are not planned. */
+/** The maximum number of ticks between two unplanned library calls (library-calls.ts). */
 const useTicksMax = 1500;
 
 export class Workload {
   readonly #options: WorkloadOptions;
   readonly #recorder = new ClientRecorder();
   readonly #clients: readonly PlannedClient[];
-  /** Opened for the last reads, when all members that the others knew may have left. */
+  /** A new client for the final reads, because all members that the other clients knew may have left. */
   #reader: PlannedClient | null = null;
-  /** Operations that were not issued yet, the next one last. */
+  /** Operations that have not been issued yet, in reverse order. */
   readonly #planned: PlannedOperation[];
   readonly #keys: readonly string[];
   #isRecovering = false;
@@ -91,7 +91,7 @@ export class Workload {
     for (const client of this.#clients) client.onRecovery();
   }
 
-  /** For the message of a run that never comes to rest. */
+  /** Describes the unfinished operations, for the error message of a run that makes no progress. */
   openOperations(): readonly string[] {
     return this.#open.map(nameOf);
   }
@@ -198,7 +198,7 @@ class PlannedClient {
   readonly #running = new Set<PlannedOperation>();
   #clientName: string;
   #db: Db;
-  /** Opened by operations that need a client of their own. */
+  /** The number of extra clients that were opened by operations that need their own. */
   #sideClients = 0;
   #useAt: number;
 
@@ -221,7 +221,9 @@ class PlannedClient {
     this.#waiting.push(planned);
   }
 
-  /** A replica may be gone for good: operations that need all of them would hold up the others. */
+  /**
+   * Drops the waiting operations at `all`. A replica may be gone permanently, so they would block the rest.
+   */
   onRecovery(): void {
     const kept = this.#waiting.filter(({ consistency }) => consistency !== 'all');
     this.#waiting.splice(0, this.#waiting.length, ...kept);
@@ -241,7 +243,7 @@ class PlannedClient {
     this.#use(stream);
   }
 
-  /** Open operations end, and the next ones belong to a new session. */
+  /** Closes the client, which ends its pending operations, and opens a new one with a new session. */
   #reopen(): void {
     const { loop, name, openDb } = this.#options;
     const db = this.#db;

@@ -92,8 +92,8 @@ function otherEntry(machine: MachineView, { group, entry, by }: Committed, term:
   );
 }
 
-// Log entries as short texts: entries with different contents have different texts. Values are cut
-// off, because every value of a run is unique and its first bytes identify it.
+// Describes log entries as short strings that differ whenever the entries differ. Values are truncated,
+// because every value in a run is unique and its first bytes identify it.
 
 export function contentOf({ payload }: Entry): string {
   if (payload.kind === 'noop') return 'noop';
@@ -101,7 +101,7 @@ export function contentOf({ payload }: Entry): string {
   return commandText(payload.command);
 }
 
-/** The name of a client's write, which all its attempts have in common. */
+/** Returns the id of a client's write, which is the same for all of its retries. */
 export function sessionName({ clientId, seq }: SessionRef): string {
   return `${clientId}/${seq}`;
 }

@@ -36,7 +36,7 @@ interface Written {
  * Index and term identify a configuration, whatever node wrote it (Log Matching).
  */
 export class ConfigurationRules implements Invariant {
-  /** By group, then by `index@term`. */
+  /** The configurations that were written, by group and then by `index@term`. */
   readonly #written = new DefaultMap<GroupId, Map<string, Written>>(() => new Map());
   /** The initial configuration of each group, at index 0. */
   readonly #first = new Map<GroupId, Configuration>();
@@ -150,7 +150,7 @@ export class ConfigurationChanges implements Invariant {
     const raft = node?.replica(group)?.raft;
     if (raft === undefined) return;
     const view = raft.view();
-    // Entries of other terms are copies, which were checked when they were written.
+    // Only check the leader's own entries. Those of other terms were checked when they were first written.
     if (view.role !== 'leader' || view.term !== term) return;
     const before = this.#configurations.before(group, raft, index);
     if (before === null) return;
@@ -240,7 +240,7 @@ function words({ voters, votersOutgoing, learners }: Configuration): string {
 export class VoterDisks implements Invariant {
   readonly #configurations: ConfigurationRules;
   readonly #disks: Disks;
-  /** By `group node`. A node that was never promoted has its initial disk. */
+  /** The voting disk, by `group node`. A node that was never promoted votes with its initial disk. */
   readonly #disksOfVoters = new Map<string, StorageId>();
 
   constructor(configurations: ConfigurationRules, disks: Disks) {
@@ -248,12 +248,12 @@ export class VoterDisks implements Invariant {
     this.#disks = disks;
   }
 
-  /** Is this the disk that votes under the name? */
+  /** Is this the disk with which the node became a voter of the group? */
   has(group: GroupId, node: NodeId, storageId: StorageId): boolean {
     return (this.#disksOfVoters.get(`${group} ${node}`) ?? storageOf(node)) === storageId;
   }
 
-  /** Does the node of this name run on the disk that votes? */
+  /** Is the node running on the disk with which it became a voter? */
   isRunning(group: GroupId, node: NodeId): boolean {
     return this.has(group, node, this.#disks.storageOf(node) ?? storageOf(node));
   }

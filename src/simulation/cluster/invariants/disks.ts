@@ -1,5 +1,5 @@
-// What each disk certainly holds, derived from the writes that its node was told are durable. This
-// copy knows nothing of files, only what was promised.
+// Tracks what each disk must contain, based on the writes that were reported to its node as durable. This
+// model is independent of the simulated files.
 
 import type { Input, Ready } from '../../../core/contract.ts';
 import type { HardState, LogStart } from '../../../core/model/configuration.ts';
@@ -69,7 +69,7 @@ export class DurableReplica {
     }
   }
 
-  /** Only the term and the vote are kept. */
+  /** Drops the replica, keeping only its term and vote. */
   drop({ life, hardState }: GroupDrop): void {
     this.life = life;
     this.hardState = hardState;
@@ -95,9 +95,9 @@ interface Disk {
   pending: PersistBatch[];
 }
 
-/** A record became durable on the node's disk. */
+/** Called when a record has become durable on the node's disk. */
 type OnDurable = (node: NodeId, record: LogRecord) => void;
-/** The node of this name now runs on another disk. */
+/** Called when a node starts on a different disk than before. */
 type OnOtherDisk = (node: NodeId) => void;
 
 export class Disks implements Invariant {
@@ -133,7 +133,10 @@ export class Disks implements Invariant {
     this.#listeners.push(listener);
   }
 
-  /** What a start finds is durable. RecoveryAfterCrash must compare it with the old state first. */
+  /**
+   * Whatever a node recovers at startup is durable, so it replaces the tracked state. RecoveryAfterCrash
+   * must compare the two first.
+   */
   onStart({ name, storageId }: MachineView, { groups }: Recovered): void {
     const disk = this.disk(storageId);
     this.#use(name, storageId);

@@ -1,4 +1,5 @@
-// What a node has promised is on its disk: when it sends the promise, and after a crash.
+// Invariants of durability: what a node promises must be on its disk when it sends the promise, and must
+// still be there after a crash.
 
 import type { Input, Ready } from '../../../core/contract.ts';
 import { type Configuration, majority } from '../../../core/model/configuration.ts';
@@ -127,7 +128,7 @@ export class DurableBeforeSent implements Invariant {
     );
   }
 
-  /** Voters since a configuration that the leader has written in this step. */
+  /** Returns the nodes that became voters through a configuration that the leader wrote in this step. */
   #promotedNow(group: GroupId, raft: ReplicaView['raft']): readonly NodeId[] {
     const written = this.#configurations.current(group, raft);
     const { configuration, configurationIndex } = raft.view();
@@ -139,7 +140,8 @@ export class DurableBeforeSent implements Invariant {
   }
 
   /**
-   * The configurations by which the leader may have counted: the one for the entry, or a later one.
+   * Returns the configurations that the leader may have used to count a majority: the one in force at the
+   * entry, and all later ones.
    */
   #configurationsFor(
     group: GroupId,
@@ -148,7 +150,7 @@ export class DurableBeforeSent implements Invariant {
   ): readonly Configuration[] {
     const found: Configuration[] = [];
     let written = this.#configurations.current(group, raft);
-    // One that was written in this step is known only to the leader.
+    // A configuration that was written in this step is not tracked yet, so ask the leader for it.
     const { configuration, configurationIndex } = raft.view();
     if (configurationIndex > (written?.index ?? 0)) found.push(configuration);
     while (written !== null) {
@@ -159,13 +161,13 @@ export class DurableBeforeSent implements Invariant {
     return found.reverse();
   }
 
-  /** The node has another disk, or has dropped its replica. */
+  /** Forgets what the node had stored, because it has a new disk or has dropped its replica. */
   #forget(node: NodeId, group: GroupId): void {
     for (const holders of this.#holders.get(group).values()) holders.delete(node);
   }
 }
 
-/** `expected`: the term that the entry must have; undefined: any. */
+/** Is the entry at `index` durable? If `expected` is given, the entry must have that term. */
 function holds(durable: DurableReplica, index: number, expected: number | undefined): boolean {
   if (index <= durable.start.index) return true;
   const found = durable.termAt(index);

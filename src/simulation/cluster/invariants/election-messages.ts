@@ -1,7 +1,8 @@
-// When a node may ask for a vote, and when it may grant one.
+// Invariants on when a node may request a vote and when it may grant one.
 //
-// Both messages wait until the term is durable, and the replica may change in the meantime. So each
-// rule decides when the replica does, and reports the result when the message is sent.
+// Both messages are held back until the term is durable, and the replica may change in the meantime. Each
+// rule is therefore evaluated when the replica makes its decision, and a violation is reported when the
+// message is sent.
 
 import type { Input, Ready } from '../../../core/contract.ts';
 import { type Configuration, majority } from '../../../core/model/configuration.ts';
@@ -14,9 +15,9 @@ import type { Invariant, ReplicaView } from './observations.ts';
 
 type Raft = ReplicaView['raft'];
 
-/** Why messages may not be sent, by a name for each message. null: it may. */
+/** Maps the name of a message to the reason why it must not be sent, or to null if it is allowed. */
 class Objections extends Map<string, string | null> {
-  /** Requests are repeated, and one good reason to send the message is enough. */
+  /** A request may arrive several times. The message is allowed if any one of those times justified it. */
   add(message: string, objection: string | null): void {
     if (this.get(message) !== null) this.set(message, objection);
   }
@@ -90,7 +91,7 @@ interface Candidacies {
   readonly objections: Objections;
   /** By `group term`: the nodes that have granted their pre-vote. */
   readonly preVotes: DefaultMap<string, Set<NodeId>>;
-  /** `group term` of the elections that a leader has asked for. */
+  /** The elections, as `group term`, that a leader has requested in order to transfer its leadership. */
   readonly transfers: Set<string>;
 }
 
@@ -137,7 +138,8 @@ export class VoteRequests implements Invariant {
       if (envelope.kind !== 'group') continue;
       const { group, message } = envelope;
       if (message.kind !== 'request-vote') continue;
-      // A view does not show that the last entry was replaced between two campaigns.
+      // Look at the replica now, because its view does not show whether the last entry was replaced between
+      // two campaigns.
       this.#observe(machine, group);
       const { objections, transfers } = this.#nodes.get(machine);
       const objection =
@@ -166,7 +168,8 @@ export class VoteRequests implements Invariant {
     const { objections } = this.#nodes.get(machine);
     const objection = this.#objection(machine, group, raft);
     objections.add(requestName(group, request), objection);
-    // The first election of a new group needs no message, so it can follow a PreVote that no view shows.
+    // The first election of a new group needs no message, so it can follow a PreVote that never appeared in
+    // a view.
     if (!pre && term === 1)
       objections.add(requestName(group, { ...request, pre: true }), objection);
   }

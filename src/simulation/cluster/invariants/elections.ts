@@ -166,7 +166,7 @@ export class ElectedByVoters implements Invariant {
 
 interface Heard {
   readonly leader: NodeId;
-  /** Ticks of the node that heard it. */
+  /** When the node last heard from the leader, in its own ticks. */
   readonly at: number;
 }
 
@@ -176,8 +176,8 @@ interface Listener {
   ticks: number;
   readonly heard: Map<GroupId, Heard>;
   /**
-   * The leader that forbids the pre-vote, by `group candidate term`. null: it may be granted,
-   * because one of several equal requests came when there was no leader.
+   * The live leader because of which the pre-vote must be refused, by `group candidate term`. Null if it
+   * may be granted, because one copy of the request arrived while there was no leader.
    */
   readonly refused: Map<string, NodeId | null>;
 }
@@ -270,7 +270,9 @@ function nameOf(group: GroupId, candidate: NodeId, term: number): string {
   return `${group} ${candidate} ${term}`;
 }
 
-/** In ticks of the leader, which checks with every heartbeat. */
+/**
+ * How long a leader may go without hearing from a majority, in its own ticks. It checks at every heartbeat.
+ */
 const silenceTicksMax = 2 * limits.electionTicksMax;
 
 interface Leadership {

@@ -32,16 +32,16 @@ const loadingTicks = 300;
 
 interface Known {
   readonly hash: string;
-  /** A node, or `the reference`. */
+  /** The name of a node, or `the reference` for the reference state. */
   readonly node: string;
 }
 
 /**
- * State Machine Safety (Raft paper, figure 3): replicas that have applied the same index have the
- * same state as the reference, whether they got it from the log, from a snapshot or from their disk.
+ * State Machine Safety (Raft paper, figure 3): replicas that have applied the same index have the same
+ * state as the reference, whether they got it from the log, from a snapshot or from their disk.
  *
- * Hashing a state is slow, so it is done now and then. It also makes a node load everything that it
- * would otherwise read from disk when needed. So every second start is left alone for a while.
+ * Hashing a state is slow, so it is done now and then. It also makes a node load everything that it would
+ * otherwise read from disk when needed. So after every second start, the node is not hashed for a while.
  */
 export class StateEquality implements Invariant {
   readonly #partitions: number;
@@ -147,7 +147,9 @@ interface Departed {
 
 type Change = (nodes: readonly NodeId[]) => readonly NodeId[];
 
-/** A watermark in the log. `passed` null: the node joined, which cancels its earlier ones. */
+/**
+ * A watermark in the log. If `passed` is null, the node joined here, which cancels its earlier watermarks.
+ */
 interface Mark {
   readonly at: LogIndex;
   readonly node: NodeId;
@@ -171,7 +173,7 @@ export class TombstonePurges implements Invariant {
   readonly #configurations: ConfigurationRules;
   /** By group: the former replicas that are not released, after each committed change. */
   readonly #departed = new DefaultMap<GroupId, Departed[]>(() => []);
-  /** By disk and group: applied index of the saved state. */
+  /** The applied index of the saved state, by disk and group. */
   readonly #storedAt = new Map<string, LogIndex>();
   /** By disk and group: the keys that are saved as tombstones, with their indexes. */
   readonly #stored = new DefaultMap<string, Map<string, LogIndex>>(() => new Map());
@@ -312,7 +314,8 @@ export class Watermarks implements Invariant {
     for (const record of persist?.records ?? []) this.#check(machine, record);
     for (const { message } of messages) {
       if (message.kind !== 'propose-watermark') continue;
-      // What the node says while it drops its replica is about that one, not about the next.
+      // Ignore a watermark that is sent while the replica is dropped: it belongs to the old replica, not
+      // the next.
       const isDropped = persist?.drops.some(({ group }) => group === message.group) === true;
       if (!isDropped) this.#announce(machine, message.group, message.index);
     }
@@ -331,7 +334,7 @@ export class Watermarks implements Invariant {
     const raft = machine.node?.replica(group)?.raft;
     for (const { term, payload } of record.entries) {
       if (payload.kind !== 'command' || payload.command.kind !== 'watermark') continue;
-      // A leader writes its own watermark to the log. Copies may come from a former disk of the
+      // Count only the leader's own watermark. A replicated entry may come from an earlier disk of the
       // node.
       const isOwn = payload.command.node === machine.name && raft?.isLeader && raft.term === term;
       if (isOwn) this.#announce(machine, group, payload.command.index);

@@ -79,7 +79,7 @@ export interface Invariants {
 
 type OtherObservers = (configurations: ConfigurationRules) => readonly Invariant[];
 
-/** `others` are called after the invariants. */
+/** Creates the invariants of a run. The observers in `others` are called after them. */
 export function createInvariants(plan: Plan, others: OtherObservers): Invariants {
   const { partitions } = plan;
   const commits = new Commits();
@@ -150,7 +150,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   return { watch, ...all, outcomes };
 }
 
-/** What a replica must do, and what it may send. */
+/** Creates the invariants on which steps a replica must take and which messages it may send. */
 function protocolRules(commits: Commits, configurations: ConfigurationRules): readonly Invariant[] {
   return [
     new ChangesAreWritten(),

@@ -207,7 +207,7 @@ export class CommitsInOwnTerm implements Invariant {
 /** What a leader has proposed and not applied yet. */
 interface Waiting {
   readonly term: Term;
-  /** The log was read up to here. */
+  /** The index up to which the leader's log has been inspected. */
   readonly upTo: LogIndex;
   readonly indexes: Map<string, LogIndex>;
 }
@@ -246,7 +246,9 @@ export class ProposedOnce implements Invariant {
   }
 }
 
-/** A name for what others ask for until it is done; null: nobody repeats it. */
+/**
+ * Returns an id for a command that is requested repeatedly until it is applied, or null for other commands.
+ */
 function repeatedRequest(command: Command): string | null {
   switch (command.kind) {
     case 'merge':

@@ -35,7 +35,7 @@ export class Removals implements Invariant {
     this.#partitions = partitions;
   }
 
-  /** Writes that only this disk had may be missing. */
+  /** Was this disk declared lost? Writes that only it had stored may then be missing. */
   wasDeclaredLost(storageId: StorageId): boolean {
     return this.#lost.has(storageId);
   }
@@ -294,13 +294,13 @@ export class AddressBooks implements Invariant {
     this.#books.set(storageId, members);
   }
 
-  /** null: the node has learned of no change since it started. */
+  /** Returns the disks in the node's address book, or null if it has seen no change since it started. */
   of({ storageId }: MachineView): readonly StorageId[] | null {
     return this.#books.get(storageId) ?? null;
   }
 }
 
-/** No run reaches this term. */
+/** Forged frames use terms from here on, which no real run reaches. */
 export const foreignTermMin = 1_000_000;
 
 /**
@@ -308,7 +308,7 @@ export const foreignTermMin = 1_000_000;
  * a term that no cluster reaches, so the term shows whether a node believed one.
  */
 export class ForeignFrames implements Invariant {
-  /** The last process of each peer that a node has heard. */
+  /** The latest incarnation of each peer that a node has heard from. */
   readonly #heard = new DefaultMap<MachineView, Map<NodeId, Incarnation>>(() => new Map());
   readonly #disks = new DefaultMap<NodeId, Set<StorageId>>(() => new Set());
 
@@ -327,7 +327,7 @@ export class ForeignFrames implements Invariant {
     throw new Violation('foreign-frame', facts, { group });
   }
 
-  /** A process that has died is never heard after its successor. */
+  /** Checks that a node never hears from an older incarnation of a peer after a newer one. */
   #checkAge(
     machine: MachineView,
     { peer, incarnation }: Extract<Input, { readonly kind: 'peer-up' }>,
@@ -335,7 +335,7 @@ export class ForeignFrames implements Invariant {
     const heard = this.#heard.get(machine);
     const last = heard.get(peer) ?? 0;
     heard.set(peer, incarnation);
-    // A new disk counts its processes from the beginning.
+    // A peer with a new disk restarts its incarnation numbers.
     if (incarnation >= last || this.#disks.get(peer).size > 1) return;
     const facts = `${machine.name} heard process ${incarnation} of ${peer} after process ${last}`;
     throw new Violation('foreign-frame', facts);

@@ -40,10 +40,10 @@ interface Merge {
 }
 
 /**
- * A write at `one` has a dot as its name, and each dot is merged once (Bayou, Terry et al. 1995,
- * section 4; dotted version vectors, Preguiça et al. 2012). A dot names the same write for ever,
- * and merging it again changes nothing. So a replica that has applied a merge must remember its
- * dot, also after a restart or a snapshot.
+ * A write at `one` is identified by its dot, and each dot is merged once (Bayou, Terry et al. 1995, section
+ * 4; dotted version vectors, Preguiça et al. 2012). A dot always identifies the same write, and merging it
+ * again changes nothing. So a replica that has applied a merge must remember its dot, also after a restart
+ * or a snapshot.
  */
 export class MergedOnce implements Invariant {
   readonly #repeats: RepeatedWrites;
@@ -56,7 +56,7 @@ export class MergedOnce implements Invariant {
   /** Dots of the writes that are durable in a journal, by node and time, which are unique. */
   readonly #durable = new Map<string, Dot>();
   readonly acknowledged: Acknowledged[] = [];
-  /** Of the acknowledged writes. */
+  /** The names that `momentName` gives the acknowledged writes. */
   readonly #moments = new Set<string>();
 
   constructor(disks: Disks, commits: Commits, references: ApplyObserver = appliesNothing) {
@@ -81,7 +81,7 @@ export class MergedOnce implements Invariant {
     return this.#repeats.count;
   }
 
-  /** False: the merge at `index` repeats an earlier one. */
+  /** Returns false if the merge at `index` repeats an earlier merge of the same dot. */
   isFirst(group: GroupId, dot: Dot, index: number): boolean {
     return (this.#repeats.firstOf(group, dotName(dot)) ?? index) === index;
   }
@@ -100,7 +100,7 @@ export class MergedOnce implements Invariant {
     }
   }
 
-  /** Also after a restart or a snapshot. */
+  /** Checks that the replica remembers every dot that it has merged, even after a restart or a snapshot. */
   onView({ name }: MachineView, replica: ReplicaView, { before, now }: ReplicaChange): void {
     if (replica.machine.kind !== 'data' || before?.appliedIndex === now.appliedIndex) return;
     // A state from disk or from a snapshot is checked completely.
@@ -118,7 +118,7 @@ export class MergedOnce implements Invariant {
     }
   }
 
-  /** The journal is deleted with its replica. */
+  /** Dropping a replica deletes its journal, so its acknowledged writes must have been merged by then. */
   #checkDrop({ name, storageId }: MachineView, group: GroupId): void {
     const merged = new Set(this.#merges.get(group).map(({ dot }) => dotName(dot)));
     for (const write of this.acknowledged) {
@@ -178,12 +178,12 @@ function momentName(write: {
 }
 
 /**
- * What a merge leaves behind, by the policy of its key.
+ * Checks the result of each merge against the conflict policy of its key.
  *
- * `siblings`: every value that the writer had not seen, and its own (dotted version vectors; Preguiça et al.
- * 2012). Otherwise no write is lost silently (Jepsen on Riak and Cassandra, 2013): it becomes the value, or a
- * later write has seen it, or the remaining value is newer. If neither value has seen the other, the loser is
- * in the conflict log, which is bounded, but always has the latest conflict.
+ * `siblings`: every value that the writer had not seen, and its own (dotted version vectors; Preguiça et
+ * al. 2012). Otherwise no write is lost silently (Jepsen on Riak and Cassandra, 2013): it becomes the
+ * value, or a later write has seen it, or the remaining value is newer. If neither value has seen the
+ * other, the loser is in the conflict log, which is bounded, but always has the latest conflict.
  */
 export function checkMerges(
   references: Pick<ApplyObserver, 'onApplied'>,

@@ -1,5 +1,5 @@
 // Translates what the simulator reports into what invariants need: how a replica changed, and which
-// answer belongs to which request. This is computed once for all invariants.
+// response belongs to which request. This is computed once for all invariants.
 
 import type { Input, Ready } from '../../../core/contract.ts';
 import type { Control } from '../../../core/control/control.ts';
@@ -39,7 +39,7 @@ export interface ReplicaView {
 }
 
 export interface ReplicaChange {
-  /** null: the first view since the node started. */
+  /** The previous view, or null if this is the first one since the node started. */
   readonly before: RaftView | null;
   readonly now: RaftView;
 }
@@ -51,15 +51,18 @@ export interface ObservedRequest {
   readonly group: GroupId | null;
   /** Did the node lead the group when it was asked? Then it answers from its own state. */
   readonly asLeader: boolean;
-  /** Did it have a copy of the partition? Otherwise it passed on requests at `one`. */
+  /** Did the node have a replica of the partition? If not, it forwards even requests at `one`. */
   readonly asCopy: boolean;
-  /** Highest index of the group that any node had committed when this one was asked. */
+  /** The highest index of the group that any node had committed when the request arrived. */
   readonly committed: number;
 }
 
-/** An observer that also learns of replicas and answers. Throws a Violation. */
+/**
+ * An observer that is also notified of replica changes and responses. It throws a Violation when its rule
+ * is broken.
+ */
 export interface Invariant extends Observer {
-  /** The node has a new replica since it started. */
+  /** Called when a running node creates a replica. */
   onReplicaCreated?(machine: MachineView, replica: ReplicaView): void;
   /** The node has dropped its replica. Comes before `onReplicaCreated` of a new one. */
   onReplicaDropped?(machine: MachineView, group: GroupId): void;
@@ -91,7 +94,7 @@ interface Held {
 
 interface Watched {
   readonly machine: MachineView;
-  /** By group. */
+  /** The replicas of the node, indexed by group. */
   readonly held: (Held | undefined)[];
   readonly asked: Map<string, ObservedRequest>;
 }
@@ -139,7 +142,7 @@ export class Observations implements Observer {
       const { request } = input.message;
       this.#addRequest(machine, nameOfPeer(input.from, request.id), request);
     }
-    // Another disk under the name of the peer counts its requests from the beginning.
+    // A peer with a new disk restarts its request ids, so forget its old requests.
     if (input.kind === 'peer-up') this.#forgetRequests(machine, nameOfPeer(input.peer, ''));
     this.#all.onInput(machine, input);
   }

@@ -12,7 +12,7 @@ import type { PbftMessage } from '../../../core/pbft/contract.ts';
 import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
 
-/** What a node has received and said. It outlives restarts, because nodes repeat stored votes. */
+/** What a node has received and sent. This is kept across restarts, because nodes resend stored votes. */
 class Knowledge {
   /** The other nodes that have cast each vote, by the name of the vote. */
   readonly voters = new DefaultMap<string, Set<NodeId>>(() => new Set());
@@ -154,7 +154,10 @@ class Stored {
     }
   }
 
-  /** A later vote, or a checkpoint, may replace a vote before it is written. */
+  /**
+   * Does the stored state justify sending this statement? A later vote or a checkpoint also counts, because
+   * it may replace a vote before that is written.
+   */
   covers(statement: Statement): boolean {
     if (statement.kind === 'checkpoint') return true;
     if (statement.view > this.view) return false;
@@ -165,8 +168,8 @@ class Stored {
 }
 
 /**
- * A node sends a vote only when the vote, or the proof that it rests on, is durable, and speaks in a
- * view only when that view is durable. Otherwise it could contradict itself after a restart.
+ * A node sends a vote only when the vote, or the proof that it rests on, is durable, and sends messages in
+ * a view only when that view is durable. Otherwise it could contradict itself after a restart.
  */
 export class StoredBeforeSent implements Observer {
   readonly #disks = new DefaultMap<NodeId, Stored>(() => new Stored());
@@ -200,7 +203,7 @@ interface Sent {
   readonly statement: Statement;
 }
 
-/** Without the proofs that the node passes on, and with one item for a broadcast. */
+/** Returns the statements that the node itself signed, once per broadcast. Forwarded proofs are left out. */
 function ownStatements(name: NodeId, { messages }: Ready): readonly Sent[] {
   const sent: Sent[] = [];
   for (const { message } of messages) {

@@ -14,9 +14,9 @@ import type { PbftMessage } from '../../../core/pbft/contract.ts';
 import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
 
-/** In a view, a node accepts at most one batch at each place (Castro and Liskov, section 4.2). */
+/** In a view, a node accepts at most one batch for each sequence number (Castro and Liskov, section 4.2). */
 export class OneBatchPerPlace implements Observer {
-  /** By `node vote view sequence`. */
+  /** The batch that was voted for, by `node vote view sequence`. */
   readonly #votes = new Map<string, string>();
 
   onReady({ name }: MachineView, ready: Ready): void {
@@ -43,7 +43,7 @@ export class OneBatchPerPlace implements Observer {
  * it (section 4.4). Otherwise a later view might put another batch in its place.
  */
 export class PreparedIsKept implements Observer {
-  /** The view of the latest `commit` vote for each place. */
+  /** The view of the latest `commit` vote for each sequence number. */
   readonly #commits = new DefaultMap<NodeId, Map<LogIndex, number>>(() => new Map());
 
   onReady({ name }: MachineView, ready: Ready): void {
@@ -76,11 +76,13 @@ function check(
 }
 
 /**
- * A node enters a view only with a new-view message that continues every prepared place (section 4.4).
- * A node that breaks this rule only rarely ends in another state, so comparing states is not enough.
+ * A node enters a view only with a new-view message that carries over every prepared batch (section 4.4). A
+ * node that breaks this rule only rarely ends in another state, so comparing states is not enough.
  */
 export class NewViewIsComplete implements Observer {
-  /** By `node view`: a place that was left out. null: the node has seen a complete message. */
+  /**
+   * A sequence number that the new-view message left out, by `node view`. Null if the message was complete.
+   */
   readonly #leftOut = new Map<string, LogIndex | null>();
 
   onInput({ name }: MachineView, input: Input): void {
@@ -115,7 +117,7 @@ function placeLeftOut({ changes, votes }: NewView): LogIndex | null {
   return places.find((place) => place > stable && !continued.has(place)) ?? null;
 }
 
-/** What the node itself has signed. It also passes on the statements of others. */
+/** Returns the statements that the node itself signed, leaving out those that it forwards for others. */
 function statementsOf(name: NodeId, { messages }: Ready): readonly Signed[] {
   return messages.flatMap(({ message }) => {
     const signed = message.kind === 'pbft' ? signedIn(message.message) : null;

@@ -35,14 +35,14 @@ export interface Applied {
   readonly result: ApplyResult;
   readonly partition: Partition;
   readonly changes: readonly Change[];
-  /** The row that a write, a merge or an expiry has met. */
+  /** The key's row before a write, merge or expiry was applied. */
   readonly before: KeyRow | null;
   /** The transactions that locked each key before the entry. */
   readonly lockedBy: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
 export type ApplyObserver = Pick<References, 'wasLocked' | 'onApplied'>;
-/** For tests and clusters without a reference. */
+/** A stand-in for tests and clusters that have no reference history. */
 export const appliesNothing: ApplyObserver = { wasLocked: () => false, onApplied: () => undefined };
 
 interface Reference {
@@ -51,8 +51,8 @@ interface Reference {
   /** Entries that changed nothing because of a lock. */
   readonly locked: Set<number>;
   /**
-   * An entry is not known, so neither is the state. That needs a bug: a node compacts an entry only after a
-   * Ready has saved its effect, and `Commits` reads the entry at that Ready.
+   * True if an entry was missed, so the state is unknown. Only a bug can cause this: a node compacts an
+   * entry only after a Ready has saved its effect, and `Commits` reads the entry at that Ready.
    */
   isLost: boolean;
   /** By key: when its value should expire. */
@@ -119,7 +119,7 @@ export class References {
     return reference.partition.changes.after(from).filter(({ version }) => version.index <= to);
   }
 
-  /** A value that should have expired before this time of day; null: none. */
+  /** Describes a value that should have expired before `wallMs`. Null if there is none. */
   overdueAt(wallMs: number): string | null {
     for (const [group, { expiresAt, isLost }] of this.#byGroup) {
       const key = isLost
@@ -210,7 +210,7 @@ function locksIn({ transactions }: Partition): Map<string, Set<string>> {
   return lockedBy;
 }
 
-/** Of a command that concerns a single key. */
+/** Returns the key of a single-key command, or null for other commands. */
 function keyOf(command: DataCommand): string | null {
   if (command.kind === 'write') return command.operation.key;
   if (command.kind === 'merge') return command.write.key;
@@ -218,15 +218,15 @@ function keyOf(command: DataCommand): string | null {
 }
 
 /**
- * Entries with the name of an earlier one (the session of a write, the dot of a merge). They must change
- * nothing.
+ * Checks that an entry changes nothing if it repeats an earlier one: a write with the same session, or a
+ * merge with the same dot.
  */
 export class RepeatedWrites {
   readonly #firsts = new DefaultMap<GroupId, Map<string, number>>(() => new Map());
-  /** By `group name`. */
+  /** The number of repeats, by `group name`. */
   readonly #counts = new Map<string, number>();
 
-  /** `nameOf`: null for other commands. */
+  /** `nameOf` returns the id by which repeats are recognized, or null for commands that are not checked. */
   constructor(
     commits: Commits,
     references: ApplyObserver,
@@ -247,7 +247,7 @@ export class RepeatedWrites {
     });
     commits.onCommitted(({ group, entry: { index, payload } }) => {
       const name = payload.kind === 'command' ? nameOf(payload.command) : null;
-      // An entry that met a lock was not executed, and is proposed again.
+      // An entry that was blocked by a lock was not executed, and is proposed again.
       if (name === null || references.wasLocked(group, index)) return;
       const firsts = this.#firsts.get(group);
       if (!firsts.has(name)) firsts.set(name, index);

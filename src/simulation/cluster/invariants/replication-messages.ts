@@ -49,7 +49,10 @@ interface Leadership {
 export class LeaderMessages implements Invariant {
   readonly #commits: Commits;
   readonly #configurations: ConfigurationRules;
-  /** What each node has led since its last Ready, which these messages never wait for. */
+  /**
+   * The leaderships that each node has held since its last Ready. A leader's messages are never held back
+   * for a later Ready.
+   */
   readonly #leaderships = new DefaultMap<MachineView, Leadership[]>(() => []);
   /** The groups in which the next input may make a node the leader. */
   readonly #campaigns = new DefaultMap<MachineView, Set<GroupId>>(() => new Set());
@@ -146,7 +149,10 @@ export class LeaderMessages implements Invariant {
     return isSame(committed, configuration) ? null : `index ${index} has another configuration`;
   }
 
-  /** The receiver drops its replica (docs/internals/decisions/008, rule 5). */
+  /**
+   * Checks that the removal is committed, because the receiver drops its replica
+   * (docs/internals/decisions/008, rule 5).
+   */
   #checkRemoval({ name }: MachineView, to: NodeId, { group, index }: NotAMember): void {
     const isCommitted = index <= this.#commits.of(group).last;
     const members = membersOf(this.#configurations.committedAt(group, index));
@@ -180,7 +186,10 @@ function foreignEntry(raft: Raft, { prevIndex, prevTerm, entries }: Append): str
   return missing ? `its log has no entry of term ${missing.term} at index ${missing.index}` : null;
 }
 
-/** Compacted entries are committed, and Commits has compared them. */
+/**
+ * Does the log contain this entry? Compacted entries count: they are committed, and Commits has compared
+ * them.
+ */
 function has(raft: Raft, { index, term }: { index: LogIndex; term: Term }): boolean {
   const found = raft.termAt(index);
   return found === undefined ? index < raft.view().start.index : found === term;

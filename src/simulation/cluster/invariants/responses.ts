@@ -1,4 +1,4 @@
-// What nodes answer to clients must be true.
+// Invariants on the responses that nodes send to clients.
 
 import { covers } from '../../../core/clocks/vector.ts';
 import type { Input, Ready } from '../../../core/contract.ts';
@@ -27,16 +27,16 @@ interface WriteResponse {
 }
 
 /**
- * A write is executed at most once, however often it arrives (Ongaro's thesis, section 6.3). An
- * entry that repeats an executed write changes nothing, and all answers to the write are the same.
- * A write at `one` has no such protection, so a client must not send it again.
+ * A write is executed at most once, however often it arrives (Ongaro's thesis, section 6.3). An entry that
+ * repeats an executed write changes nothing, and all responses to the write are the same. A write at `one`
+ * has no such protection, so a client must not send it again.
  */
 export class ExactlyOnce implements Invariant {
   readonly #repeats: RepeatedWrites;
   readonly #answers = new Map<string, WriteResponse>();
   /** Writes that are in the log, but were refused by their condition or value. */
   readonly #refused = new Set<string>();
-  /** By write: the number of responses that its session had expired. */
+  /** For each write, how many responses said that its session had expired. */
   readonly #expired = new Map<string, number>();
   /** Writes at `one` that reached a node, unless it refused them. They must not be sent again. */
   readonly #sentAtOne = new Set<string>();
@@ -130,7 +130,7 @@ function isRefusedByLog(result: Result): boolean {
   return reason === 'condition-failed' || reason === 'not-a-number';
 }
 
-/** Applied index of the replica. */
+/** Returns the applied index of the replica that handles the request. */
 type AppliedAt = (machine: MachineView, asked: ObservedRequest) => number | undefined;
 
 /**
@@ -231,7 +231,7 @@ export class AppliedEverywhere implements Invariant {
 
   onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader, committed } = asked;
-    // A forwarded answer may be late, when there are other voters.
+    // Check only the leader's response. By the time a forwarded one is sent, the voters may have changed.
     if (request.consistency !== 'all' || group === null || !asLeader) return;
     if (result.kind === 'written') this.#demand(machine, group, result.version.index);
     else if (result.kind === 'read' || result.kind === 'scanned') {
@@ -283,7 +283,7 @@ export class AcknowledgedReplicas implements Invariant {
   onResponse({ name }: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader } = asked;
     if (result.kind !== 'written' || request.consistency === 'one' || group === null) return;
-    // A forwarded answer may be late, when a replica that had the write is gone.
+    // Check only the leader's response. By the time a forwarded one is sent, a replica may be gone.
     if (!asLeader) return;
     const { acks, version } = result;
     const what = `group ${group}: ${name} answered that index ${version.index} is on ${acks.join(', ')}`;

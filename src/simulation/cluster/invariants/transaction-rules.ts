@@ -22,13 +22,14 @@ import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './o
 import type { Applied, References } from './reference.ts';
 
 /**
- * The outcome of a transaction never changes. A partition writes it at most once, only if the anchor
- * has committed it, and clients learn nothing else. The anchor remembers it until nobody waits.
+ * The outcome of a transaction never changes. A partition applies its writes at most once, and only if the
+ * anchor has committed it. Clients see the same outcome, and the anchor remembers it for as long as anyone
+ * waits for it.
  */
 export class TransactionOutcomes implements Invariant {
   readonly #references: References;
   readonly #outcomes = new Map<string, TransactionOutcome>();
-  /** By transaction: a partition that has dropped its part. */
+  /** For each transaction, a partition that has discarded its writes. */
   readonly #dropped = new Map<string, GroupId>();
   /** By partition and transaction: the index at which it was written. */
   readonly #written = new Map<string, LogIndex>();
@@ -109,7 +110,7 @@ export class TransactionOutcomes implements Invariant {
   }
 }
 
-/** A key that a transaction has locked is changed by nothing else. */
+/** Checks that only the transaction that has locked a key changes it. */
 export function checkLockedKeys(references: References): void {
   references.onApplied(({ group, index, command, changes, lockedBy }) => {
     for (const { key, txn } of changes) {
@@ -122,7 +123,10 @@ export function checkLockedKeys(references: References): void {
   });
 }
 
-/** The marks of a partition never fall, so an earlier holder of a lock is refused for ever. */
+/**
+ * Checks that the highest fencing token that a partition has seen for a lock never decreases, so an earlier
+ * holder is always refused.
+ */
 export function checkMarks(references: References): void {
   const marks = new Map<string, LogIndex>();
   references.onApplied(({ group, index, command, partition }) => {
@@ -138,7 +142,7 @@ export function checkMarks(references: References): void {
   });
 }
 
-/** A value expires only if it is still the one that had a TTL. */
+/** Checks that an expiry deletes only the version that had the TTL, not a newer value. */
 export function checkExpirations(references: References): void {
   references.onApplied(({ group, index, command, before, changes }) => {
     if (command.kind !== 'expire' || changes.length === 0) return;
@@ -148,7 +152,7 @@ export function checkExpirations(references: References): void {
   });
 }
 
-/** The time of a partition's log never goes back, so that timestamps follow its order. */
+/** Checks that the clock of a partition never goes backwards, so timestamps follow the order of the log. */
 export function checkLogTime(references: References): void {
   const times = new Map<GroupId, Timestamp>();
   references.onApplied(({ group, index, partition: { hlc } }) => {
@@ -176,10 +180,12 @@ function fencesOf(command: DataCommand): readonly Fence[] {
   }
 }
 
-/** A little less than the time for which a lock without holder must stay closed. */
+/**
+ * Slightly less than the time for which a lock must stay unavailable after its holder's lease has expired.
+ */
 const coolingTicksMin = 0.9 * limits.coolingTicks;
 
-/** The tokens of a lock grow, its holder has a lease, and it is not passed on too early. */
+/** The tokens of a lock increase, its holder has a lease, and the next holder does not get it too early. */
 export class LockHolders implements Invariant {
   /** When each lease expired, in ticks. */
   readonly expired = new Map<LogIndex, number>();
@@ -222,7 +228,10 @@ export class LockHolders implements Invariant {
     }
   }
 
-  /** Its last holder may rely on it for a while after the lease has expired. */
+  /**
+   * Checks that the lock was not freed too soon: its last holder may rely on it for a while after the lease
+   * has expired.
+   */
   #checkCooling({ name, token }: Extract<LockCommand, { readonly kind: 'lock-open' }>): void {
     const since = this.#coolingSince.get(token);
     if (since === undefined || this.#now - since >= coolingTicksMin) return;
@@ -262,5 +271,5 @@ export class EqualChanges implements Invariant {
   }
 }
 
-/** Older changes were checked when they were new. */
+/** How many recent entries are compared. Older ones were compared earlier in the run. */
 const checkedEntries = 20;

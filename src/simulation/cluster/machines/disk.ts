@@ -34,10 +34,10 @@ export type DiskLane = 'log' | 'state';
 
 interface DiskWrite {
   readonly lane: DiskLane;
-  /** One block of the log; empty for the state. */
+  /** One block of the log. Empty for a write of the state. */
   readonly block: Uint8Array;
   readonly changes: readonly RowChange[];
-  /** For the state: this write and all earlier ones survive a crash. */
+  /** Only for writes of the state: if true, this write and all earlier ones survive a crash. */
   readonly sync: boolean;
   readonly done: () => void;
   readonly failed: (error: SimulatedDiskError) => void;
@@ -63,13 +63,13 @@ interface DiskIdentity {
 }
 
 interface Waiting {
-  /** Counts all writes, so the oldest of both lanes can go first. */
+  /** A sequence number across both lanes, so that the oldest write can complete first. */
   readonly number: number;
   readonly dueTick: number;
   readonly write: DiskWrite;
 }
 
-/** Has the codes of the real storage's errors, which this folder may not import. */
+/** An error with the same codes as those of the real storage, which this folder may not import. */
 export class SimulatedDiskError extends Error {
   override readonly name = 'SimulatedDiskError';
   readonly code:
@@ -195,7 +195,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * The process or machine fails. Open writes are never answered, and the disk can be opened again.
+   * Simulates a crash of the process or machine. Pending writes never complete, and the disk can be opened
+   * again.
    */
   crash({ logBytes = 0, stateBatches = 0 }: CrashOptions = {}): void {
     const [first] = this.#lanes.log;
@@ -219,7 +220,7 @@ export class SimulatedDisk {
     return this.#openings;
   }
 
-  /** Called when a storage is closed. Everything is kept. */
+  /** Called when a storage is closed cleanly. Unsynced writes are kept. */
   unlock(): void {
     for (const changes of this.#unsynced) this.files.change(changes);
     this.#unsynced = [];
@@ -227,7 +228,7 @@ export class SimulatedDisk {
     this.#openings += 1;
   }
 
-  /** False after a crash: this storage can no longer write. */
+  /** Can the storage that `lock` gave this number still write? False after a crash or close. */
   isOpen(opening: number): boolean {
     return this.#openings === opening;
   }
@@ -276,7 +277,7 @@ export class SimulatedDisk {
 // checksums, so torn writes and flipped bits are detected as in the real storage. Everything here
 // survives a crash.
 
-/** An encoded change of the state. `name` null: the applied point of the group. */
+/** An encoded change of the state. If `name` is null, it sets the applied position of the group. */
 export type RowChange =
   | {
       readonly kind: 'put';
@@ -286,7 +287,7 @@ export type RowChange =
     }
   | { readonly kind: 'remove'; readonly group: GroupId; readonly name: string }
   | { readonly kind: 'clear'; readonly group: GroupId }
-  /** Replaces everything of the group by these bytes. */
+  /** Replaces all data of the group with this record of the drop. */
   | { readonly kind: 'drop'; readonly group: GroupId; readonly bytes: Uint8Array };
 
 interface GroupFile {
@@ -362,7 +363,8 @@ export class SimulatedFiles {
   }
 
   /**
-   * Spares the last block, where damage looks like a torn write. False: there is no other block.
+   * Flips a bit in any block but the last, where damage would look like a torn write. Returns false if
+   * there is no such block.
    */
   flipSyncedLogBit({ block, bit }: { readonly block: number; readonly bit: number }): boolean {
     const settled = this.#blocks.length - 1;
@@ -410,7 +412,7 @@ export function seal(content: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** null: the bytes are damaged. */
+/** Verifies the length and checksum, and returns the content. Null if the bytes are damaged. */
 export function unseal(bytes: Uint8Array): Uint8Array | null {
   if (bytes.length < sealBytes) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -476,7 +478,10 @@ function replayLog(files: SimulatedFiles, onWarning: (text: string) => void): Lo
   return replay;
 }
 
-/** Later records must not be taken for those of the dropped replica. */
+/**
+ * Adds the drops that the log lacks, so that later records are not mistaken for those of the dropped
+ * replica.
+ */
 function logDrops(
   files: SimulatedFiles,
   replay: LogReplay,

@@ -1,6 +1,6 @@
-// The transport of one node in the simulated network. It keeps the promises of the real transport:
-// a frame reaches only the process that was connected when it was sent, and frames of a lane arrive
-// in order unless a fault reorders them. Keys and addresses are compared, but not used.
+// The transport of one node in the simulated network. It gives the same guarantees as the real transport: a
+// frame reaches only the process that was connected when it was sent, and frames of a lane arrive in order
+// unless a fault reorders them. Keys and addresses are compared, but not used.
 
 import type { Member } from '../../../core/model/control-row.ts';
 import type { ConnectionId, Lane, NodeId, Tick } from '../../../core/model/ids.ts';
@@ -20,7 +20,10 @@ interface Peer {
   repeat: (() => void) | null;
 }
 
-/** When the last frames of a dead process arrive again, if the network keeps them. */
+/**
+ * The delays after which the last frames of a dead process are delivered again, if `keepsDeadFrames` is
+ * set.
+ */
 const deadFrameTicks = [20, 80, 320];
 
 export class Endpoint implements Transport, FabricEndpoint {
@@ -219,7 +222,7 @@ export interface Delivery {
   readonly lateTicks: number;
 }
 
-/** The middle of the network, with everything that is in transit. */
+/** The shared part of the network, which connects all endpoints and holds the packets in transit. */
 export interface Fabric {
   readonly now: Tick;
   /** Are frames of a process delivered when another process has taken its place? */
@@ -241,7 +244,7 @@ export interface Fabric {
 export interface FabricEndpoint {
   readonly self: NodeId;
   readonly isUp: boolean;
-  /** The process stands still: it accepts no connection. */
+  /** True while the process is paused, in which case it accepts no connections. */
   readonly isPaused: boolean;
   /** Clients can connect. */
   readonly isOpen: boolean;
@@ -251,12 +254,12 @@ export interface FabricEndpoint {
   admits(other: FabricEndpoint): boolean;
   /** Connects to a running peer if it has the expected address and admits this node. */
   dial(other: FabricEndpoint): void;
-  /** The connection to `other` breaks, if there is one. */
+  /** Breaks the connection to `other`, if there is one. */
   noticeLoss(other: FabricEndpoint): void;
   onPeerFrame(frame: Uint8Array, from: FabricEndpoint): void;
-  /** A frame that claims to be from the peer `from`. */
+  /** Receives a forged frame that claims to come from the peer `from`. */
   onForgedFrame(frame: Uint8Array, from: NodeId): void;
-  /** The client is told when the process ends. */
+  /** Registers a client, which is notified when the process ends. */
   addClient(client: FabricClient): void;
   onClientFrame(frame: Uint8Array, client: FabricClient): void;
 }

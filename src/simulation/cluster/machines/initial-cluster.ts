@@ -46,7 +46,7 @@ export function memberOf(
   return {
     node,
     storageId: storageOf(node, options.generation),
-    // Not used to connect, but snapshots contain them and are validated.
+    // The addresses are never dialed, but they must be valid because snapshots contain them.
     addresses: { peer: address, client: address, bulk: address },
     publicKey: (options.generation ?? 1).toString().padStart(40, '0'),
     zone: options.zone ?? '',
@@ -102,7 +102,7 @@ export class SimulatedClusterFile {
     this.#members.set(member.node, member);
   }
 
-  /** Does nothing when another member has the name. */
+  /** Removes the member. Does nothing if the name now belongs to a member with another disk. */
   remove({ node, storageId }: { readonly node: NodeId; readonly storageId: StorageId }): void {
     if (this.#members.get(node)?.storageId !== storageId) return;
     this.#members.delete(node);

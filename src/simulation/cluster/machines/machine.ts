@@ -20,7 +20,7 @@ import type { SimulatedNetwork } from './network.ts';
 import { createProcess, openDisk, type Process, type ProcessOptions } from './process.ts';
 
 interface MachineOptions extends ProcessOptions {
-  /** Stops other machines of this name. */
+  /** Stops other machines with the same name before this one starts. */
   readonly makeRoom: (machine: Machine) => void;
   readonly network: SimulatedNetwork;
   readonly clock: ClockOptions;
@@ -57,10 +57,13 @@ export class Machine implements MachineView {
   #dirty = false;
   #diskSurvived = true;
   #drainingTicks = 0;
-  /** Must have ended before the next start. */
+  /** The shutdown in progress, which must finish before the next start. */
   #stopping: Promise<void> | null = null;
   #isStarting = false;
-  /** False: the node was removed or replaced. It may still start, and must then learn that. */
+  /**
+   * False once the node was removed or replaced. It may still start, and must then find out that it is no
+   * member.
+   */
   #isMember = true;
   #membersAtStart: readonly Member[] = [];
 
@@ -171,7 +174,9 @@ export class Machine implements MachineView {
     if (this.#isMember) await this.#start();
   }
 
-  /** Starts the process of a former member, which at first knows only the members of its time. */
+  /**
+   * Starts the process of a former member, which initially knows only the members from before its removal.
+   */
   async revive(): Promise<void> {
     if (this.mayRevive) await this.#start();
   }
@@ -196,7 +201,7 @@ export class Machine implements MachineView {
   async #create(): Promise<void> {
     const { network, name, observer } = this.#options;
     const opened = await openDisk(this.#options);
-    // Another machine of the name may have started in the meantime.
+    // Another machine with this name may have started in the meantime.
     this.#options.makeRoom(this);
     const listed = this.#options.readMembers().members;
     if (listed.some((each) => each.storageId === this.storageId)) this.#membersAtStart = listed;
@@ -258,7 +263,7 @@ export class Machine implements MachineView {
     return true;
   }
 
-  /** Faults of the network have started or ended. A paused process learns it when it continues. */
+  /** Applies the current network faults. A paused process gets them when it resumes. */
   changeNetwork(): void {
     if (this.#state === 'up') this.#process?.transport.change(this.#options.effects());
   }
@@ -300,7 +305,7 @@ export class Machine implements MachineView {
     return this.#stopping ?? Promise.resolve();
   }
 
-  /** Another machine takes its name. */
+  /** Kills the machine permanently, because another machine takes over its name. */
   retire(): void {
     this.#isMember = false;
     this.kill({ stateBatches: this.#options.disk.unsynced });
@@ -312,7 +317,7 @@ export class Machine implements MachineView {
     this.#options.disk.wipe();
   }
 
-  /** Puts back the data of before the last start. The process must not run. */
+  /** Restores the data from before the last start. The process must not be running. */
   restore(): void {
     this.#diskSurvived = false;
     this.#options.disk.restore();
@@ -371,7 +376,7 @@ const epochMs = 1_700_000_000_000;
 
 interface ClockOptions {
   readonly tickMs: number;
-  /** Largest error, however many faults add up. */
+  /** The maximum clock error, even if several faults add up to more. */
   readonly offMsMax: number;
 }
 
@@ -397,7 +402,7 @@ class MachineClock {
     return globalTimeMs(this.#now, tickMs) + offMs;
   }
 
-  /** The error remains until `reset`. */
+  /** Makes the clock jump. The error remains until `reset`. */
   jump(ms: number): void {
     this.#jumpedMs += ms;
   }
@@ -411,7 +416,7 @@ class MachineClock {
     this.#now = now;
   }
 
-  /** A process starts and counts ticks from now. */
+  /** Starts counting ticks for a new process. */
   start(): void {
     this.#countedUntil = this.#now;
     this.#armed = false;
@@ -426,7 +431,7 @@ class MachineClock {
     this.#armed = true;
   }
 
-  /** Returns the ticks that the node must be told of; 0 while none is due. */
+  /** Returns the number of ticks to deliver to the node, or 0 if none is due yet. */
   take(): number {
     if (!this.#armed || this.#now < this.#due || this.#now === this.#countedUntil) return 0;
     const ticks = this.#now - this.#countedUntil;
@@ -443,8 +448,8 @@ export function globalTimeMs(now: number, tickMs: number): number {
 // The machines of a simulated cluster, and the order in which their processes run.
 
 /**
- * All machines, by name: the current one and those that had the name before. A name is one place in
- * the network, so only one machine of a name runs at a time.
+ * All machines, by name: the current one and those that had the name before. A name is also a network
+ * address, so only one machine of a name runs at a time.
  */
 export class Machines {
   /** By name; the last one is the current one. */
@@ -503,8 +508,8 @@ export class Machines {
 }
 
 /**
- * Decides which process runs when: another one comes first in each tick, and sometimes one that has
- * work must wait, so that its next step handles more at once.
+ * Decides the order in which processes run. A different one goes first in each tick, and a process with
+ * work is sometimes delayed, so that its next step handles a larger batch.
  */
 export class Schedule {
   readonly #random: Random;

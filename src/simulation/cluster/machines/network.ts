@@ -38,7 +38,9 @@ export interface SimulatedNetworkOptions {
    * Determines the order of links among frames that arrive in one tick. Default: order of sending.
    */
   readonly phaseSeed?: number;
-  /** Breaks a promise of the real transport, so that the checks behind it are tested too. */
+  /**
+   * Delivers frames of dead processes, which the real transport never does, to test the node's own checks.
+   */
   readonly keepsDeadFrames?: boolean;
 }
 
@@ -75,7 +77,7 @@ export class SimulatedNetwork implements Fabric {
     return this.#now;
   }
 
-  /** For faults. The time is that of the whole network. */
+  /** A timer on the network's clock, used to delay frames during faults. */
   get timer(): Timer {
     return {
       monotonicMs: () => this.#now * limits.tickMs,
@@ -102,7 +104,10 @@ export class SimulatedNetwork implements Fabric {
     return new SimulatedSocket(options, this);
   }
 
-  /** Delivers what is due now, but not what the deliveries cause. Returns the number. */
+  /**
+   * Delivers the frames that are due, but not those that are sent in response. Returns how many it
+   * delivered.
+   */
   deliverDue(): number {
     this.#turn += 1;
     let delivered = 0;
@@ -163,7 +168,10 @@ export class SimulatedNetwork implements Fabric {
     this.#queue.push({ due: tick(due), turn, phase, number: this.#sent, arrive });
   }
 
-  /** The same for all frames of a link in one tick, so their order is kept. */
+  /**
+   * Returns the link's position in the delivery order of a tick. All its frames share it, so they stay in
+   * order.
+   */
   #phaseOf(link: Link, due: number): number {
     if (this.#phaseSeed === 0) return 0;
     let z = Math.imul(this.#phaseSeed ^ Math.imul(due, 0x9e3779b9), 0x85ebca6b) ^ link.number;
@@ -180,11 +188,11 @@ export class SimulatedNetwork implements Fabric {
 
 interface InFlight {
   readonly due: Tick;
-  /** What is sent and due in the same tick arrives in a later turn than its cause. */
+  /** A frame that is sent and due in the same tick arrives in a later turn than the frame that caused it. */
   readonly turn: number;
   /** Order of the links, which differs from tick to tick. */
   readonly phase: number;
-  /** Counts everything that was ever sent, so the order is total. */
+  /** A sequence number across all frames, which breaks the remaining ties. */
   readonly number: number;
   readonly arrive: () => void;
 }
@@ -396,8 +404,8 @@ class Connection implements FabricClient {
     fabric.schedule(() => {
       const current = fabric.endpoint(node);
       if (current === endpoint) endpoint.onClientFrame(frame, this);
-      // A machine without power does not answer. After a restart it resets connections that it
-      // lacks.
+      // A machine without power does not respond. After a restart, it resets connections that it does not
+      // know.
       else if (current !== undefined) this.onLost();
     }, this.#lastRequestAt - fabric.now);
   }

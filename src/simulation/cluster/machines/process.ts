@@ -80,7 +80,7 @@ class Gate implements TransportEvents {
   }
 }
 
-/** Reports to the observer what goes into the node and what comes out. */
+/** Wraps the node so that its inputs and outputs are reported to the observer. */
 function observed(
   node: DrivenNode,
   machine: MachineView,
@@ -110,7 +110,7 @@ function observed(
   };
 }
 
-/** The same for every process of a machine. */
+/** The options that stay the same across restarts of a machine. */
 export interface ProcessOptions {
   readonly name: NodeId;
   readonly storageId: StorageId;
@@ -140,7 +140,7 @@ export interface Process {
   readonly storage: Storage;
 }
 
-/** Counts the start. Rejects with the errors of the real storage. */
+/** Opens the disk and increments its incarnation. Rejects with the same errors as the real storage. */
 export async function openDisk({ disk, storageId }: ProcessOptions): Promise<OpenDisk> {
   const { identity, failure } = disk;
   if (failure !== null) throw failure;
@@ -179,7 +179,7 @@ interface StartOptions {
 
 interface CreatedNode {
   readonly node: Node | PbftNode;
-  /** How it lies to other nodes when it is corrupt. */
+  /** Forges the node's messages while it is corrupt. */
   readonly forge?: Forge;
 }
 

@@ -1,4 +1,4 @@
-// The storage port on a simulated disk, with the promises of the real storage. Records and rows are
+// The storage port on a simulated disk, with the same guarantees as the real storage. Records and rows are
 // encoded by src/foundation/wire, so simulated runs test that too.
 
 import type { GroupChanges } from '../../../core/model/applied-state.ts';
@@ -41,7 +41,7 @@ export async function openSimulatedStorage(
 
 interface Job {
   readonly batch: PersistBatch;
-  /** State of its snapshots and drops, which are written before its records. */
+  /** The progress of the batch's snapshots and drops, which are written before its records. */
   install: 'waiting' | 'writing' | 'done';
   /** State that was saved later and must be written after the snapshots and drops. */
   readonly behind: { readonly start: () => void; readonly reject: (error: unknown) => void }[];
@@ -250,7 +250,7 @@ function dropReleased(files: SimulatedFiles, released: Released): void {
   files.replaceOldest(count, seal(joinParts([...heads.values()].map(encodeLogRecord))));
 }
 
-/** `lives`: the drops that were read so far. */
+/** Must this record be kept? `lives` holds the drops that were read so far. */
 function isNeeded(
   record: LogRecord,
   lives: GroupLives,

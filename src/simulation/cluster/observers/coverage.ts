@@ -1,5 +1,5 @@
-// Counts what happened in a run, by name. A check that never met a fault has checked nothing, so
-// the counts must show that rare events did happen (FoundationDB's "sometimes" assertions;
+// Counts what happened in a run, by name. A check proves little if the situation that it guards never
+// occurs, so the counts must show that rare events did happen (FoundationDB's "sometimes" assertions;
 // TigerBeetle's coverage marks).
 
 import type { Input, Ready } from '../../../core/contract.ts';
@@ -158,7 +158,7 @@ export class FaultCounter implements Observer {
   }
 }
 
-/** Every message is counted, and a new string would have to be hashed each time. */
+/** Caches the counter names. Every message is counted, and a new string would have to be hashed each time. */
 const messageNames = new DefaultMap((kind: string) => `message ${kind}`);
 const raftNames = new DefaultMap((kind: string) => `raft ${kind}`);
 
@@ -396,7 +396,7 @@ export class ElectionCoverage implements Invariant {
     if (last === undefined) return;
     const who = membersOf(last.configuration).includes(input.from) ? 'stale' : 'removed';
     this.#counts.count(`rare vote requested by a ${who} member`);
-    // The candidate has missed the removal of the old disk, and takes the new one for it.
+    // The candidate has missed the removal of the old disk, and mistakes the new disk for it.
     const wasRemoved = missed.some(({ configuration }) => !membersOf(configuration).includes(name));
     if (isEmpty && wasRemoved && storageId !== storageOf(name)) {
       this.#counts.count(`rare vote requested by a ${who} member from an empty replaced node`);

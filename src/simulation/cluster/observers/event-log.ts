@@ -21,14 +21,14 @@ import type { EndReason, MachineView, Observer } from './observers.ts';
 
 interface Entry {
   readonly tick: number;
-  /** null: it concerns the whole cluster. */
+  /** The node, or null if the event concerns the whole cluster. */
   readonly node: string | null;
-  /** null: all groups. */
+  /** The group, or null if the event concerns all groups. */
   readonly group: number | null;
   readonly event: ClusterEvent;
 }
 
-/** `--trace` shows everything. */
+/** The maximum number of events that are shown. `--trace` shows all of them. */
 const linesMax = 40;
 /** Number of events that are kept. */
 const entriesMax = 20_000;
@@ -46,7 +46,7 @@ export class EventLog implements Invariant {
     this.#observations = new Observations({ partitions, committed: () => 0, invariants: [this] });
   }
 
-  /** Must observe the run. */
+  /** The observer that collects the events. Pass it to the simulator. */
   get observer(): Observer {
     return this.#observations;
   }
@@ -129,7 +129,7 @@ function* changesBetween(before: RaftView, now: RaftView): Generator<ReplicaEven
     yield { kind: 'log-truncated', from: now.lastIndex + 1, to: before.lastIndex };
 }
 
-/** The client tries again, so nothing has happened. This is too frequent to be shown. */
+/** Is this a refusal that the client simply retries? These are too frequent to be worth showing. */
 function isTemporary(result: Result): boolean {
   if (result.kind !== 'refused') return false;
   return ['not-leader', 'unavailable', 'overloaded', 'stopping'].includes(result.refusal.reason);

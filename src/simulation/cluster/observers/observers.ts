@@ -20,9 +20,9 @@ export interface MachineView {
   readonly name: NodeId;
   /** Identifies the disk. Another machine may have, or get, the same name. */
   readonly storageId: StorageId;
-  /** The running node, also while it is paused. null also in a PBFT cluster. */
+  /** The Raft node, even while it is paused. Null if the machine is down or runs PBFT. */
   readonly node: Node | null;
-  /** The same in a PBFT cluster. */
+  /** The PBFT node. Null if the machine is down or runs Raft. */
   readonly pbft: PbftNode | null;
   /** Counts the starts of the node; 0 before the first. */
   readonly incarnation: Incarnation;
@@ -44,7 +44,7 @@ export type EndReason = 'kill' | 'stop' | 'fatal' | 'removed';
 export interface Observer {
   /** A node starts; `recovered` is what it found on its disk. */
   onStart?(machine: MachineView, recovered: Recovered): void;
-  /** A node has ended; `machine` has none from now on. */
+  /** Called when a node has ended. `machine.node` is null from now on. */
   onEnd?(machine: MachineView, how: EndReason): void;
   /** A node did not start; `machine.refusal` has the reason. */
   onStartRefused?(machine: MachineView): void;

@@ -14,7 +14,7 @@ import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
 import type { Plan, ScheduledFault } from '../plans/plan.ts';
 import type { EndReason, MachineView, Observer } from './observers.ts';
 
-/** Replicas are sampled this often, and also after elections and before faults and passages. */
+/** Replicas are sampled at this interval, and also after elections and before faults and scenario steps. */
 const sampleTicks = 10;
 
 export class TimelineObserver implements Observer {
@@ -111,7 +111,7 @@ export class TimelineObserver implements Observer {
     }
   }
 
-  /** Read directly: a request would change the run. */
+  /** Reads the key directly from the replica, because sending a request would change the run. */
   #stateOf({ node, pbft }: MachineView, key: string): ReplicaState | null {
     const group = groupOfKey(key, this.#partitions);
     const query = { kind: 'replica', group, ofKey: key, valueBytesMax: excerptBytes } as const;

@@ -17,7 +17,7 @@ interface WorkloadOptions {
 
 /** Limits the time for checking the histories, which takes longer than the run. */
 const operationsMax = 500;
-/** Share of the runs with locks, and with keys that only transactions use. */
+/** Share of the runs that use locks and transaction-only keys. */
 const coordinationShare = 0.6;
 
 interface Mix {
@@ -57,7 +57,7 @@ export function generateOperations({
 function generateMix(random: Random): Mix {
   const some = (share: number, most: number) =>
     random.chance(share) ? random.between(1, most) : 0;
-  // Without them, the other operations meet more often.
+  // Some runs have no locks or transaction-only keys, so that the other operations conflict more often.
   const hasCoordination = random.chance(coordinationShare);
   const coordination = (share: number, most: number) => (hasCoordination ? some(share, most) : 0);
   return {
@@ -170,7 +170,7 @@ function generateTransaction(
       return steps(shuffled(random, all).slice(0, 2), ['t']);
     case 'fork': {
       if (random.chance(0.4)) return steps([keyOf(keyClass, id)], ['w']);
-      // Keys that are written at about this time.
+      // Read keys that other operations write at about the same time.
       const near = Array.from({ length: 12 }, (_, at) => keyOf(keyClass, Math.max(1, id - 8 + at)));
       return steps(shuffled(random, [...new Set(near)]).slice(0, 4), ['r']);
     }
@@ -279,22 +279,22 @@ export function classOf(key: string): KeyClass {
 }
 
 /**
- * Is the history of the key checked by itself? The other classes have checks for all their keys, and those of
- * library-calls.ts none.
+ * Is the history of this key checked on its own? Transaction-only keys are checked together, and the keys
+ * of library-calls.ts are not checked.
  */
 export function isObject(key: string): boolean {
   return !key.startsWith('x') && !['append', 'fields', 'bank', 'fork'].includes(classOf(key));
 }
 
 /**
- * Is it a shopping cart (DeCandia et al. 2007)? All its writes are at `one`, and the writers name what
- * they have read, so everything else must remain.
+ * Is the key a shopping cart (DeCandia et al. 2007)? All its writes are at `one` and name the values that
+ * they replace, so every other value must survive.
  */
 export function isCart(key: string): boolean {
   return classOf(key) === 'shared' && Number(key.slice(1)) % 2 === 1;
 }
 
-/** Writes at `one` are not in the order that a linearizable key needs. */
+/** Must the key's history be linearizable? Tally and shared keys rely on writes at `one`, which are not. */
 export function isLinearizable(key: string): boolean {
   return !['tally', 'shared'].includes(classOf(key));
 }
@@ -310,7 +310,9 @@ export function bytesOf(value: string): Uint8Array {
   return bytes.fill(dot, value.length);
 }
 
-/** The value in the notation of the plan. Other bytes are returned as text, which no write has. */
+/**
+ * Converts bytes back to the notation of the plan. Unexpected bytes become a string that matches no write.
+ */
 export function textOf(bytes: Uint8Array | null): string | null {
   if (bytes === null) return null;
   let end = bytes.length;

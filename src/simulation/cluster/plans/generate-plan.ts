@@ -34,7 +34,7 @@ export interface GeneratorOptions {
   /** Default: 3 or 5, at random. */
   readonly nodes?: number;
   readonly ticks?: number;
-  /** `fixed`: no node joins, leaves or is replaced. Everything else remains the same. */
+  /** With `fixed`, no node joins, leaves or is replaced. The rest of the plan is unaffected. */
   readonly members?: MemberMode;
 }
 
@@ -141,9 +141,9 @@ function generatePace(random: Random): Pace {
 
 const hourMs = 3_600_000;
 const farMs = 6 * hourMs;
-/** So far ahead that nodes refuse the writes of the client (`clock-ahead`). */
+/** A clock offset so large that nodes refuse the client's writes with `clock-ahead`. */
 const refusedMs = 60 * 24 * hourMs;
-/** Maximum of generate-operations.ts. */
+/** The largest number of clients that generate-operations.ts uses. */
 const clientsMax = 8;
 
 /** In some runs the clocks of nodes and clients are wrong by hours. */
@@ -239,7 +239,7 @@ function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);
   const plan = generatePlan(seed, { ...options, nodes, members: 'fixed' });
   const faultyMax = liarsMax(nodes);
-  // A lost disk is like a liar that stays silent for good.
+  // A lost disk counts as one of the f faulty nodes, so liars and lost disks share that budget.
   const liars = random.chance(0.7) ? faultyMax : random.between(0, faultyMax);
   let disksLost = 0;
   const faults = plan.faults.filter(({ fault: { kind } }) => {
@@ -257,12 +257,12 @@ function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   };
 }
 
-/** The liars stay the same, because a node that has lied may have broken a promise. */
+/** The same nodes lie throughout the run, because a node that has lied once can no longer count as honest. */
 function generateLies(random: Random, { nodes, ticks }: Plan, liars: number): ScheduledFault[] {
   const names = [...memberNames(nodes)];
   const faults: ScheduledFault[] = [];
   for (let i = 0; i < liars; i++) {
-    // The first one begins as the primary, whose lies are the most dangerous.
+    // The first node starts as the primary, whose lies are the most dangerous, so it is chosen more often.
     const [node] = names.splice(random.chance(0.4) ? 0 : random.below(names.length), 1);
     for (let at = random.between(1, 500); node && at < ticks; at += random.between(50, 1500)) {
       const how = random.chance(0.4) ? 'equivocate' : pick(random, corruptions);

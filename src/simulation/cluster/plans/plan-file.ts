@@ -30,7 +30,7 @@ import type {
 
 export interface PlanFile {
   readonly schema: 1;
-  /** Description for people. */
+  /** A human-readable description of the failure. */
   readonly story: string;
   /** The failure when the file was written. */
   readonly failure: ExpectedFailure | null;
@@ -73,7 +73,7 @@ function readFailure(field: JsonField): ExpectedFailure | null {
 // Reads a plan from a file. Every field is checked here, so a run never gets a plan that could not
 // have been generated. Unknown fields are errors.
 
-/** One node has no majority to agree with, and more than nine are too slow. */
+/** A single node has nobody to agree with, and more than nine are too slow to simulate. */
 export const nodesRange = { min: 2, max: 9 } as const;
 /** Ten million ticks are about a day of virtual time. */
 export const ticksRange = { min: 1, max: 10_000_000 } as const;

@@ -1,8 +1,8 @@
 // A run as data: everything that it depends on, in plain JSON. The same plan gives the same run,
 // bit for bit, and removing a fault or an operation does not change the others.
 //
-//   seed ─► drawPlan ─► Plan ─► simulate ─► Outcome
-//                        ▲ shrinking removes faults and operations
+//   seed ─► generatePlan ─► Plan ─► simulate ─► Outcome
+//                            ▲ shrinking removes faults and operations
 
 import type { ConflictRules, Leaders, Settings } from '../../../core/model/control-row.ts';
 import type { NodeId, Tick } from '../../../core/model/ids.ts';
@@ -29,7 +29,7 @@ export interface Plan {
   readonly limits: Partial<Bounds>;
   /** Default: the rules for the keys of generated operations. */
   readonly conflicts?: ConflictRules;
-  /** Present: the nodes agree by PBFT, with these limits. */
+  /** If present, the cluster runs PBFT with these limits. */
   readonly pbft?: PbftBounds;
   readonly network: NetworkConditions;
   readonly disk: DiskDelay;
@@ -58,7 +58,7 @@ export interface DiskDelay {
   readonly delayMax: number;
 }
 
-/** How often processes get the processor. */
+/** How often processes get to run. */
 export interface Pace {
   /** Share of the turns in which a process with work must wait, 0..1. */
   readonly lazy: number;
@@ -87,9 +87,9 @@ export type OperationKind =
   | 'delete'
   | 'increment'
   | 'scan'
-  /** See operation-run.ts. */
+  /** A transaction over several keys; see operation-run.ts. */
   | 'transaction'
-  /** See operation-run.ts. */
+  /** An update under a lock, or a watch; see operation-run.ts. */
   | 'guarded'
   | 'watch';
 
@@ -98,12 +98,9 @@ export interface PlannedOperation {
   readonly id: number;
   /** Start of the operation, or later if the client is busy. */
   readonly at: Tick;
-  /** From 1. */
+  /** The number of the client, starting at 1. */
   readonly client: number;
-  /**
-   * The only node that the client may ask; `leader`: it chooses, which is the leader if it is
-   * known.
-   */
+  /** The only node that the client may contact. With `leader`, the client chooses, and prefers the leader. */
   readonly via: NodeId | 'leader';
   readonly kind: OperationKind;
   /** For a scan or watch: the prefix. For a transaction: all keys, separated by spaces. */

@@ -103,7 +103,7 @@ function withNodes(plan: Plan, nodes: number): Plan {
   };
 }
 
-/** Only faults affect the network, the disks and the processes. */
+/** Removes random delays and packet loss, so that only the planned faults disturb the run. */
 function withoutNoise(plan: Plan): Plan {
   return {
     ...plan,
@@ -113,7 +113,7 @@ function withoutNoise(plan: Plan): Plan {
   };
 }
 
-/** Only these limits differ from the usual ones. */
+/** Keeps only the named limits of the plan, and resets the others to their defaults. */
 function withBounds(plan: Plan, names: readonly string[]): Plan {
   const kept = Object.entries(plan.limits).filter(([name]) => names.includes(name));
   return { ...plan, limits: Object.fromEntries(kept) as Partial<Bounds> };

@@ -57,7 +57,7 @@ const frequency: Readonly<Record<BasicFaultKind, readonly [min: number, max: num
   'garbage-frame': [10, 60],
 };
 
-/** The data of the node is gone for good. */
+/** Faults that destroy the data of a node permanently. */
 export const diskLosses: readonly FaultKind[] = ['wipe', 'restore', 'bit-flip'];
 
 const perTicks = 10_000;
@@ -89,7 +89,7 @@ export function generateFaults(draw: FaultOptions, mix: FaultMix): ScheduledFaul
   });
 }
 
-/** By time. */
+/** Sorts the faults by their start time. */
 export function inOrder(faults: readonly ScheduledFault[]): ScheduledFault[] {
   return [...faults].sort((a, b) => a.fault.at - b.fault.at || a.id - b.id);
 }
@@ -113,7 +113,7 @@ function generateKind(
   return found;
 }
 
-/** Faults that start together, on several nodes. */
+/** Returns further faults that start at the same time as `fault`, on other nodes. */
 function companions(
   random: Random,
   fault: BasicFault,
@@ -291,7 +291,7 @@ class Newcomers {
     return this.#known;
   }
 
-  /** A new name, or one that exists or existed before. */
+  /** Returns the name for a joining node: usually a new one, sometimes one that is or was in use. */
   next(random: Random): NodeId {
     const isKnown = random.chance(0.15) || this.#known.length >= this.#most;
     if (isKnown) return pick(random, this.#known);
@@ -301,12 +301,15 @@ class Newcomers {
   }
 }
 
-/** With one node gone and one paused, a majority must remain. */
+/** The smallest cluster that keeps a majority with one node gone and one paused. */
 const membersMin = 5;
 const shareOfReturns = 0.8;
 const returnsMax = 3;
 const asleepTicksMax = 700;
-/** Ticks after the request to leave. A join is refused while the old member is still there. */
+/**
+ * When to try to rejoin, in ticks after the request to leave. Joins are refused until the old member is
+ * gone.
+ */
 const joinsAfter = [150, 225, 300, 375, 450];
 
 /**
@@ -347,8 +350,8 @@ function generateReturn(random: Random, members: readonly NodeId[], at: Tick): r
 const shareOfChurns = 0.4;
 
 /**
- * The number of copies falls and rises again and again, so that replicas leave their groups and come back as
- * voters. Meanwhile snapshots get lost, frames arrive late, and writes at `one` are offered in another order.
+ * Lowers and raises the replication factor repeatedly, so that replicas leave their groups and come back as
+ * voters. Meanwhile, snapshots get lost, frames arrive late, and writes at `one` are reordered.
  */
 function generateChurn(draw: {
   readonly random: Random;
@@ -380,7 +383,7 @@ const shareOfStaleElections = 0.4;
 /** Time to give every node a replica of every group. */
 const spreadTicks = 300;
 const staleTicks = 1200;
-/** Ticks after the stale member has heard its last leader. */
+/** When to try to rejoin, in ticks after the stale member last heard from a leader. */
 const rejoinsAfter = [150, 250, 350, 450, 550, 650];
 const silencesAfter = [550, 800, 1050];
 const silenceTicks = 150;
@@ -404,7 +407,8 @@ function generateStaleElection({ random, members, ticks }: MembershipOptions): r
   const sometimes = (...faults: Fault[]) => (random.chance(0.5) ? faults : []);
   const everywhere = { replicationFactor: members.length, deadNodeTimeoutMs: null };
   return [
-    // Otherwise the replacement waits for the stale member whenever that is to take over a replica.
+    // Put a replica on every node first. Otherwise the replacement would stall whenever the stale member
+    // has to take over a replica.
     { kind: 'configure', at: after(-spreadTicks), ...everywhere },
     // A restart ends its leaderships, and makes it campaign in idle groups too.
     { kind: 'kill', at: after(0), node: stale, for: 10 },

@@ -73,7 +73,7 @@ export function modeOf(given: unknown, fallback?: number, name = 'mode'): number
   return Number.parseInt(given, 8);
 }
 
-/** A number counts seconds. */
+/** Converts a time argument to milliseconds. Plain numbers are in seconds. */
 export function timeMsOf(given: unknown): number {
   if (types.isDate(given)) return given.getTime();
   const seconds = typeof given === 'string' ? Number(given) : given;
@@ -96,7 +96,7 @@ export function integerOf(
 
 const views = 'an instance of Buffer, TypedArray, or DataView';
 
-/** Shares the memory of `given`. */
+/** Returns a byte view that shares its memory with `given`. */
 export function viewOf(given: unknown): Uint8Array {
   if (!ArrayBuffer.isView(given)) throw wrongType('buffer', views, given);
   return new Uint8Array(given.buffer, given.byteOffset, given.byteLength);

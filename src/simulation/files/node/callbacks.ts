@@ -15,8 +15,8 @@ export function splitCallback(
 }
 
 /**
- * The callback runs in the async context of the caller. It runs as a tick, so that what it throws is an
- * uncaught exception, and its own ticks come before its promises.
+ * Passes the result to the callback, in the caller's async context. It uses `process.nextTick`, so an error
+ * in the callback is an uncaught exception, and the callback's ticks run before its promises.
  */
 export function callBack(
   callback: AnyFunction,

@@ -25,7 +25,7 @@ interface Copy {
   readonly from: string;
   readonly to: string;
   readonly source: Inode;
-  /** What is in the way. */
+  /** The inode that already exists at the destination, if any. */
   readonly target: Inode | undefined;
 }
 
@@ -127,7 +127,7 @@ function* copyRegularFile(calls: SystemCalls, copy: Copy, options: CopyOptions):
   if (options.preserveTimestamps) yield* calls.setAttributes(to, 'utimes', { atimeMs, mtimeMs });
 }
 
-/** Also if a symbolic link leads there. */
+/** Is `path` inside `directory`, directly or through a symbolic link? */
 function isBelow(calls: SystemCalls, path: string, directory: Inode): boolean {
   const parent = dirname(path);
   return parent !== path && (calls.peek(parent) === directory || isBelow(calls, parent, directory));

@@ -49,7 +49,10 @@ export function* read(calls: SystemCalls, given: unknown, first?: unknown, ...re
   return { bytesRead, buffer };
 }
 
-/** Unlike the other forms, it needs a buffer, and a single argument after that must be the options. */
+/**
+ * Unlike the asynchronous forms, `readSync` requires a buffer, and a single further argument must be an
+ * options object.
+ */
 export function readSync(calls: SystemCalls, fd: unknown, buffer?: unknown, ...rest: unknown[]) {
   const [options] = rest;
   descriptorOf(fd);
@@ -107,7 +110,7 @@ export function writeIterable(calls: SystemCalls, file: unknown, data: unknown, 
   return writeChunks(calls, file, iterate.call(data), optionsOf(given));
 }
 
-/** Makes `appendFile` of `writeFile`. */
+/** Derives `appendFile` from a `writeFile` function. */
 export function appending(writeWhole: typeof writeFile): typeof writeFile {
   return (calls, file, data, given) => {
     const options = optionsOf(given);
@@ -180,7 +183,7 @@ function* writeChunks(
   });
 }
 
-/** `file`: a path, which is opened and closed, or a descriptor or a FileHandle, which stays open. */
+/** Calls `use` with a descriptor. A path is opened and closed here; a descriptor or FileHandle stays open. */
 function* withFile<Result>(
   calls: SystemCalls,
   file: unknown,
@@ -236,7 +239,10 @@ function countOf(name: string, given: unknown, max: number): number {
   return count;
 }
 
-/** `read` rejects what the other functions take for the current position. */
+/**
+ * Parses the position argument of `read`, which rejects values that other functions treat as the current
+ * position.
+ */
 function readPositionOf(given: unknown): number | null {
   if (typeof given !== 'bigint') return positionOf(integerOf('position', given ?? -1, -1));
   const max = 2n ** 63n - 1n;

@@ -20,7 +20,7 @@ export function* opendir(calls: SystemCalls, given?: unknown, options?: unknown)
 class Dir {
   readonly path: string;
   readonly #guest: Guest;
-  /** null: it is closed. */
+  /** The entries that have not been read yet, or null once the directory is closed. */
   #remaining: Iterator<Dirent, undefined> | null;
   /** Asynchronous calls that have not ended. */
   #pending = 0;

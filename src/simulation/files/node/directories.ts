@@ -121,7 +121,7 @@ export function* rm(calls: SystemCalls, given: unknown, second?: unknown): Steps
   if (kind !== undefined) yield* removeTree(calls, path, kind);
 }
 
-/** What another call removes in the meantime is no error. */
+/** Removes a directory tree. Entries that another call removes in the meantime are ignored. */
 function* removeTree(calls: SystemCalls, path: string, kind: Inode['kind']): Steps<void> {
   if (kind === 'directory')
     for (const [name, inode] of (yield* unless(['ENOENT'], calls.readdir(path))) ?? [])

@@ -10,7 +10,7 @@ import type { Mount } from '../mount.ts';
 import { callBack, splitCallback } from './callbacks.ts';
 import { type FileFunction, promiseFunctions } from './functions.ts';
 
-/** The methods of a handle, and the functions for descriptors that they call. */
+/** Maps each method of a handle to the descriptor-based function that implements it. */
 const methods = {
   appendFile: 'writeFile',
   chmod: 'fchmod',
@@ -40,12 +40,12 @@ export class FileHandle extends EventEmitter {
     this.#fd = fd;
   }
 
-  /** -1: it is closed. */
+  /** The descriptor, or -1 once the handle is closed. */
   get fd(): number {
     return this.#fd;
   }
 
-  // They are in the prototype, where tests replace them to inject errors.
+  // Put the methods on the prototype, because that is where users' tests replace them to inject errors.
   static {
     for (const [method, name] of Object.entries(methods))
       Reflect.set(FileHandle.prototype, method, function (this: unknown, ...given: unknown[]) {

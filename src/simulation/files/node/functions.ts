@@ -24,12 +24,18 @@ import { fileSystemStatsOf, statsOf } from './stats.ts';
 /** The arguments are whatever the program has passed, without the callback. */
 export type FileFunction = (calls: SystemCalls, ...given: unknown[]) => Steps<unknown>;
 
-/** Tells `stat`, `fstat` and `lstat` apart, and likewise for the functions that set attributes. */
+/**
+ * Turns the first argument into a descriptor, path or link. This is all that differs between `fstat`,
+ * `stat` and `lstat`, and between the functions that set attributes.
+ */
 type TargetOf = (given: unknown) => Target;
 
 const linkOf: TargetOf = (given) => ({ link: pathOf(given) });
 
-/** These result in a count and a buffer, which each form returns in its own way. */
+/**
+ * The functions that return a count and a buffer. The sync, callback and promise forms each return them
+ * differently.
+ */
 export const transfers = {
   read: data.read,
   readv: data.readv,
@@ -101,7 +107,7 @@ export function* exists(calls: SystemCalls, path?: unknown): Steps<boolean> {
   }
 }
 
-/** The type matters only on Windows. */
+/** `type` is validated but otherwise ignored, because it matters only on Windows. */
 function symlink(
   calls: SystemCalls,
   target?: unknown,
@@ -150,7 +156,7 @@ function chmod(targetOf: TargetOf): FileFunction {
     calls.setAttributes(targetOf(target), 'chmod', { mode: modeOf(mode) });
 }
 
-/** An id of -1 stays as it is. */
+/** Creates a `chown` function. An id of -1 leaves the owner or group unchanged. */
 function chown(targetOf: TargetOf): FileFunction {
   return (calls, target, uid, gid) => {
     const ids = Object.entries({ uid, gid }).filter(

@@ -1,4 +1,4 @@
-// The warnings of `node:fs`, with the words of Node.js. Each process gets each of them once.
+// The warnings of `node:fs`, worded as in Node.js. Each is emitted once per process.
 
 import type { Guest } from '../../runtime/guest.ts';
 

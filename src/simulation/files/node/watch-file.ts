@@ -42,9 +42,9 @@ export function unwatchFile(calls: SystemCalls, given: unknown, listener?: unkno
 
 class StatWatcher extends EventEmitter {
   readonly #calls: SystemCalls;
-  /** Each listener can hold one reference. */
+  /** One function for each reference that keeps the process alive. Each listener can hold one. */
   readonly #releases: (() => void)[] = [];
-  /** null: it has stopped. */
+  /** Cancels the next poll. Null once the watcher has stopped. */
   #cancel: (() => void) | null = null;
 
   constructor(calls: SystemCalls, path: string, intervalMs: number, bigint: boolean) {
@@ -52,7 +52,7 @@ class StatWatcher extends EventEmitter {
     this.#calls = calls;
     const empty = emptyStats(calls.fileSystem, { bigint });
     const first = calls.peek(path);
-    // Every change gives an inode new attributes, even within one millisecond. null: it is missing.
+    // Compare attributes by identity: every change creates a new object, even within one millisecond.
     let seen: Attributes | null | undefined = first?.attributes;
     let previous: Stats = first ? statsOf(first, { bigint }) : empty;
     const poll = AsyncResource.bind((): void => {

@@ -1,5 +1,5 @@
-// `fs.watch` and `fs.promises.watch` are Node's own code, also for recursive watching. Only the native handle
-// on which they are built is led to the simulated disk.
+// `fs.watch` and `fs.promises.watch` are Node's own code, also for recursive watching. Only the native
+// handle on which they are built is redirected to the simulated disk.
 
 import { AsyncResource } from 'node:async_hooks';
 import { constants } from 'node:os';
@@ -17,7 +17,7 @@ interface NativeHandle {
 
 type StartArguments = [path: unknown, persistent: boolean, recursive: boolean, Options['encoding']];
 
-/** In place of the handle's `start`. Returns 0, or the negative number of an error. */
+/** Replaces the `start` method of the native handle. Returns 0 or a negative error number. */
 export function startWatch(calls: SystemCalls, { self, real }: Call, given: unknown[]): number {
   const [path, isPersistent, isRecursive, encoding = 'utf8'] = given as StartArguments;
   // Node.js frees a native handle only if it was started. A start that fails also closes it.
@@ -51,7 +51,7 @@ class Watcher {
   readonly #listener: Listener;
   /** Events keep the context of the program's own AsyncLocalStorage. */
   readonly #context = new AsyncResource('SimulatedWatcher');
-  /** Linux merges an event with the one before it, if they are equal and that one is still unread. */
+  /** The last event that is still unread. Linux merges a new event into it if the two are equal. */
   #lastUnread: { readonly event: WatchEvent; readonly name: string } | null = null;
   #release: (() => void) | null = null;
   #isOpen = true;

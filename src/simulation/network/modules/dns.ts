@@ -1,4 +1,4 @@
-// `node:dns` for guests. Each program is a host with its name, and there are no other names.
+// `node:dns` for guests. Each program's name resolves to its host, and no other names exist.
 
 import dns from 'node:dns';
 import { isIP } from 'node:net';
@@ -28,7 +28,7 @@ export function replaceDns(): void {
   });
 }
 
-/** Node.js needs no resolver to reject arguments, or to look up an address. */
+/** Leaves invalid arguments and IP addresses to the real `lookup`, which needs no resolver for them. */
 function checkedLookup(call: Call, name: string, ...rest: unknown[]): unknown {
   socketsOf(call.guest, 'dns.lookup');
   if (!name || typeof name !== 'string' || isIP(name) !== 0) return call.real(name, ...rest);
@@ -83,7 +83,8 @@ function ask(query: Query, guest: Guest, name: string, options: unknown) {
 function withCallback(query: Query) {
   return ({ guest }: Call, name: string, ...rest: unknown[]): void => {
     const callback = rest.at(-1) as AnyFunction;
-    // Outside of the promise, an exception of the callback is an uncaught one, as in Node.js.
+    // Call back outside the promise, so that an error in the callback is an uncaught exception, as in
+    // Node.js.
     const finish = (...results: unknown[]) => process.nextTick(callback, ...results);
     ask(query, guest, name, rest.at(-2)).then((results) => finish(null, ...results), finish);
   };

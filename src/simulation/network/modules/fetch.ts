@@ -10,7 +10,10 @@ import { installDispatcher, loadUndici } from './undici.ts';
 
 const timingsMax = 1_000_000;
 
-/** The garbage collector aborts a response that nobody has read, at a time that no seed decides. */
+/**
+ * Keeps responses alive. Otherwise the garbage collector would abort unread ones at a nondeterministic
+ * time.
+ */
 const keptResponses = new WeakMap<Guest, unknown[]>();
 
 export function replaceFetch(): void {

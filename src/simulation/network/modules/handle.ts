@@ -1,5 +1,5 @@
-// Takes the place of a libuv handle inside Node's sockets and servers. The names and the results of the
-// methods of all handles are those of that binding, where 0 means success.
+// Stands in for a libuv handle inside Node's sockets and servers. Its methods have the names and return
+// values of the native binding, where 0 means success.
 
 import { AsyncResource } from 'node:async_hooks';
 import type { Address } from '../address.ts';
@@ -59,7 +59,9 @@ export class Handle {
     this.#updateHold();
   }
 
-  /** In an event of its own. An exception is reported within the context, where a domain can catch it. */
+  /**
+   * Runs `event` in a later event, inside this handle's async context, where a domain can catch its errors.
+   */
   later(event: () => void): void {
     const { guest } = this.sockets;
     guest.after(0, () => this.#context.runInAsyncScope(guest.attempt, guest, event));

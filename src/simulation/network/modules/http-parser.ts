@@ -10,7 +10,7 @@ import { replace } from '../../runtime/replacement.ts';
 import { freeUndiciParserOf } from './undici.ts';
 
 interface Parser {
-  /** Its callbacks, by the numbers that its class has. */
+  /** The parser's callbacks, indexed by constants of its class such as `kOnBody`. */
   [callback: number]: (this: Parser, bytes: Buffer) => void;
   remove(): void;
   close(): void;
@@ -23,7 +23,7 @@ export interface ParsedSocket {
 /** The parsers that each guest has finished with. */
 const pools = new WeakMap<Guest, Parser[]>();
 
-/** Node.js reuses parsers. Each process has its own, because a program can change them. */
+/** Gives each process its own pool of parsers. Node.js reuses parsers, and a program can modify them. */
 export function replaceParserPool(): void {
   const { parsers } = process.getBuiltinModule('_http_common') as { parsers: { ctor(): Parser } };
   replace(parsers, {
@@ -47,8 +47,8 @@ function createPool(guest: Guest): Parser[] {
 const runTicks: () => void = Reflect.get(process, '_tickCallback');
 
 /**
- * As `socket.push`. The parser of a server reads straight from a real handle, so ticks and promises run after
- * each part of a body, and before the request is complete.
+ * Like `socket.push`, but runs pending ticks and promises after each part of a request body. A real server
+ * does so, because its parser reads directly from the native handle.
  */
 export function pushBytes(socket: Socket & ParsedSocket, bytes: Buffer): boolean {
   const { parser } = socket;
@@ -70,9 +70,9 @@ export function pushBytes(socket: Socket & ParsedSocket, bytes: Buffer): boolean
 }
 
 /**
- * A parser keeps itself alive, and with it its whole program. Node.js frees it when the socket closes, which
- * never happens in a process that has been killed. It is freed later, because the process may have been
- * killed in a callback of this parser.
+ * Frees the socket's parser, which would otherwise keep itself and its whole program in memory. Node.js
+ * frees it when the socket closes, which never happens in a killed process. This is deferred, because the
+ * process may have been killed inside one of the parser's callbacks.
  */
 export function freeParserOf(socket: ParsedSocket): void {
   outside(() =>

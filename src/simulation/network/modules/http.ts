@@ -44,7 +44,7 @@ function divideAgent(agent: Agent, settings: readonly string[]): void {
     const isUnused = Object.keys(pools).length === 0 && currentGuest() !== undefined;
     if (isUnused) Reflect.set(agent, name, Object.create(null));
     divideMember(agent, name, () => Object.create(null));
-    // The caller may already have a reference to them.
+    // Reuse the agent's pools if they are unused, because the caller may already hold a reference to them.
     if (isUnused) Reflect.set(agent, name, pools);
   }
   divideMember(agent, 'totalSocketCount', () => 0);
@@ -64,7 +64,9 @@ function divideMember(agent: Agent, name: string, create: (ofHost: unknown) => u
   });
 }
 
-/** Node.js keeps the text of the real date for a second, with a real timer. */
+/**
+ * Gives the Date header the simulated time. Node.js caches the real date for a second, using a real timer.
+ */
 function storeHeader({ self, real }: Call, firstLine: string, headers: object | null): unknown {
   const message = self as { readonly sendDate: boolean; _header: string };
   // The headers can be an object, a list of pairs, or a flat list.
@@ -84,12 +86,12 @@ interface Parser {
 }
 
 interface ParserList {
-  /** Those that are within a request, or have not had one yet. */
+  /** Returns the parsers that are in the middle of a request, or have not received one yet. */
   active(): readonly Parser[];
   expired(headersMs: number, requestMs: number): readonly Parser[];
 }
 
-/** `headersTimeout` and `requestTimeout`: Node's own check runs, on simulated time. */
+/** Runs Node's own check for `headersTimeout` and `requestTimeout` on simulated time. */
 export function simulateRequestTimeouts(server: Server, guest: Guest): void {
   const track = server
     .listeners('listening')
@@ -115,7 +117,7 @@ class RequestTimeouts {
     this.#guest = guest;
   }
 
-  /** Lets Node.js start its real interval, stops that, and keeps what it would have called. */
+  /** Lets Node.js start its real interval timer, then stops the timer and keeps its callback. */
   takeOver(track: AnyFunction): void {
     outside(() => track.call(this.#server));
     const key = symbolOf(this.#server, 'http.server.connectionsCheckingInterval');
@@ -153,7 +155,10 @@ class RequestTimeouts {
     this.#schedule();
   }
 
-  /** Only while a request is incomplete, so that a run in which nothing else can happen ends at once. */
+  /**
+   * Schedules the next check. Checks run only while a request is incomplete, so an idle run can end
+   * immediately.
+   */
   #schedule(): void {
     if (this.#isScheduled) return;
     const intervalMs: number = Reflect.get(this.#server, 'connectionsCheckingInterval') || 1;

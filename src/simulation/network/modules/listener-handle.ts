@@ -11,7 +11,7 @@ import { SocketHandle } from './socket-handle.ts';
 export class ListenerHandle extends Handle {
   /** Set by Node.js. */
   onconnection: (status: number, accepted: SocketHandle) => void = () => undefined;
-  /** Of a Unix domain socket. */
+  /** The path of a Unix domain socket, or null for TCP. */
   readonly #path: string | null;
   #address: Address;
   #isListening = false;

@@ -50,7 +50,10 @@ function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]
   return real(Object.assign(first, [withOneAddress(first[0])]));
 }
 
-/** Node.js would open a real socket for each further address. An invalid value stays, to be rejected. */
+/**
+ * Turns off `autoSelectFamily`, with which Node.js would open a real socket for each further address. An
+ * invalid value is kept so that Node.js rejects it.
+ */
 function withOneAddress(options: unknown): unknown {
   if (typeof options !== 'object') return options;
   const isValid = typeof (Object(options).autoSelectFamily ?? false) === 'boolean';

@@ -16,7 +16,10 @@ export type SocketName = { readonly name: string } | SystemErrorCode;
 
 const names = new WeakMap<Inode, string>();
 
-/** `taken`: the names of the host's listeners. One of them may have had this path before it was removed. */
+/**
+ * Creates the socket file and returns a unique name for its listener. `taken` lists the names of the host's
+ * listeners, one of which may have used this path before its file was removed.
+ */
 export function createSocketFile(
   guest: Guest,
   path: string,
@@ -29,7 +32,7 @@ export function createSocketFile(
     names.set(inode, name);
     return { name };
   });
-  // libuv reports a missing directory as Windows does.
+  // libuv reports a missing directory as EACCES, for consistency with Windows.
   if (result === 'ENOENT') return 'EACCES';
   return result === 'EEXIST' ? 'EADDRINUSE' : (result ?? { name: path });
 }
@@ -49,7 +52,7 @@ export function removeSocketFile(guest: Guest, path: string): void {
   onFile(guest, path, (calls) => calls.remove('unlink', path));
 }
 
-/** For `readableAll` and `writableAll`, which are the flags 1 and 2. */
+/** Widens the file's permissions for the options `readableAll` (flag 1) and `writableAll` (flag 2). */
 export function shareSocketFile(guest: Guest, path: string, flags: number): void {
   const { S_IRGRP, S_IROTH, S_IWGRP, S_IWOTH } = constants;
   const added = (flags & 1 ? S_IRGRP | S_IROTH : 0) | (flags & 2 ? S_IWGRP | S_IWOTH : 0);
@@ -59,7 +62,10 @@ export function shareSocketFile(guest: Guest, path: string, flags: number): void
   });
 }
 
-/** undefined: there is no file, because the name is in the abstract namespace or the guest has no disk. */
+/**
+ * Runs `steps` on the socket file. Returns undefined if there is no file, because the name is in the
+ * abstract namespace or the guest has no disk.
+ */
 function onFile<Result>(
   guest: Guest,
   path: string,

@@ -39,7 +39,10 @@ export class SocketHandle extends Handle {
   #takesResetForEnd = false;
   #isClosed = false;
 
-  /** `accepted`: for a server. With `isDualStack`, IPv4 addresses appear as IPv6. */
+  /**
+   * `accepted` is the connection that a server has accepted. With `isDualStack`, IPv4 addresses appear as
+   * IPv6.
+   */
   constructor(sockets: ProcessSockets, accepted?: ConnectionEnd, isDualStack = false) {
     super(sockets);
     sockets.cleanUps.set(this, () => freeParserOf(this.#socket));
@@ -134,12 +137,12 @@ export class SocketHandle extends Handle {
     return 0;
   }
 
-  /** Small writes are never delayed. */
+  /** Does nothing, because the simulated network never delays small writes. */
   setNoDelay(): number {
     return 0;
   }
 
-  /** The local address of a client is always chosen by the host. */
+  /** Does nothing, because the host always chooses a client's local address. */
   bind(): number {
     return 0;
   }

@@ -15,7 +15,7 @@ export interface ServerSettings {
 const disconnected =
   'Client network socket disconnected before secure TLS connection was established';
 
-/** The side of the client. */
+/** Runs the client's side of the handshake. */
 export function greetServer(socket: Duplex, options: ConnectionOptions, onDone: () => void): void {
   const servername = options.servername || undefined;
   const hello = encodeHello({ servername, protocols: namesIn(options.ALPNProtocols) });
@@ -39,14 +39,14 @@ export function greetServer(socket: Duplex, options: ConnectionOptions, onDone: 
   });
 }
 
-/** The side of the server. */
+/** Runs the server's side of the handshake. */
 export function greetClient(socket: Duplex, settings: ServerSettings, onDone: () => void): void {
   const releaseWrites = writeAndHold(socket, Buffer.alloc(0));
   readHello(socket, (hello) => {
     if (hello === 'end') return void socket.destroy(resetError('socket hang up'));
     if (hello === 'invalid') return void socket.destroy(sslError('wrong version number'));
     const reply = replyTo(hello, settings);
-    // Ahead of what the program has written meanwhile.
+    // Write the reply directly, ahead of anything that the program has written in the meantime.
     socket._write(encodeHello(reply), 'buffer' as BufferEncoding, (error) => {
       if (error || reply.isRejected) socket.destroy(error ?? sslError('no application protocol'));
     });
@@ -78,7 +78,7 @@ function establish(socket: Duplex, { servername, protocols }: Hello, authorized:
   });
 }
 
-/** Bytes hold each name after its length. */
+/** Returns the ALPN protocol names. In the binary form, each name is preceded by its length. */
 function namesIn(protocols: ServerSettings['ALPNProtocols']): readonly string[] {
   if (!ArrayBuffer.isView(protocols)) return (protocols ?? []).map(String);
   const bytes = Buffer.from(protocols.buffer, protocols.byteOffset, protocols.byteLength);
@@ -88,7 +88,10 @@ function namesIn(protocols: ServerSettings['ALPNProtocols']): readonly string[] 
   return names;
 }
 
-/** A stream keeps further writes back while one has not finished. Returns what finishes this one. */
+/**
+ * Writes `bytes` and leaves that write unfinished, so the stream holds back later writes. Returns a
+ * function that finishes it.
+ */
 function writeAndHold(socket: Duplex, bytes: Buffer): () => void {
   const { _write: write } = socket;
   let finish: ((error?: Error | null) => void) | null = null;
@@ -121,7 +124,7 @@ function readHello(socket: Duplex, onResult: (result: Hello | 'invalid' | 'end')
     onResult(typeof result === 'string' ? result : result.hello);
     return typeof result !== 'string' && socket.push(result.rest);
   };
-  // In a tick, because the caller has not added its listeners yet.
+  // Defer this to the next tick, because the caller has not added its listeners yet.
   process.nextTick(() => (early === null ? socket.read(0) : socket.push(early)));
 }
 

@@ -10,7 +10,7 @@ import { greetClient, greetServer, type ServerSettings } from './tls-handshake.t
 
 const handshakeMsDefault = 120_000;
 
-/** The methods of a TLSSocket ask OpenSSL, which has no part in a simulated connection. */
+/** Stubs for the TLSSocket methods that would call OpenSSL, which a simulated connection does not use. */
 const methods = {
   getProtocol: () => 'TLSv1.3',
   getCipher: () => ({
@@ -101,7 +101,8 @@ function construct(call: Call, stream?: Socket, options?: tls.TLSSocketOptions):
     return stream;
   }
   const refuse = () => refusal('new tls.TLSSocket for a client', 'use tls.connect')(call);
-  // Only a use is refused, because packages make one just to reach a class of Node.js.
+  // Creating a TLSSocket is allowed, because packages do so just to get at a Node.js class. Using it is
+  // refused.
   const unused = { _start: refuse, _write: refuse, _writev: refuse, connect: refuse };
   // Node.js would need the real handle of a socket, or open one.
   const isPlain = stream && !(stream instanceof net.Socket);

@@ -28,7 +28,7 @@ const partsSource = `return {
 
 let loaded: Undici | null = null;
 
-/** Call it outside of guests, before any of them runs. */
+/** Loads the guests' copy of undici. Must be called outside any guest, before the first one runs. */
 export function loadUndici(): void {
   if (loaded !== null) return;
   // Node's own copy starts real work when it is first used, and makes the dispatcher of the host.
@@ -54,26 +54,29 @@ export function installDispatcher(): void {
   loaded?.setGlobalDispatcher(new loaded.Agent({ connect: { isDsysFetch: true } }));
 }
 
-/** For the options of `net.connect`, to which an agent adds its own. */
+/** Were these `net.connect` options created by the agent behind `fetch`? */
 export function isFetchOptions(options: object): boolean {
   return 'isDsysFetch' in options;
 }
 
-/** The memory of a parser is in WebAssembly, where no garbage collector frees it. */
+/** Frees the socket's parser explicitly, because its WebAssembly memory is not garbage collected. */
 export function freeUndiciParserOf(socket: object): void {
   const parser = loaded && Reflect.get(socket, loaded.parserKey);
   if (parser?.ptr) parser.destroy();
 }
 
 /**
- * The first connection waits for the parser, which would give the first run another order of promises. This
- * attempt gets the parser ready, and then fails because it has no socket.
+ * Initializes the parser with a connection attempt that fails for lack of a socket. Otherwise the first
+ * real connection would wait for the parser, and the first run would settle promises in a different order.
  */
 async function warmUp({ connect }: Undici): Promise<void> {
   await Promise.allSettled([(async () => connect({}))()]);
 }
 
-/** Jest runs dsys in a context of its own, and the globals of the main context stay real. */
+/**
+ * Returns functions that forward to the simulated globals. Under Jest, dsys runs in its own context, and
+ * the globals of the main context stay real.
+ */
 function simulatedFunctions(): object {
   const kinds = ['Timeout', 'Interval', 'Immediate'];
   const names = [...kinds.flatMap((kind) => [`set${kind}`, `clear${kind}`]), 'queueMicrotask'];
@@ -93,7 +96,7 @@ function synchronousWebAssembly(): object {
   });
 }
 
-/** undici looks at its timeouts twice a second. For a guest, that would be 600 events in one long wait. */
+/** Replaces undici's coarse timers, which poll twice a second and would cost 600 events in one long wait. */
 const exactTimers = {
   setFastTimeout: (callback: (given: unknown) => void, ms: number, given: unknown) =>
     setTimeout(callback, Math.min(ms, 2 ** 31 - 1), given).unref(),

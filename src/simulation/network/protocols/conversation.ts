@@ -13,7 +13,7 @@ interface Write {
   readonly direction: Direction;
   readonly bytes: Buffer;
   readonly atMs: number;
-  /** `method`: the function of a client that sends such a message. */
+  /** Finds the line of user code that sent a message. `method` names the client function that sends it. */
   readonly originOf: (method?: string) => Message['origin'];
 }
 
@@ -29,7 +29,10 @@ export class Conversation {
     this.receivers = receivers;
   }
 
-  /** Empty if the write only continues a message, or is a part of the TLS handshake. */
+  /**
+   * Returns the messages that begin in this write: none if it continues a message or is part of the TLS
+   * handshake.
+   */
   messagesIn(write: Write): readonly Message[] {
     const { direction, bytes, atMs } = write;
     if (beginsHello(bytes)) return [];
@@ -48,7 +51,7 @@ export class Conversation {
     }
   }
 
-  /** null: a part of a body. */
+  /** Returns the HTTP messages that begin in this write, or null if it is part of a body. */
   #httpMessagesIn(write: Write): readonly Message[] | null {
     if (write.direction === 'requests') {
       const request = httpRequestIn(write.bytes);

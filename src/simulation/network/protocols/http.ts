@@ -6,12 +6,13 @@ import { type Content, excerptOf } from './message.ts';
 const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 const lineBytesMax = 4096;
 
-/** null: these bytes do not begin a request. */
+/** Describes the request that these bytes begin, or returns null if they do not begin one. */
 export function httpRequestIn(bytes: Buffer): Content | null {
   const start = bytes.toString('latin1', 0, lineBytesMax);
   const [, method = '', target = ''] = /^([A-Z-]+) (\S+) HTTP\/1\.[01]\r\n/.exec(start) ?? [];
   if (!METHODS.includes(method)) return null;
-  // Later segments, and those with digits, are usually ids.
+  // Name the request by its first path segment only. Later segments, and those with digits, are usually
+  // ids.
   const [resource = '/'] = /^\/[A-Za-z._-]{0,24}(?=[/?]|$)/.exec(target) ?? [];
   return {
     name: `${method} ${resource}`,
@@ -20,7 +21,7 @@ export function httpRequestIn(bytes: Buffer): Content | null {
   };
 }
 
-/** null: these bytes do not begin a response. */
+/** Returns the status of the response that these bytes begin, or null if they do not begin one. */
 export function httpStatusIn(bytes: Buffer): number | null {
   const [, status] = /^HTTP\/1\.[01] (\d{3})/.exec(bytes.toString('latin1', 0, 12)) ?? [];
   return status === undefined ? null : Number(status);

@@ -3,29 +3,32 @@
 import type { LazyLocation } from '../../runtime/origins.ts';
 
 export interface Message {
-  /** `data` is all that is neither a request nor the response to one. */
+  /** `data` is anything that is neither a request nor a response. */
   readonly role: 'request' | 'response' | 'data';
-  /** Without ids and values, so that it can name an injection point: `POST /orders`, `RPUSH`. */
+  /** A name without ids or values, suitable for an injection point: `POST /orders`, `RPUSH`. */
   readonly name: string;
-  /** For people: `POST /orders/7/pay`, `RPUSH jobs a`. A response has the name and text of its request. */
+  /**
+   * A readable description: `POST /orders/7/pay`, `RPUSH jobs a`. A response has the name and text of its
+   * request.
+   */
   readonly text: string;
-  /** Of a response: `200`, `OK`. */
+  /** The result, if this is a response: `200`, `OK`. */
   readonly result?: string;
   readonly isRead: boolean;
-  /** The receiver, such as `payments:8080`. For a response, that of its request. */
+  /** The receiver, such as `payments:8080`. A response has the same `peer` as its request. */
   readonly peer: string;
-  /** The line of the user's code that has sent it, or its request. */
+  /** The line of user code that sent the message or, for a response, its request. */
   readonly origin: LazyLocation | null;
   /** Its size, if it is known to be one of several in a write. */
   readonly bytes?: number;
-  /** The expiry that it sets. */
+  /** The TTL that the command sets, if any. */
   readonly ttlMs?: number;
 }
 
 /** The name of all messages with which a client sets up its connection. */
 export const handshake = 'handshake';
 
-/** What a protocol can tell from the bytes alone. */
+/** The fields of a message that can be derived from its bytes alone. */
 export type Content = Pick<Message, 'name' | 'text' | 'isRead' | 'ttlMs'>;
 
 /** Shortens text from the network, and replaces binary data by its size. */

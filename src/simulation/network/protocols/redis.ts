@@ -14,7 +14,7 @@ export function beginsRedisCommand(bytes: Buffer): boolean {
 export function redisCommandOf([first = '', ...args]: Words): Content {
   const command = excerptOf(first, 24).toUpperCase();
   const hash = command === 'EVALSHA' ? ` ${args[0]?.slice(0, 7)}` : '';
-  // The source of a script and its number of keys say less than its keys.
+  // For EVAL, skip the script and the key count, because the keys are more informative.
   const shown = command.startsWith('EVAL') ? args.slice(2) : args;
   const words = shown.slice(0, wordsShown).map((word) => excerptOf(word, 24));
   const ttlMs = ttlOf(command, args);
@@ -40,7 +40,7 @@ export interface RedisReply {
   readonly isPushed: boolean;
 }
 
-/** Servers write whole replies, so one that is cut off counts as complete. */
+/** Parses the replies in a write. Servers write whole replies, so a truncated one is treated as complete. */
 export function redisRepliesIn(bytes: Buffer): readonly RedisReply[] {
   const text = bytes.toString('latin1');
   const replies: RedisReply[] = [];

@@ -7,9 +7,9 @@ const headerBytes = recordStart.length + 2;
 
 export interface Hello {
   readonly servername?: string | undefined;
-  /** Of ALPN: those that the client offers, or the one that the server has chosen. */
+  /** The ALPN protocols that the client offers, or the one that the server has chosen. */
   readonly protocols: readonly string[];
-  /** The server has none of the protocols. */
+  /** True if the server supports none of the offered protocols. */
   readonly isRejected?: boolean;
 }
 
@@ -22,7 +22,7 @@ export function beginsHello(bytes: Buffer): boolean {
   return bytes[headerBytes] === '{'.charCodeAt(0) && recordStart.equals(bytes.subarray(0, 3));
 }
 
-/** `rest`: the bytes after it. */
+/** Decodes a handshake message. `rest` holds the bytes that follow it. */
 export function decodeHello(bytes: Buffer): { hello: Hello; rest: Buffer } | 'partial' | 'invalid' {
   if (bytes.length <= headerBytes && (bytes[0] ?? recordStart[0]) === recordStart[0])
     return 'partial';

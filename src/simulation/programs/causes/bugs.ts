@@ -1,11 +1,11 @@
-// Recognizes the errors that are bugs, whichever fault has led to them: failed assertions, mistakes such as a
-// TypeError, and the checks that a program makes with `if` and `throw`.
+// Recognizes the errors that are bugs, whichever fault has led to them: failed assertions, programming
+// errors such as a TypeError, and the checks that a program makes with `if` and `throw`.
 
 import { types } from 'node:util';
 import { type Frame, framesIn } from '../../runtime/source-locations.ts';
 import { callSiteOf } from './call-sites.ts';
 
-/** The classes with which JavaScript itself reports a mistake. */
+/** The error classes with which JavaScript itself reports a programming error. */
 const mistakeClasses = ['TypeError', 'ReferenceError', 'RangeError', 'SyntaxError', 'URIError'];
 
 export function framesOf(error: unknown): readonly Frame[] {
@@ -13,19 +13,28 @@ export function framesOf(error: unknown): readonly Frame[] {
   return typeof stack === 'string' ? framesIn(stack) : [];
 }
 
-/** Drivers keep the original in `cause`, `errors`, `parent`, `original` or a property of their own choice. */
+/**
+ * Returns the errors that this error wraps. Drivers keep them in `cause`, `errors`, `parent`, `original` or
+ * any other property.
+ */
 export function wrappedErrorsOf(error: unknown): readonly unknown[] {
   const descriptors = Object.values(Object.getOwnPropertyDescriptors(Object(error)));
   const values = descriptors.flatMap(({ value }) => value);
   return [...new Set(values)].filter((value) => value !== error && isError(value));
 }
 
-/** A DOMException is no native error, and one from another context is no instance. */
+/**
+ * Is the value an error? `instanceof` misses errors from other contexts, and `isNativeError` misses
+ * DOMException.
+ */
 function isError(value: unknown): boolean {
   return value instanceof Error || types.isNativeError(value) || value instanceof DOMException;
 }
 
-/** By its class or its code, which stay when a program changes its name. jest has no class for them. */
+/**
+ * Recognizes an assertion error by its class or code, which survive renaming. Jest's have a `matcherResult`
+ * instead.
+ */
 export function isFailedAssertion(error: unknown): boolean {
   const { code, name, constructor: type, matcherResult } = Object(error);
   const names = [name, type?.name];
@@ -35,7 +44,8 @@ export function isFailedAssertion(error: unknown): boolean {
 }
 
 /**
- * JavaScript never gives its errors a cause, so one that has a cause, such as `fetch failed`, is a report.
+ * Is this a programming error, such as a TypeError? The engine never sets a cause, so an error that has
+ * one, such as `fetch failed`, only reports another failure.
  */
 export function isMistake(error: unknown): boolean {
   if (!isError(error) || wrappedErrorsOf(error).length > 0) return false;
@@ -43,8 +53,8 @@ export function isMistake(error: unknown): boolean {
 }
 
 /**
- * Node.js has thrown it at its caller, as ERR_HTTP_HEADERS_SENT. A stream may just report that it is
- * broken.
+ * Did Node.js throw this because its API was misused, as with ERR_HTTP_HEADERS_SENT? Stream and socket
+ * errors do not count, because they may only report a broken connection.
  */
 function isMisuseOfNode(error: unknown): boolean {
   if (!/^ERR_(?!STREAM_|SOCKET_)/.test(String(Object(error).code))) return false;
@@ -52,12 +62,15 @@ function isMisuseOfNode(error: unknown): boolean {
   return frames[0]?.owner === 'runtime' && frames.some(({ owner }) => owner === 'user');
 }
 
-/** A package may make a mistake and catch it on purpose, so only those in the user's code count here. */
+/**
+ * Is this a bug in the user's own code? Errors in packages do not count, because packages may catch them on
+ * purpose.
+ */
 export function isUsersBug(error: unknown): boolean {
   return (isFailedAssertion(error) || isMistake(error)) && isUsers(framesOf(error));
 }
 
-/** The user's code has thrown it under a condition of its own, and not in a handler of another error. */
+/** Did the user's code throw this after testing a condition of its own, outside of any error handler? */
 export function isFailedCheck(error: unknown): boolean {
   const frames = framesOf(error);
   if (frames[0]?.owner !== 'user') return false;
@@ -88,7 +101,7 @@ export function bugInLog(text: string): Error | null {
   const lines = text.replaceAll('\\n', '\n').replaceAll(/(?<=:\d+:\d+\)?)( \{|".*)$/gm, '');
   const [, name, message = '', trace = ''] = loggedStack.exec(lines) ?? [];
   if (name === undefined || !isUsers(framesIn(trace))) return null;
-  // A TypeError with a cause only reports that one.
+  // A TypeError with a cause only reports another failure, so it is not a bug.
   if (name !== 'AssertionError' && text.includes('[cause]')) return null;
   const type: ErrorConstructor = Reflect.get(globalThis, name) ?? Error;
   return Object.assign(new type(message.trim()), { name, stack: `${name}: ${message}${trace}` });

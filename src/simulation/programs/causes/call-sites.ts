@@ -12,11 +12,11 @@ import type { Frame } from '../../runtime/source-locations.ts';
 import { javaScriptOf } from '../../runtime/sources.ts';
 
 export interface CallSite {
-  /** In a `catch` clause, or in the callback for a rejection. */
+  /** True if the call is in a `catch` clause or a rejection callback. */
   readonly isInHandler: boolean;
-  /** Within its function, it is reached only if some condition holds. */
+  /** True if the call is reached only under some condition within its function. */
   readonly isConditional: boolean;
-  /** It is part of a `throw` statement, or the value of a variable that its block throws. */
+  /** True if the call is part of a `throw` statement, or initializes a variable that its block throws. */
   readonly isThrown: boolean;
 }
 
@@ -25,12 +25,15 @@ interface Call extends CallSite {
   readonly column: number;
 }
 
-/** Without its source, an error must not be excused. */
+/** Used when the source is unavailable. It looks like a failed check, so the error is not excused. */
 const unknownSite: CallSite = { isInHandler: false, isConditional: true, isThrown: true };
 const conditionals = ['IfStatement', 'SwitchCase', 'ConditionalExpression', 'LogicalExpression'];
 const callsByPath = new Map<string, readonly Call[]>();
 
-/** The nearest call in the line, because removing types moves the columns. */
+/**
+ * Describes the call at a stack frame. Takes the nearest call on the line, because stripping types shifts
+ * columns.
+ */
 export function callSiteOf({ path, line, column }: Frame): CallSite {
   const calls = callsByPath.get(path) ?? readCalls(path);
   callsByPath.set(path, calls);
@@ -72,7 +75,7 @@ function positionOf(node: acorn.AnyNode): acorn.Node | null {
   return node.callee.type === 'MemberExpression' ? node.callee.property : node;
 }
 
-/** `path` leads from the program to the call. */
+/** Describes a call, given the path of syntax nodes from the root of the program down to it. */
 function describe(path: readonly acorn.AnyNode[]): CallSite {
   const start = path.findLastIndex(({ type }) => type.includes('Function'));
   const inFunction = path.slice(start + 1);

@@ -14,9 +14,9 @@ import type { Cause } from './event-causes.ts';
 
 export interface Sighting {
   readonly error: unknown;
-  /** Of the event. */
+  /** The cause of the event in which the error was first seen. */
   readonly cause: Cause | null;
-  /** True if nothing but a listener of the process has caught it. */
+  /** True if only a listener on `process` has caught the error. */
   readonly isUncaught?: boolean;
 }
 
@@ -34,7 +34,7 @@ function logHere(): ErrorLog | undefined {
 
 export class ErrorLog {
   readonly #causeNow: () => Cause | null;
-  /** Called before the error has its stack trace. */
+  /** Called when an AssertionError is created, before it has its stack trace. */
   onAssertion = (_: Error): void => undefined;
   #guest: Guest | null = null;
   readonly #entries: Entry[] = [];
@@ -53,7 +53,7 @@ export class ErrorLog {
     this.#push({ error, cause: this.#causeNow(), isUncaught });
   }
 
-  /** The hook slows down every promise, so it is on only after a fault. */
+  /** Starts watching promises. The hook slows down every promise, so it is enabled only after a fault. */
   watchPromises(): void {
     if (!this.#guest?.isAlive) return;
     const onSettled = (promise: Promise<unknown>): void => {
@@ -68,14 +68,14 @@ export class ErrorLog {
   }
 
   /**
-   * The oldest first. Only a handler can tell whether a promise was rejected, and it would hide an unhandled
-   * rejection. So call this after the process has ended.
+   * Returns the errors that were seen, oldest first. Call this only after the process has ended: finding
+   * rejected promises requires adding handlers, which would hide unhandled rejections.
    */
   async read(): Promise<readonly Sighting[]> {
     const sightings: (Sighting | undefined)[] = [];
     for (const [at, entry] of this.#entries.entries()) {
       if ('error' in entry) sightings[at] = entry;
-      // The `then` of a subclass would run code of the program.
+      // Skip subclasses of Promise, whose `then` would run code of the program.
       else if (entry.promise.constructor.name === 'Promise')
         entry.promise.catch((error) => (sightings[at] = { error, cause: entry.cause }));
     }
@@ -94,7 +94,7 @@ const realProcess: NodeJS.Process = runInThisContext('process');
 let watchers = 0;
 let stopWatching = (): void => undefined;
 
-/** The logs of processes get their entries during `work`. */
+/** Runs `work` with the hooks installed that fill the error logs of processes. */
 export async function withErrorLogs<Result>(work: () => Promise<Result>): Promise<Result> {
   if (watchers++ === 0) stopWatching = startWatching();
   try {
@@ -111,7 +111,7 @@ function startWatching(): () => void {
       logHere()?.add((self as AbortController).signal.reason);
     },
   });
-  // Not a proxy as for other functions, because every stream calls this all the time.
+  // Use a plain wrapper instead of the usual proxy, because streams call `emit` all the time.
   const { emit } = EventEmitter.prototype;
   function watchedEmit(this: EventEmitter, ...given: Parameters<typeof emit>): boolean {
     if (given[0] === 'error') logHere()?.add(given[1]);

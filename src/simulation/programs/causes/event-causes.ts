@@ -13,9 +13,9 @@ import type { Delay, FaultHistory } from './fault-history.ts';
 
 export interface Cause {
   readonly fault: FaultName;
-  /** What has failed: a host, `disk` or `cluster`. null: a timer has expired. */
+  /** The resource that failed: a host, `disk` or `cluster`. Null if the cause is an expired timer. */
   readonly resource: string | null;
-  /** True if the process has asked for what has failed, and may therefore try again. */
+  /** True if the failure hit the process's own request, which it may therefore retry. */
   readonly isOwnRequest?: boolean;
   /** The port of `resource` that has refused a connection because its server does not listen. */
   readonly closedPort?: number;
@@ -24,14 +24,14 @@ export interface Cause {
 /** How an event got its cause. */
 interface Link {
   readonly cause: Cause;
-  /** The timers between the failure and this event. */
+  /** The number of timers in the chain from the failure to this event. */
   readonly timers: number;
 }
 
 interface Failure {
   readonly cause: Cause;
   readonly atMs: number;
-  /** The timers that the process has set because of it. */
+  /** The retry delays that the process has started because of this failure. */
   readonly backoffs: Delay[];
 }
 
@@ -39,18 +39,21 @@ interface EventCausesOptions {
   readonly program: string;
   readonly scheduler: Scheduler;
   readonly history: FaultHistory;
-  /** In each event that has a cause. */
+  /** Called in each event that was caused by a fault. */
   readonly onCause: (cause: Cause) => void;
-  /** Before each event that has none. */
+  /** Called before each event that was not caused by a fault. */
   readonly onOtherEvent: () => void;
 }
 
-/** Without a limit, an interval that was started after a fault would excuse errors for ever. */
+/**
+ * How many timers a cause is passed through. Without a limit, an interval that was started after a fault
+ * would excuse errors forever.
+ */
 const timersMax = 3;
 
 export class EventCauses {
   readonly #options: EventCausesOptions;
-  /** By resource, the latest failure after which the process has not used it successfully. */
+  /** The latest failure of each resource that the process has not used successfully since. */
   readonly #failures = new Map<string, Failure>();
   #link: Link | null = null;
   /** The event of the scheduler to which `#link` belongs. */
@@ -63,7 +66,7 @@ export class EventCauses {
     this.#options = options;
   }
 
-  /** Of the event that is in progress. */
+  /** The cause of the current event, or null if no fault caused it. */
   get current(): Cause | null {
     return this.#currentLink?.cause ?? null;
   }
@@ -73,7 +76,7 @@ export class EventCauses {
     return [...this.#failures.values()].findLast(({ atMs }) => atMs >= sinceMs)?.cause ?? null;
   }
 
-  /** null: something has failed, and no fault explains it. */
+  /** Records a failure in the current event. `cause` is null if no fault explains it. */
   onFailure(cause: Cause | null): void {
     if (cause?.resource) {
       const backoffs = this.#failures.get(cause.resource)?.backoffs ?? [];
@@ -83,12 +86,15 @@ export class EventCauses {
     this.#enter(cause && { cause, timers: 0 });
   }
 
-  /** The process waits for something that other programs or the cluster do. */
+  /**
+   * Records that the process has contacted other programs or the cluster, so its timers may be waiting for
+   * them.
+   */
   onCommunication(): void {
     this.#hasCommunicated = true;
   }
 
-  /** The process can use this resource again. */
+  /** Records that the process has used this resource successfully again. */
   onRecovery(resource: string): void {
     for (const delay of this.#failures.get(resource)?.backoffs ?? [])
       this.#options.history.endDelay(delay);
@@ -101,7 +107,7 @@ export class EventCauses {
     this.#link = null;
   }
 
-  /** The process schedules an event. */
+  /** Called when the process schedules an event. The returned watcher passes the current cause on to it. */
   watch(ms: number): EventWatcher {
     const { history, scheduler } = this.#options;
     const link = this.#currentLink;
@@ -126,7 +132,10 @@ export class EventCauses {
     else if (isNewEvent) this.#options.onOtherEvent();
   }
 
-  /** While a client waits for its next attempt, whoever waits for that client is delayed. */
+  /**
+   * Records a retry delay as a consequence of the fault, because it also delays whoever waits for this
+   * client.
+   */
   #addBackoff({ cause, timers }: Link, ms: number): Delay | null {
     const failure = this.#failures.get(cause.resource ?? '');
     if (failure === undefined || !cause.isOwnRequest || timers >= timersMax) return null;
@@ -135,7 +144,10 @@ export class EventCauses {
     return delay;
   }
 
-  /** A timeout must get its own cause at the end of a chain, or the timer that follows it would have none. */
+  /**
+   * Finds the cause of a timer that fires. At the end of a chain, a timeout gets a cause of its own, or the
+   * next timer would have none.
+   */
   #linkOfTimer(link: Link | null, setMs: number): Link | null {
     const inherited = this.#afterTimer(link);
     if (inherited !== null && inherited.timers < timersMax) return inherited;
@@ -143,7 +155,8 @@ export class EventCauses {
   }
 
   /**
-   * A timer keeps its cause only until the process has recovered, or a retry's own timeout would have one.
+   * Passes a cause through a timer, unless the process has recovered. Otherwise the timeout of a successful
+   * retry would be blamed on the fault.
    */
   #afterTimer(link: Link | null): Link | null {
     if (link === null || link.timers >= timersMax) return null;
@@ -155,7 +168,8 @@ export class EventCauses {
   #asTimeout(setMs: number): Link | null {
     const { history, program } = this.#options;
     if (history.latestFault === null) return null;
-    // The test can also wait for a program through `finished`, or through a variable that they share.
+    // Decide which delays count. The test may also wait for a program through `finished` or a shared
+    // variable.
     const counts = (delay: Delay): boolean =>
       this.#hasCommunicated || (program === 'test' && delay.program !== program);
     const fault =

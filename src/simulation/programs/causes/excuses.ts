@@ -25,11 +25,14 @@ import { type Cause, EventCauses } from './event-causes.ts';
 import type { FaultHistory } from './fault-history.ts';
 
 export interface Decision {
-  /** null: nothing excuses it. */
+  /** The cause that excuses the end of the process, or null if nothing does. */
   readonly cause: Cause | null;
-  /** The error that explains the end best; undefined: an exit without a known reason. */
+  /** The error that best explains the end. Undefined for an exit without a known reason. */
   readonly error: unknown;
-  /** True if it came right after a fault, and is a failure only because it looks like a check. */
+  /**
+   * True if the error came right after a fault, and counts as a failure only because it looks like a failed
+   * check.
+   */
   readonly isCheckAfterFault?: boolean;
 }
 
@@ -37,10 +40,10 @@ interface ExcusesOptions {
   readonly program: string;
   readonly scheduler: Scheduler;
   readonly history: FaultHistory;
-  /** Only a file can exit. */
+  /** True if the program is a file. A function cannot exit. */
   readonly canExit: boolean;
   readonly isListening: () => boolean;
-  /** It has stopped listening in response to a failure. */
+  /** Called when the process stops listening in response to a failure. */
   readonly onShutdown: (fault: FaultName) => void;
 }
 
@@ -51,10 +54,10 @@ interface ExitRequest {
   readonly trace: Error;
 }
 
-/** An exit can follow from a fault for this long. Kubernetes gives a process the same time to shut down. */
+/** How long after a fault an exit can still be blamed on it. This is the grace period of Kubernetes. */
 const shutdownMsMax = 30_000;
 const connectionCalls = ['connect', 'read', 'write', 'shutdown'];
-/** A lock can be lost long after the fault that has let it expire. */
+/** Error codes for a lost lock, which can come long after the fault that made the lock expire. */
 const lockCodes: readonly ErrorCode[] = ['lock-lost', 'fenced'];
 const callersMax = 200;
 
@@ -64,9 +67,9 @@ export class Excuses {
   /** Why the process has stopped listening, if it has done so because of a fault. */
   shutdown: Cause | null = null;
   readonly #options: ExcusesOptions;
-  /** The stacks with which it has opened connections. They show which packages are drivers. */
+  /** The stack traces from which the process opened connections. They show which packages are drivers. */
   readonly #callers: Error[] = [];
-  /** For each host to which a fault has broken a connection that the process has not replaced. */
+  /** One cause for each host to which a fault has broken a connection that the process has not reopened. */
   readonly #lostConnections: Cause[] = [];
   #causedMs = Number.NEGATIVE_INFINITY;
   #exitRequest: ExitRequest | null = null;
@@ -88,7 +91,10 @@ export class Excuses {
     return this.events.unrecoveredSince(this.#options.scheduler.nowMs - shutdownMsMax);
   }
 
-  /** A stack trace is expensive, and that of `fetch` never shows a package. */
+  /**
+   * Records who opened a connection. Stack traces are expensive, so `fetch` is skipped: its stack never
+   * shows a package.
+   */
   onOpenConnection(isByFetch: boolean): void {
     this.events.onCommunication();
     if (!isByFetch && this.#callers.length < callersMax) this.#callers.push(traceHere());
@@ -100,7 +106,7 @@ export class Excuses {
     if (at >= 0) this.#lostConnections.splice(at, 1);
   }
 
-  /** null: no fault explains it. */
+  /** Records a failed connection. `cause` is null if no fault explains it. */
   onConnectionFailure(cause: Cause | null): void {
     if (
       cause?.isOwnRequest &&
@@ -118,18 +124,23 @@ export class Excuses {
     return fault && isExplained ? { fault, resource: 'cluster', isOwnRequest: true } : null;
   }
 
-  /** The process calls `process.exit`, or sets `process.exitCode`. */
+  /** Called when the process calls `process.exit` or sets `process.exitCode`. */
   onExitCode(): void {
     this.#exitRequest = this.#describeExit();
   }
 
-  /** Resolves before the next event. The caller must end the process at once. */
+  /**
+   * Decides whether an uncaught error is excused. Resolves before the next event; the caller must end the
+   * process immediately.
+   */
   async decideError(error: unknown): Promise<Decision> {
     const cause = this.events.current;
     return this.#decide({ error, cause }, await this.errors.read());
   }
 
-  /** An exit stands for the latest error, if the process has exited in response to one. */
+  /**
+   * Decides whether an exit is excused. If the process exited in response to an error, that error decides.
+   */
   async decideExit(code: number): Promise<Decision> {
     if (code === unsettledAwait) return { cause: null, error: undefined };
     const { cause, pending, trace } = this.#exitRequest ?? this.#describeExit();
@@ -163,7 +174,8 @@ export class Excuses {
     if (isListening())
       scheduler.after(0, () => {
         this.shutdown = isListening() ? null : cause;
-        // A timer that closes a server may be planned, and only have coincided with a fault.
+        // Require a failed resource: a timer that closes a server may be intended, and merely coincide with
+        // a fault.
         if (this.shutdown?.resource) onShutdown(cause.fault);
       });
   }
@@ -182,7 +194,7 @@ export class Excuses {
       const first = firstCauseOf(each, outer);
       const wrapped = wrappedErrorsOf(each).filter((inner) => !path.includes(inner));
       if (wrapped.length === 0 || each instanceof DsysError) return this.#explain(each, first);
-      // Among several reasons, one that the user's code has added needs a cause of its own.
+      // If an error wraps several others, each one that the user's code created needs a cause of its own.
       const isAdded = (inner: unknown) =>
         wrapped.length > 1 && framesOf(inner)[0]?.owner === 'user';
       const causes = wrapped.map((inner) =>
@@ -202,7 +214,7 @@ export class Excuses {
     return { cause: excuse, error, isCheckAfterFault: isAfterFault && isFailedCheck(error) };
   }
 
-  /** For an error that wraps no other. */
+  /** Finds the cause that excuses an error that wraps no other error. */
   #explain(error: unknown, cause: Cause | null): Cause | null {
     const { history } = this.#options;
     if (isInjectedFileError(error))
@@ -221,7 +233,7 @@ export class Excuses {
     return cause ?? (isRefusal ? (this.#lostConnections.at(-1) ?? null) : null);
   }
 
-  /** A client without a connection rejects a call at once, which can be long after the fault. */
+  /** Did a driver reject the call because it has no connection? That can happen long after the fault. */
   #isRefusalOfDriver([top, ...callers]: readonly Frame[]): boolean {
     if (top === undefined || !callers.some(({ owner }) => owner === 'user')) return false;
     if (top.owner === 'runtime') return /^node:(net|internal\/(errors|streams))/.test(top.path);
@@ -231,12 +243,12 @@ export class Excuses {
   }
 }
 
-/** With such an error, the user's code says that something is wrong. */
+/** Is this error the user's code reporting a violation, or a bug in that code? */
 function isVerdict(error: unknown): boolean {
   return isUsersBug(error) || isFailedCheck(error);
 }
 
-/** A mistake in a package is a bug too, once it is known to be the reason for an exit. */
+/** Does the error behind an exit reveal a bug? Here, programming errors in packages count too. */
 function hidesBug(error: unknown): boolean {
   return isFailedAssertion(error) || isMistake(error) || wrappedErrorsOf(error).some(isUsersBug);
 }

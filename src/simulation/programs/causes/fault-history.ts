@@ -5,16 +5,16 @@ import type { ObservedConnection } from '../../network/observer.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
 import type { FaultName } from '../types.ts';
 
-/** A time in which a fault has kept some work from making progress. */
+/** A period during which a fault kept some work from making progress. */
 export interface Delay {
   readonly fault: FaultName;
-  /** The program that it has hit; empty for the cluster. */
+  /** The program that the fault hit, or empty for the cluster. */
   readonly program: string;
   readonly fromMs: number;
   untilMs: number;
 }
 
-/** After these, work is done again, so all the time that was spent on it before is lost too. */
+/** Faults that force work to be redone, so the time spent on it before the fault is lost too. */
 const destructive: readonly FaultName[] = [
   'lose',
   'reset',
@@ -29,8 +29,8 @@ const destructive: readonly FaultName[] = [
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];
 
 /**
- * Work may be nearly as slow as its timeout, so even a short delay can explain one. But if a program has gone
- * on waiting for this many times as long as the delay, it waited for something that would never have come.
+ * A delay explains a wait that is up to this many times as long. Even a short delay can cause a timeout if
+ * the work was already slow, but a much longer wait was for something that would never have come.
  */
 const waitPerDelayMax = 20;
 
@@ -57,7 +57,10 @@ export class FaultHistory {
     return outage?.fault ?? this.latestFault;
   }
 
-  /** The latest fault of the cluster or of this client. Another client can only keep it from a lock. */
+  /**
+   * Returns the latest fault of the cluster or of this program, or else of any program, which may hold a
+   * lock that it needs.
+   */
   latestFaultOfCall(program: string): FaultName | null {
     const own = this.#faults.findLast((delay) => [program, ''].includes(delay.program));
     return own?.fault ?? this.latestFault;
@@ -68,7 +71,7 @@ export class FaultHistory {
     return this.#scheduler.nowMs >= this.#healedMs;
   }
 
-  /** A jump of the clock delays nothing, so it is not added. */
+  /** Records a fault and the delay that it causes. Clock skew delays nothing, so it is ignored. */
   addFault(fault: FaultName, program: string, durationMs: number): Delay | undefined {
     if (fault === 'skew') return undefined;
     const { nowMs } = this.#scheduler;
@@ -93,7 +96,7 @@ export class FaultHistory {
       delay.untilMs = Math.min(delay.untilMs, this.#scheduler.nowMs + afterMs);
   }
 
-  /** A client may still wait for its next attempt, so only the faults themselves end. */
+  /** Ends the delays of the faults themselves. Retry delays remain, because clients may still be waiting. */
   onFaultsEnded(): void {
     for (const delay of this.#faults) this.endDelay(delay);
   }
@@ -107,7 +110,7 @@ export class FaultHistory {
       if (!this.#broken.has(connection)) this.#broken.set(connection, fault);
   }
 
-  /** null: if it ends, then because one of its programs wants that. */
+  /** Returns the fault that broke the connection, or null if none did. */
   faultThatBroke(connection: ObservedConnection): FaultName | null {
     return this.#broken.get(connection) ?? (connection.wasRefused ? 'refuse' : null);
   }
@@ -127,8 +130,8 @@ export class FaultHistory {
   }
 
   /**
-   * The fault that has broken a connection without telling this program, or without telling a client that
-   * still waits for a response. That wait outlasts the fault.
+   * Returns a fault that broke a connection without this program noticing, or without a waiting client
+   * noticing. Such a wait lasts longer than the fault.
    */
   explainSilence(program: string, sinceMs: number): FaultName | null {
     for (const [connection, fault] of this.#broken) {

@@ -22,7 +22,10 @@ export class LoggedBugs {
     this.#onBug = onBug;
   }
 
-  /** Servers reject bad input with a TypeError too, so that is a bug only while a fault is being handled. */
+  /**
+   * Handles a logged error. Servers also reject bad input with a TypeError, so that counts as a bug only
+   * right after a fault.
+   */
   onLog(error: Error, isAfterFault: boolean): void {
     if (!isAfterFault && !isFailedAssertion(error)) return;
     const { nowMs } = this.#scheduler;
@@ -43,7 +46,9 @@ export class LoggedBugs {
     if (this.#latest?.atMs === this.#serverErrorMs) this.#report(this.#latest.error);
   }
 
-  /** In an event of its own, because the process may be about to exit with the original error. */
+  /**
+   * Reports the bug in a separate event, because the process may be about to exit with the original error.
+   */
   #report(error: Error): void {
     outside(() => this.#scheduler.after(0, () => this.#onBug(error)));
   }

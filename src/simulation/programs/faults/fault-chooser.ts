@@ -14,7 +14,10 @@ import type { FaultName } from '../types.ts';
 import type { InjectionPoint, Observations } from './injection-points.ts';
 import { type GeneratedFault, generateFault } from './point-faults.ts';
 
-/** The faults of the cluster find few bugs, because dsys mostly hides them. */
+/**
+ * How often each kind of fault is chosen. Cluster faults are rare: dsys mostly hides them, so they find few
+ * bugs.
+ */
 const weights: Readonly<Record<FaultName, number>> = {
   lose: 4,
   reset: 4,
@@ -33,7 +36,7 @@ const weights: Readonly<Record<FaultName, number>> = {
   slow: 1,
 };
 
-/** After these, a program usually tries the same again. */
+/** Faults after which a program usually retries the same operation. */
 const retried: readonly FaultName[] = ['lose', 'reset', 'refuse', 'disk-full', 'disk-error'];
 const noveltiesMax = 3;
 
@@ -46,10 +49,13 @@ interface Outage {
 /** One visit of a point. */
 export interface Visit {
   readonly point: InjectionPoint;
-  /** Among the visits with the name of the point, and among those of its group; both from 1. */
+  /**
+   * The visit's number, from 1: `occurrence` counts visits with the same name, and `count` those of the
+   * same group.
+   */
   readonly occurrence: number;
   readonly count: number;
-  /** Those that this run has seen so far. */
+  /** The durations of the timers, timeouts and TTLs that this run has seen so far. */
   readonly durationsMs: readonly number[];
 }
 
@@ -59,9 +65,12 @@ export class FaultChooser {
   readonly #nodes: number;
   readonly #allowsPause: boolean;
   readonly #enabled: readonly FaultName[];
-  /** Most bugs need only one fault, and further ones often end a run before its assertions. */
+  /**
+   * True if this run injects only one fault. Most bugs need just one, and extra faults often end a run too
+   * early.
+   */
   readonly #isSingle: boolean;
-  /** The chance of a fault at the first visit of a new point. */
+  /** The probability of a fault at the first visit of a point that the fault-free run did not reach. */
   readonly #curiosity: number;
   readonly #targets: { readonly group: string; readonly count: number; kind: FaultName }[] = [];
   readonly #outages = new Map<string, Outage>();
@@ -96,7 +105,7 @@ export class FaultChooser {
     if (outage !== undefined && kinds.includes(outage.kind)) return [this.#generate(visit, outage)];
     const chosen = this.#targetAt(group, visit) ?? this.#noveltyAt(group, visit);
     if (chosen === null) return [];
-    // What endangers the holder of a lock is a pause.
+    // Prefer a pause for a program that holds a lock, because a pause can make it lose the lock unnoticed.
     const mayLoseLock = site.kind === 'call' && site.holdsLock && this.#allowsPause;
     const kind = mayLoseLock && this.#random.chance(0.6) ? 'pause' : chosen;
     const canLast = retried.includes(kind) && !this.#isSingle;
@@ -112,7 +121,10 @@ export class FaultChooser {
     return at < 0 ? null : (this.#targets.splice(at, 1)[0]?.kind ?? null);
   }
 
-  /** The more often a point has been reached, the less likely it is to get a fault. */
+  /**
+   * May choose a fault for a visit that the fault-free run did not make. Each further visit is less likely
+   * to get one.
+   */
   #noveltyAt(group: string, { point, count }: Visit): FaultName | null {
     const usual = this.#baseline.points[group]?.count ?? 0;
     if (count <= usual || this.#novelties === noveltiesMax) return null;

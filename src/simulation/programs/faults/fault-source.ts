@@ -9,7 +9,7 @@ import { FaultChooser } from './fault-chooser.ts';
 import { type InjectionPoint, type Observations, Observer } from './injection-points.ts';
 
 export interface ProgramPlan extends FaultPlan {
-  /** Of the run without faults. If it is given, the run chooses its faults itself. */
+  /** The observations of the fault-free run. If they are given, this run chooses its own faults. */
   readonly baseline?: Observations;
 }
 
@@ -27,7 +27,7 @@ export class FaultSource {
     this.#chooser = baseline ? new FaultChooser(given.seed, baseline, settings) : null;
   }
 
-  /** With the faults whose points the run has reached. */
+  /** The plan of this run, with only those faults whose injection points it has reached. */
   get plan(): FaultPlan {
     return { ...this.#given, faults: this.#reached };
   }
@@ -37,7 +37,10 @@ export class FaultSource {
     return { points, durationsMs };
   }
 
-  /** By default, the faults that could happen somewhere in this run. */
+  /**
+   * The kinds of faults that the user asked for. By default, those that were possible somewhere in this
+   * run.
+   */
   get requested(): readonly FaultName[] {
     const { faults, hasChosenFaults } = this.#settings;
     const possible = Object.values(this.#observer.points).flatMap(({ kinds }) => kinds);

@@ -6,7 +6,10 @@ import type { FaultName } from '../types.ts';
 export interface InjectionPoint {
   /** Replay files contain these names, such as `shop: put with a lock` and `shop: POST /charge`. */
   readonly name: string;
-  /** For the search, where the name is too coarse: timers of different lengths. Default: the name. */
+  /**
+   * Groups points for the search where the name is too coarse, as for timers of different lengths. Default:
+   * the name.
+   */
   readonly group?: string;
   /** The faults that can happen here. */
   readonly kinds: readonly FaultName[];
@@ -25,18 +28,18 @@ export interface ReachedPoint {
   readonly kinds: readonly FaultName[];
 }
 
-/** By the group of the point. */
+/** The points that a run has reached, by group. */
 export type ReachedPoints = Readonly<Record<string, ReachedPoint>>;
 
-/** What a run has shown of its programs. */
+/** What a run has revealed about its programs: their injection points and their durations. */
 export interface Observations {
   readonly points: ReachedPoints;
-  /** Of timers, timeouts and TTLs, one for each order of magnitude. */
+  /** The durations of timers, timeouts and TTLs, one for each order of magnitude. */
   readonly durationsMs: readonly number[];
   readonly elapsedMs: number;
 }
 
-/** Longer ones belong to no situation that a run could play. */
+/** Durations longer than a day are ignored, because no run lasts that long. */
 const durationMsMax = 86_400_000;
 
 /** Durations of the same class differ by less than a factor of two. */
@@ -46,14 +49,14 @@ export function classOf(ms: number): number {
 
 export class Observer {
   readonly points: Record<string, ReachedPoint> = {};
-  /** The longest of each class. */
+  /** The longest duration in each class. */
   readonly #durationsMs = new Map<number, number>();
 
   get durationsMs(): readonly number[] {
     return [...this.#durationsMs.values()];
   }
 
-  /** Returns how often its group has been reached. */
+  /** Records a visit of the point, and returns how often its group has been reached. */
   reach({ name, group = name, kinds }: InjectionPoint): number {
     const known = this.points[group] ?? { count: 0, kinds };
     const added = kinds.filter((kind) => !known.kinds.includes(kind));

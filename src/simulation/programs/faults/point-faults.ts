@@ -23,7 +23,7 @@ interface Situation extends Omit<Observations, 'points'>, Pick<CallTrigger, 'whe
   readonly nodes: number;
 }
 
-/** After a lock has expired, it takes a while until another program gets it and has used it. */
+/** A pause that outlasts a lock, with enough extra time for another program to acquire and use it. */
 const outlastLock = {
   effect: { kind: 'pause-program', outlastsLock: true },
   durationMs: limits.coolingTicks * limits.tickMs + 3000,
@@ -69,10 +69,11 @@ export function generateFault(
 }
 
 function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation): number {
-  // A deadline that the program only compares with the clock shows in no timer.
+  // Sometimes pick any duration, because a deadline that the program only compares with the clock has no
+  // timer.
   if (random.chance(0.15)) return random.between(1, 10) * 10 ** random.between(1, 4);
   const classes = new Map(durationsMs.toSorted((a, b) => a - b).map((ms) => [classOf(ms), ms]));
-  // The length of the run stands for races that no timer shows.
+  // Sometimes derive the duration from the length of the run, to hit races that involve no timer.
   const usesRun = classes.size === 0 || random.chance(0.2);
   const ms = usesRun
     ? Math.max(10, elapsedMs) * pick(random, [0.1, 0.5, 2])
@@ -80,7 +81,10 @@ function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation)
   return Math.ceil((ms * random.between(100, 125)) / 100);
 }
 
-/** Long faults cost more, and the longest timers are often defaults that nobody has chosen. */
+/**
+ * Picks a duration, favoring short ones: long faults cost more, and the longest timers are often just
+ * defaults.
+ */
 function shorterOfTwo(random: Random, durationsMs: readonly number[]): number {
   return Math.min(pick(random, durationsMs), pick(random, durationsMs));
 }
@@ -91,7 +95,7 @@ function atCall(
   timeoutMs: number,
   situation: Situation,
 ): GeneratedFault {
-  // A loss ends earlier, when the call gives up.
+  // The duration of `lose` is only an upper bound: the fault ends when the call gives up.
   if (kind === 'lose') return { when: situation.when, effect: { kind }, durationMs: 3 * timeoutMs };
   if (kind === 'delay') {
     const durationMs = random.between(timeoutMs, Math.ceil(1.25 * timeoutMs));

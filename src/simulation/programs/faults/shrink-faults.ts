@@ -1,10 +1,10 @@
-// Simpler plans for a failure of `simulate`, beyond leaving faults out.
+// Proposes simpler plans for a failure of `simulate`, in ways other than removing faults.
 
 import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { ReachedPoints } from './injection-points.ts';
 
-/** `baseline`: what the run without faults has reached. */
+/** Returns candidate plans. `baseline` holds the points that the fault-free run reached. */
 export function simplerPlans(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
   const alone = [...withLastAlone(plan), ...withCrashAlone(plan, baseline)];
   return [...withoutOneRetry(plan), ...alone.slice(0, aloneMax), ...withOneReset(plan)];
@@ -14,7 +14,7 @@ const visitsMax = 4;
 const aloneMax = 40;
 const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
 
-/** Of the ways to lose a message, a reset is the easiest to understand. */
+/** Tries replacing each lost message with a connection reset, which is the easiest loss to understand. */
 function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
   return plan.faults.flatMap((fault, at) => {
     const { effect } = fault;
@@ -25,12 +25,15 @@ function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
   });
 }
 
-/** Earlier faults may only have moved the last one to a later visit of its point, as a restart does. */
+/**
+ * Tries the last fault alone, at each visit of its point. The earlier faults may only have shifted the
+ * visit count, as a restart does.
+ */
 function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
   const last = plan.faults.at(-1);
   if (plan.faults.length < 2 || last?.trigger.kind !== 'call') return [];
   const { trigger, effect } = last;
-  // With other files on the disk, the same power cut loses other data.
+  // Try several seeds for a power cut, because it loses different data when the files on the disk differ.
   const effects =
     effect.kind === 'power-cut'
       ? [1, 2, 3, 4, 5, 6].map((seed) => ({ ...effect, seed }))
@@ -43,7 +46,10 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
   );
 }
 
-/** Other faults may only have kept a program at the place where a crash hurts. */
+/**
+ * Tries the crash alone at other points. The other faults may only have held the program where a crash does
+ * harm.
+ */
 function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
   const crash = plan.faults.findLast(({ effect }) => effect.kind === 'crash');
   if (plan.faults.length < 2 || crash?.trigger.kind !== 'call') return [];
@@ -66,7 +72,10 @@ function visitsUpTo(last: number): readonly number[] {
   return Array.from({ length: Math.min(last, visitsMax) }, (_, at) => at + 1);
 }
 
-/** A fault often causes a retry. Without it, the later faults at the same point come one visit earlier. */
+/**
+ * Tries removing each fault together with the retry that it causes, so later faults at that point come one
+ * visit earlier.
+ */
 function withoutOneRetry(plan: FaultPlan): readonly FaultPlan[] {
   return plan.faults.flatMap((removed) => {
     const others = plan.faults.filter((fault) => fault !== removed);

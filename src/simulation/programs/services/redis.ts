@@ -19,7 +19,7 @@ export const redis: Service = {
   needsCluster: true,
   async program({ connect }) {
     outside(loadInterpreter);
-    // The simulated network has the faults, so the gateway's own stay unused.
+    // Faults come from the simulated network, so the gateway's own fault injection stays unused.
     const faults = new GatewayFaults(host, new Losses(() => () => false));
     new RedisServer(new Gateway(await connect()), faults).listener.listen(port);
   },

@@ -4,9 +4,9 @@ import type { Message } from '../../network/protocols/message.ts';
 import type { Program } from '../types.ts';
 
 export interface Service {
-  /** For messages. */
+  /** The name of the service in messages to the user. */
   readonly title: string;
-  /** Its host is the name of its row in services.ts. */
+  /** The URL of the service. Its host name is the service's key in services.ts. */
   readonly url: string;
   /** Programs that are files find the URL in this environment variable. */
   readonly variable: string;

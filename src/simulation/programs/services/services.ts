@@ -10,7 +10,7 @@ export type ServiceName = keyof typeof services;
 
 export const serviceNames = Object.keys(services) as readonly ServiceName[];
 
-/** undefined: no service has this host. */
+/** Returns the service with this host name, or undefined if there is none. */
 export function findService(host: string): Service | undefined {
   return Object.hasOwn(services, host) ? services[host as ServiceName] : undefined;
 }

@@ -20,16 +20,16 @@ import type { SiteContext } from './site.ts';
 import { type TracedCall, tracedDb } from './traced-db.ts';
 
 const kinds = ['lose', 'delay', 'kill', 'split', 'slow'] as const;
-/** A pause that outlasts a lock is extended by at most this. */
+/** The most by which a pause is extended in order to outlast a lock. */
 const lockMsMax = 60_000;
 
-/** Never settles. */
+/** Refuses the use of a client from an earlier run or start. The promise never settles. */
 function refuseOldClient(): Promise<never> {
   currentGuest()?.refuse('a client from an earlier run or start', 'connect again each time');
   return new Promise(() => undefined);
 }
 
-/** For a run that has just ended. Like the clients of all such runs, it is refused if a later run uses it. */
+/** The client that is handed out once the run has ended. Any use of it in a later run is refused. */
 export const retiredClient = new Proxy({} as Db, {
   get: (_, name) =>
     name === 'then'
@@ -125,7 +125,7 @@ export class ClientSite {
       release();
       this.#open.delete(call);
       for (const fault of ofLink) this.#link.faults.delete(fault);
-      // Also without a fault: a loop of calls that fail at once must let time pass.
+      // Await this even without a fault, so that time passes in a loop of calls that fail immediately.
       await injectAt('after');
     }
   }

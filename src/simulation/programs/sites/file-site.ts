@@ -19,7 +19,7 @@ export class FileSite implements FileObserver {
   readonly #directory: string;
   readonly #onChange: () => void;
   readonly #faults = new WeakMap<FileOperation, readonly CallFault[]>();
-  /** The process has recovered from a fault when the same kind of call succeeds. */
+  /** The kind of call that last failed. The process has recovered once such a call succeeds. */
   #failedMethod = '';
 
   constructor(context: SiteContext, directory: string, onChange: () => void) {
@@ -51,7 +51,7 @@ export class FileSite implements FileObserver {
     const context = this.#context;
     const faults = this.#faults.get(operation) ?? [];
     const site = { operation, directory: this.#directory };
-    // A call that fails anyway ignores an injected error.
+    // Find the fault that took effect. A call that fails for its own reasons ignores an injected error.
     const fault = faults.find(
       ({ effect }) => effect.kind === 'file' && codeOf[effect.how] === errorCode,
     );

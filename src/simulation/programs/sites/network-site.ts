@@ -1,4 +1,4 @@
-// Turns what one process does on the network into steps and injection points, and plays the faults of its
+// Turns what one process does on the network into steps and injection points, and injects the faults of its
 // connections.
 
 import { assertNever } from '../../../core/model/assert.ts';
@@ -24,7 +24,7 @@ import type { SiteContext } from './site.ts';
 
 const linkKinds: readonly FaultName[] = ['refuse', 'split', 'slow'];
 const messageKinds: readonly FaultName[] = ['lose', 'delay', 'reset', 'half-open'];
-/** More than the latency of the network. */
+/** An upper bound on the latency of the network. */
 const transitMs = 10;
 
 const breakingKinds: readonly FaultName[] = ['lose', 'reset', 'half-open'];
@@ -34,7 +34,7 @@ interface NetworkSiteOptions {
   readonly host: string;
   readonly servers: Servers;
   readonly onListen: NetworkObserver['onListen'];
-  /** It responds to an HTTP request with a status from 500 on. */
+  /** Called when the process responds to an HTTP request with a status of 500 or above. */
   readonly onServerError: (status: number) => void;
   /** Why another program has stopped listening, if it has done so because of a fault. */
   readonly shutdownOf: (program: string) => FaultName | null;
@@ -95,7 +95,7 @@ export class NetworkSite implements NetworkObserver {
     excuses.onConnectionFailure(fault ? { fault, resource: callee, isOwnRequest: true } : closed);
   }
 
-  /** If a fault has made this process close the connection, then it is the cause at the other end too. */
+  /** If a fault made this process close the connection, that fault also explains errors at the other end. */
   onClose(connection: ObservedConnection): void {
     const { history, excuses } = this.#context;
     const cause = excuses.events.current ?? excuses.shutdown;
@@ -104,7 +104,7 @@ export class NetworkSite implements NetworkObserver {
 
   onEnd(connection: ObservedConnection, direction: Direction, code: string): void {
     const { history, excuses } = this.#context;
-    // Keep-alive gives up only if the network is cut.
+    // A keep-alive timeout only happens when the network is cut, so blame the latest outage.
     const fault =
       history.faultThatBroke(connection) ?? (code === 'ETIMEDOUT' ? history.latestOutage : null);
     const isOwnRequest = direction === 'requests';
@@ -121,7 +121,7 @@ export class NetworkSite implements NetworkObserver {
     if (message.role === 'response' && isServerError(message))
       this.#options.onServerError(Number(message.result));
     for (const { ttlMs = 0 } of messages) context.noteDuration(ttlMs);
-    // Nothing gets lost within one host.
+    // Messages within one host are never lost.
     const isLocal = hosts[0] === hosts[1];
     const faults = context.reach({
       name: nameOf(message),
@@ -138,7 +138,7 @@ export class NetworkSite implements NetworkObserver {
     for (const fault of faults) if (fault.trigger.when === 'before') hit(fault);
     if (!context.guest.isAlive) return;
     for (const each of messages) if (each.role !== 'response') this.#recordMessage(each);
-    // In an event of its own, because the program has not left its call yet.
+    // Inject in a separate event, because the program is still inside its call.
     for (const fault of faults)
       if (fault.trigger.when === 'after') {
         const location = originHere();
@@ -168,7 +168,7 @@ export class NetworkSite implements NetworkObserver {
   }
 
   #recordMessage(message: Message): void {
-    // A client that only connects has tested nothing.
+    // Handshakes do not count as operations, because a client that only connects has tested nothing.
     if (message.role !== 'request' && message.name !== handshake) this.#context.onOperation(null);
     this.#context.record({ kind: 'message', message }, message.origin);
   }
@@ -176,7 +176,7 @@ export class NetworkSite implements NetworkObserver {
   #hitConnection(fault: CallFault, effect: ConnectionEffect, send: Send): void {
     const { hosts, bytes } = send;
     const { message, seen } = victimOf(effect, send);
-    // What happens to a response is told as a step of the program that waits for it.
+    // A fault that hits a response is shown as a step of the program that waits for it.
     const name = message.role === 'response' ? hosts[0] : this.#host;
     const durationMs = durationOf(effect, bytes) ?? fault.durationMs;
     const finiteMs = Number.isFinite(durationMs) ? durationMs : 0;
@@ -196,7 +196,7 @@ export class NetworkSite implements NetworkObserver {
   }
 }
 
-/** Only the name of an HTTP request contains a path. */
+/** Is this an HTTP response with a 5xx status? Only HTTP messages have a path in their name. */
 function isServerError({ name, result = '' }: Message): boolean {
   return name.includes(' /') && /^5\d\d$/.test(result);
 }
@@ -205,7 +205,7 @@ function nameOf({ role, name, peer }: Message): string {
   return role === 'response' ? `response to ${name}` : `${name} to ${peer}`;
 }
 
-/** The message of a write that the fault hits first, and the fault as it looks for that message. */
+/** Returns the first message of the write that the fault hits, and the fault relative to that message. */
 function victimOf(effect: ConnectionEffect, { messages, bytes }: Send) {
   let afterBytes = effect.how === 'reset' ? effect.afterBytes : 0;
   for (const message of effect.how === 'reset' ? messages : []) {
@@ -215,7 +215,7 @@ function victimOf(effect: ConnectionEffect, { messages, bytes }: Send) {
   return { message: messages[0], seen: effect };
 }
 
-/** Of faults that last as long as their message. */
+/** Returns the duration of a fault that is determined by its message, or null for other faults. */
 function durationOf(effect: ConnectionEffect, bytes: number): number | null {
   if (effect.how === 'slice') return Math.ceil(bytes / effect.sliceBytes) + transitMs;
   return effect.how === 'reset' ? Number.POSITIVE_INFINITY : null;
@@ -224,7 +224,7 @@ function durationOf(effect: ConnectionEffect, bytes: number): number | null {
 /** For how long a fault of this duration can keep a message from arriving. */
 function delayOf(effect: ConnectionEffect, durationMs: number): number {
   if (effect.how === 'slice') return durationMs - transitMs - 1;
-  // What was sent just before its end is still late.
+  // Data that is sent just before a `slow` fault ends is still delayed.
   return effect.how === 'slow' ? durationMs + effect.delayMs : durationMs;
 }
 

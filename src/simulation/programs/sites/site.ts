@@ -1,5 +1,5 @@
-// What the injection sites of a process need of their program. A site watches one kind of activity, reports
-// its injection points, and plays the faults that only it can play.
+// The interface between a program and its injection sites. A site watches one kind of activity, such as
+// file access, reports its injection points, and injects the faults that are specific to it.
 
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Guest } from '../../runtime/guest.ts';
@@ -13,9 +13,12 @@ export interface SiteContext {
   readonly guest: Guest;
   readonly history: FaultHistory;
   readonly excuses: Excuses;
-  /** The name is without that of the program. The faults of the process itself are added to `kinds`. */
+  /**
+   * Visits an injection point and returns its faults. The program's name and the process faults are added
+   * to `point`.
+   */
   reach(point: InjectionPoint): readonly CallFault[];
-  /** Plays a crash, a power cut, a pause or a skew. Ignores other faults. */
+  /** Injects a crash, power cut, pause or clock skew. Ignores other faults. */
   hitProcess(fault: CallFault, site: FaultSite, location: Location): void;
   /** Counts a fault that has taken effect. `delayMs`: for how long it delays anything, if that is less. */
   onFault(kind: FaultName, durationMs: number, delayMs?: number): void;

@@ -5,14 +5,14 @@ import { ttlMsDefault } from '../../../database/client/operations/leased-locks.t
 import type { Call, CallResult, InnerCall } from '../../trace/steps.ts';
 
 export interface TracedCall<Result> {
-  /** The call as far as it is known: a transaction grows while it runs. */
+  /** Describes the call so far. The description of a transaction grows while it runs. */
   readonly call: () => Call;
   /** Calls `onSend` before the request that decides the outcome, which a fault may then lose. */
   readonly execute: (onSend: () => void) => Promise<Result>;
   readonly resultOf: (result: Result) => CallResult;
 }
 
-/** `lockMs`: the longest TTL of the locks that the client believes to hold; 0: none. */
+/** Wraps a call. `lockMs` is the longest TTL of the locks that the client believes it holds, or 0. */
 type Intercept = <Result>(call: TracedCall<Result>, lockMs: number) => Promise<Result>;
 
 const ok = (): CallResult => ({ kind: 'ok' });
@@ -61,7 +61,7 @@ export function tracedDb(db: Db, intercept: Intercept): Db {
 
 class CallTracer {
   readonly #intercept: Intercept;
-  /** With their TTLs. */
+  /** The locks that the client holds, with their TTLs. */
   readonly #locks = new Map<Lock, number>();
 
   constructor(intercept: Intercept) {
@@ -101,7 +101,10 @@ class CallTracer {
     });
   }
 
-  /** The iterables of the library are their own iterators. */
+  /**
+   * Traces each step of an iteration. It can patch `next`, because the library's iterables are their own
+   * iterators.
+   */
   each<Item, Items>(
     call: Call,
     items: Items & AsyncIterable<Item>,
@@ -182,7 +185,7 @@ function holderOf(holder: Holder | null): CallResult {
 
 const valueLengthMax = 1000;
 
-/** A copy of the beginning, because the program may change its bytes later. */
+/** Copies the beginning of a value, because the program may change its bytes later. */
 function excerpt(value: string | Uint8Array): string | Uint8Array {
   if (typeof value === 'string') return value.slice(0, valueLengthMax);
   return new Uint8Array(value.subarray(0, valueLengthMax));
