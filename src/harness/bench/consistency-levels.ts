@@ -13,6 +13,7 @@ import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import { findLeader } from '../cluster/status/probe.ts';
 import { pause, type WaitProgress } from '../cluster/wait-until.ts';
 import { type LatencySummary, latencyRecorder } from './bench.ts';
+
 const levels = ['one', 'quorum', 'all'] as const;
 type Level = (typeof levels)[number];
 
@@ -31,11 +32,11 @@ export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {
 
 interface LevelsPlan {
   readonly clients: number;
-  /** For each level, quiet and with faults. */
+  /** The duration of each measurement. Each level is measured twice: without faults and with them. */
   readonly seconds: number;
 }
 
-/** What happens during a measurement with faults, in shares of its time. */
+/** When each fault starts and ends, as fractions of the measurement's duration. */
 const schedule: readonly {
   readonly from: number;
   readonly to: number;
@@ -45,7 +46,7 @@ const schedule: readonly {
   { from: 0.6, to: 0.85, what: 'slow' },
 ];
 const slowMs = 50;
-/** How often a client writes the key that all of them write. */
+/** Once in this many rounds, a client also writes the key that all clients share. */
 const sharedEvery = 10;
 const settleMs = 1500;
 
@@ -107,7 +108,7 @@ async function measure(
       });
       if (number % sharedEvery === 0)
         await timed(async () => void (await db.put('levels/shared', `${own}/${number}`, options)));
-      // The key of another client: a client always sees its own writes.
+      // Read another client's key, because a client always sees its own writes.
       const other = (own + number) % clients;
       const least = written[other] ?? 0;
       await timed(async () => {
@@ -132,7 +133,7 @@ async function measure(
   return { level, isQuiet, throughput, p50Ms, p99Ms, ...counts, conflicts };
 }
 
-/** Cuts off the leader, later slows down another node. */
+/** Injects the scheduled faults: first isolates the leader, then slows down another node. */
 async function playSchedule(
   cluster: Cluster,
   seconds: number,

@@ -34,7 +34,7 @@ export function consensusOf({ file }: Pick<Cluster, 'file'>): ConsensusName {
   return file.birth.pbft === undefined ? 'raft' : 'pbft';
 }
 
-/** For questions about what it can do (database/client/capabilities.ts). */
+/** Returns the kind of the cluster, which determines its capabilities (database/client/capabilities.ts). */
 export function kindOf({ file }: Pick<Cluster, 'file'>): ClusterKind {
   if (file.servers !== undefined) return 'servers';
   if (file.etcd !== undefined) return file.etcd.isAttached ? 'attached' : 'etcd';
@@ -81,7 +81,7 @@ function clusterOrDamage(name: string): Cluster | DsysError {
 export function readCluster(paths: ClusterPaths): Cluster {
   const file = readClusterFile(paths);
   const names = file.members.map((member) => member.node as string);
-  // Servers keep the order of their services.
+  // Keep a user's servers in the order of their services, and sort other nodes by number.
   return { paths, file, nodes: file.servers ? names : names.sort(byNumber) };
 }
 

@@ -19,7 +19,9 @@ export async function connectTo(cluster: Cluster): Promise<Db> {
   });
 }
 
-/** For commands that only look at the cluster. null: dsys cannot talk to its nodes. */
+/**
+ * Connects to the cluster, or returns null if its nodes are servers that the client library cannot talk to.
+ */
 export async function connectIfStore(cluster: Cluster): Promise<Db | null> {
   return can(kindOf(cluster), 'store') ? connectTo(cluster) : null;
 }
@@ -45,7 +47,10 @@ export async function withRunningNodes<Result>(
   return withDiagnosis(cluster, () => closeAfter(db, work));
 }
 
-/** Runs `work` with a connection and closes it afterwards. Its errors name the faults behind them. */
+/**
+ * Runs `work` with a connection and closes it afterwards. Errors get a hint about the faults that caused
+ * them.
+ */
 export async function withConnection<Result>(
   cluster: Cluster,
   work: (db: Db) => Promise<Result>,

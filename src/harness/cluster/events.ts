@@ -40,7 +40,7 @@ export function readEvents(cluster: ClusterPaths): ClusterEvent[] {
     .flatMap((line) => parseEvent(line) ?? []);
 }
 
-/** For a history with the operations of clients, whose times are microseconds since `startedAt`. */
+/** Converts cluster events to entries of a history, whose times are microseconds since `startedAt`. */
 export function historyEvents(
   events: readonly ClusterEvent[],
   startedAt: number,

@@ -14,7 +14,7 @@ import { metricsAddress } from './status/probe.ts';
 import { pastEventsOf } from './status/timelines.ts';
 
 export interface Exported {
-  /** By name. */
+  /** The contents of the files, by name. */
   readonly files: Readonly<Record<string, string>>;
   /** The commands that use the files. */
   readonly steps: readonly string[];
@@ -23,12 +23,12 @@ export interface Exported {
 }
 
 const image = 'quay.io/coreos/etcd:v3.7.4';
-/** Not that of a package, which may have data already. */
+/** Differs from the directory of a distribution's etcd package, which may already contain data. */
 const dataDirectory = '/var/lib/etcd-production';
 const clientPort = 2379;
 const quotaBytes = 8 * 2 ** 30;
 
-/** Returns the paths. Never overwrites a file. */
+/** Writes the files and returns their paths. Never overwrites a file. */
 export function writeExported(directory: string, { files }: Exported): readonly string[] {
   const paths = Object.keys(files).map((name) => join(directory, name));
   const taken = paths.find((path) => existsSync(path));
@@ -43,7 +43,10 @@ export function writeExported(directory: string, { files }: Exported): readonly 
   return paths;
 }
 
-/** On one machine, so it survives only the failure of a container. */
+/**
+ * Creates the files for Docker Compose. All servers share one machine, so only container failures are
+ * survived.
+ */
 export function forCompose(nodes: number): Exported {
   const servers = numbered(nodes).map((number) => {
     return { name: `etcd${number}`, host: `etcd${number}`, port: clientPort + 10 * (number - 1) };
@@ -63,12 +66,15 @@ export function forCompose(nodes: number): Exported {
   return {
     files: { 'compose.yaml': fill('compose.yaml', { nodes, services, volumes }) },
     steps: ['docker compose up --detach --wait'],
-    // Outside of the containers, the servers have other names.
+    // Use the published ports, because the servers' host names do not resolve outside the containers.
     url: `etcd://${servers.map(({ port }) => `127.0.0.1:${port}`).join(',')}`,
   };
 }
 
-/** One server on each machine. `machines`: as ssh takes them, so they may begin with a user. */
+/**
+ * Creates the files for systemd, with one server per machine. `machines` are ssh targets such as
+ * `user@host`.
+ */
 export function forSystemd(machines: readonly string[]): Exported {
   const hosts = machines.map(hostOf);
   const servers = hosts.map((host, at) => ({ name: `etcd${at + 1}`, host: inUrl(host) }));
@@ -88,14 +94,14 @@ export function forSystemd(machines: readonly string[]): Exported {
       `${each} ssh $host 'cat > /etc/etcd.env' < ${own}.env; done`,
       `${each} ssh $host 'cat > /etc/systemd/system/etcd.service' < etcd.service; done`,
       `${each} ssh $host 'systemctl daemon-reload && systemctl enable etcd'; done`,
-      // A package may have started its own server.
+      // Restart instead of start, because the etcd package may have started its own server.
       `${each} ssh $host systemctl restart --no-block etcd; done`,
     ],
     url: `etcd://${servers.map(({ host }) => `${host}:${clientPort}`).join(',')}`,
   };
 }
 
-/** Without the user. */
+/** Returns the host of an ssh target, without the user name. */
 function hostOf(machine: string): string {
   const [, host = ''] = /^(?:[\w.-]+@)?([\w.:-]+)$/.exec(machine) ?? [];
   const isName = /^[a-z\d]([\w.-]*[a-z\d])?$/i.test(host);
@@ -130,7 +136,7 @@ export function forKubernetes(nodes: number): Exported {
 
 interface Server {
   readonly name: string;
-  /** As in a URL. */
+  /** The host as written in a URL, so an IPv6 address is in brackets. */
   readonly host: string;
 }
 
@@ -138,7 +144,7 @@ function numbered(count: number): readonly number[] {
   return Array.from({ length: count }, (_, at) => at + 1);
 }
 
-/** The names of the flags; the environment variables are called the same. */
+/** Returns etcd's settings by flag name. Its environment variables have the corresponding names. */
 function settingsOf(
   { name, host }: Server,
   servers: readonly Server[],
@@ -159,12 +165,14 @@ function settingsOf(
   };
 }
 
-/** As a list in YAML. */
+/** Formats the settings as a YAML list of flags. */
 function flagsOf(server: Server, servers: readonly Server[]): readonly string[] {
   return Object.entries(settingsOf(server, servers)).map(([name, value]) => `- --${name}=${value}`);
 }
 
-/** Replaces `{{name}}`. Lists get the indentation of their place. */
+/**
+ * Fills in the `{{name}}` placeholders of a template. Each line of a list is indented like its placeholder.
+ */
 function fill(
   template: string,
   values: Readonly<Record<string, string | number | readonly string[]>>,
@@ -204,7 +212,7 @@ export function forGrafana(cluster: Cluster): Exported {
   return { files: { 'dashboard.json': `${text}\n` }, steps: [], url: null };
 }
 
-/** The operations that the nodes remember, for any program that reads OTLP. */
+/** Exports the operations that the nodes have recorded as OTLP traces. */
 export async function forTraces(cluster: Cluster): Promise<Exported> {
   expectCapability(kindOf(cluster), 'memory');
   const traces = tracesOf(await pastEventsOf(cluster));
@@ -227,9 +235,9 @@ function expectAddress(cluster: Cluster, node: string): string {
 
 interface Panel {
   readonly title: string;
-  /** As Grafana calls it. */
+  /** The unit, by its name in Grafana. */
   readonly unit: string;
-  /** In PromQL, by what the legend shows. `$` stands for the selection of the cluster. */
+  /** PromQL queries, by their label in the legend. `$` is replaced by the selector for the cluster. */
   readonly queries: Readonly<Record<string, string>>;
 }
 
@@ -308,7 +316,7 @@ const panels: readonly Panel[] = [
 const columns = 2;
 const width = 12;
 const height = 8;
-/** Chosen at the top of the dashboard. */
+/** The data source, which the user selects at the top of the dashboard. */
 const datasource = { type: 'prometheus', uid: `\${datasource}` };
 
 export function dashboardOf(cluster: string) {

@@ -73,9 +73,11 @@ export function lockMember(cluster: ClusterPaths, node: string): () => void {
   return unlock;
 }
 
-/** Returns the function that unlocks it; null: another command holds the lock. */
+/**
+ * Tries to take the lock without waiting. Returns the unlock function, or null if another command holds it.
+ */
 export function lockAtOnce(path: string): (() => void) | null {
-  // The first attempt removes the lock of a command that has died.
+  // Try twice, because the first attempt only removes a lock that was left by a dead command.
   return tryLock(path) || tryLock(path) ? () => rmSync(path, { force: true }) : null;
 }
 
@@ -120,8 +122,8 @@ function tryLock(path: string): boolean {
 }
 
 /**
- * One command at a time removes an abandoned lock. A slower one would otherwise remove the lock that a faster
- * one has taken since both found it abandoned.
+ * Removes an abandoned lock, under a second lock. Otherwise two commands could both find it abandoned, and
+ * the slower one would remove the lock that the faster one has taken since.
  */
 function removeAbandoned(path: string): void {
   const removal = `${path}.removal`;
@@ -153,8 +155,8 @@ function linkLock(path: string): boolean {
 }
 
 /**
- * If the file has just disappeared, another command may create it next, so it counts as held. An
- * empty file was left by a power failure.
+ * Is the lock held? A file that has just disappeared counts as held, because another command may be about
+ * to create it. An empty file is left over from a power failure.
  */
 function isHeld(path: string): boolean {
   if (readTextIfAny(path) === '') return false;

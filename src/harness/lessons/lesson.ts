@@ -1,7 +1,8 @@
 // A lesson as data: questions about a cluster, and a task. Both consist of the steps of scenarios.
 //
-// A file does not say which choice is right. Each choice names what the steps of the proof would find, and
-// the right one is what these steps expect. They are checked whenever they run, so a lesson cannot lie.
+// A file does not say which choice is right. Each choice names a result that the steps of the proof could
+// have, and the right one is the result that they expect. The steps are checked whenever they run, so a
+// lesson cannot teach a wrong answer.
 
 import { type ConflictRules, conflictPolicies } from '../../core/model/control-row.ts';
 import { type Command, commandIn } from '../../foundation/errors.ts';
@@ -26,7 +27,7 @@ export interface Lesson extends ScenarioHeader {
 }
 
 export interface Question {
-  /** What happens before it is asked. */
+  /** The steps that run before the question is asked. */
   readonly before: readonly Step[];
   readonly ask: string;
   readonly choices: readonly string[];
@@ -38,7 +39,7 @@ export interface Question {
 }
 
 interface Task {
-  /** Prepare the cluster, unseen by the learner. */
+  /** The steps that prepare the cluster. The learner does not see them. */
   readonly before: readonly Step[];
   readonly text: string;
   readonly tools: readonly Command[];
@@ -47,7 +48,7 @@ interface Task {
   readonly check: readonly Step[];
 }
 
-/** `word`: a name, a number or a path. */
+/** Reads a lesson, given its name, its number or a path. */
 export function readLesson(word: string): Promise<Lesson> {
   const numbered = /^\d+$/.test(word) ? templateNames('lesson')[Number(word) - 1] : undefined;
   const { id, text, file } = readTemplate('lesson', numbered ?? word);
@@ -95,7 +96,7 @@ function questionOf(found: YamlValue, reader: StepReader): Question {
   };
 }
 
-/** Their texts, by what the proof would find. */
+/** Reads the choices of a question: their texts, keyed by the result of the proof that each predicts. */
 function choicesOf(list: YamlValue, reader: StepReader): ReadonlyMap<string, string> {
   const example = 'such as `- ok: The write is accepted.`';
   const choices = new Map<string, string>();

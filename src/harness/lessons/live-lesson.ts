@@ -49,10 +49,12 @@ interface LessonOptions {
   readonly note: (text: string) => void;
 }
 
-/** A node that is down during the lunch break must still be a member afterwards. */
+/** A whole day, so that a node that is down during a long break is still a member afterwards. */
 const deadNodeTimeout = 24 * 3_600_000;
 
-/** Resolves when the task is ready. If it rejects, the cluster is gone, but the answers are kept. */
+/**
+ * Asks the questions and prepares the task. If it rejects, the cluster is removed but the answers are kept.
+ */
 export async function runLiveLesson(lesson: Lesson, options: LessonOptions): Promise<void> {
   const paths = clusterPaths(temporaryName('lesson'));
   makeHome(paths);
@@ -118,7 +120,7 @@ function resumable(cause: unknown, { id }: Lesson): unknown {
   });
 }
 
-/** Returns what unlocks them. */
+/** Takes the lock that allows only one lesson at a time. Returns the unlock function. */
 function lockLessons(): () => void {
   const unlock = lockAtOnce(`${progressFile()}.lock`);
   if (unlock !== null) return unlock;
@@ -129,7 +131,9 @@ function lockLessons(): () => void {
   });
 }
 
-/** Removes the cluster of the open lesson, and lets commands use the former one. null: none is open. */
+/**
+ * Removes the cluster of the open lesson and reselects the previous one. Returns null if no lesson is open.
+ */
 export async function closeLesson(): Promise<OpenLesson | null> {
   const { open } = readProgress();
   if (open === null) return null;
@@ -157,7 +161,8 @@ export async function openTask(): Promise<OpenTask> {
   if (!clusterNames().includes(name)) throw noTask('the cluster of the lesson is gone', resume);
   if (names === null) throw noTask('the lesson has not reached its task yet', resume);
   const lesson = await readLesson(open.lesson);
-  // Without it, `dsys kill leader` would hit the cluster that DSYS_CLUSTER or ./dsys.yaml selects.
+  // Add --name if needed, or `dsys kill leader` would hit the cluster that DSYS_CLUSTER or ./dsys.yaml
+  // selects.
   const selection = (await selectedInstead(name)) === null ? [] : ['--name', name];
   const complete = ({ dsys: [verb = '', ...words] }: Command): Command => ({
     dsys: [verb, ...selection, ...words.map((word) => fillPlaceholders(word, names))],
@@ -172,7 +177,7 @@ export async function openTask(): Promise<OpenTask> {
   };
 }
 
-/** Returns what is missing. null: nothing; then the lesson is finished and closed. */
+/** Returns what is still missing from the task. If nothing is, finishes the lesson and returns null. */
 export async function checkTask({ lesson, cluster, names }: OpenTask): Promise<string | null> {
   if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null))
     throw noneRuns(lesson, cluster);

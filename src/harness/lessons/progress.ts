@@ -16,7 +16,7 @@ export interface Answer {
 }
 
 export interface Attempt {
-  /** To the first questions, in order. */
+  /** The answers given so far, in the order of the questions. */
   readonly answers: readonly Answer[];
   /** When the task was solved, in ISO 8601. */
   readonly finishedAt: string | null;
@@ -27,7 +27,7 @@ export interface OpenLesson {
   readonly cluster: string;
   /** The cluster that commands used before. */
   readonly former: string | null;
-  /** What the steps have named; null: the task is not reached yet. */
+  /** The nodes that the steps have given names to, or null if the task has not been reached yet. */
   readonly names: Names | null;
 }
 

@@ -10,26 +10,29 @@ import type { Lesson, Question } from './lesson.ts';
 
 export interface Learner {
   readonly emit: PassageListener;
-  /** The number of a choice, from 1; null: the learner only watches. `at`: the question, from 0. */
+  /**
+   * Asks question number `at`, from 0. Returns the chosen number, from 1, or null if the learner only
+   * watches.
+   */
   choose(question: QuestionPassage, at: number): Promise<number | null>;
   /** Resolves when the learner has read an explanation. */
   proceed(): Promise<void>;
 }
 
-/** Somebody who has decided in advance, or only watches. */
+/** Creates a learner that gives predefined answers, or only watches. */
 export function scriptedLearner(emit: PassageListener, answers: readonly number[] = []): Learner {
   return { emit, choose: async (_, at) => answers[at] ?? null, proceed: async () => undefined };
 }
 
-/** Laptops in a classroom are slow at times. */
+/** A generous retry time, because laptops in a classroom can be slow. */
 const retryForMs = 20_000;
-/** A task that is not solved must not take long to say so. */
+/** A short timeout, so that checking an unsolved task does not take long. */
 const checkTimeoutMs = 3000;
 const unseen: PassageListener = () => undefined;
 
 /**
- * Asks the questions, and prepares the task. The first `answered` ones only bring the cluster to where it
- * was. Returns the names that the steps have given.
+ * Asks the questions and prepares the task. The first `answered` questions are rerun only to restore the
+ * cluster's state. Returns the names that the steps have assigned.
  */
 export async function teach(
   lesson: Lesson,
@@ -82,7 +85,7 @@ async function ask(
   await learner.proceed();
 }
 
-/** Choosing a node and waiting teach nothing, unless the lesson says why. */
+/** Hides `choose` and `wait` steps, which teach nothing unless the lesson explains them. */
 function withoutChores({ emit }: Learner): PassageListener {
   return (passage) => {
     const isChore = passage.kind === 'step' && ['choose', 'wait'].includes(passage.verb);
@@ -95,7 +98,7 @@ function onlySteps(learner: Learner): PassageListener {
   return (passage) => (passage.kind === 'step' ? emit({ ...passage, why: '' }) : undefined);
 }
 
-/** Anything can have happened while the lesson waited for the learner. */
+/** Throws if nodes were stopped or paused while the lesson was waiting for the learner. */
 async function expectUntouched(player: Player): Promise<void> {
   const missing = await player.missingNodes();
   if (missing.length === 0) return;
@@ -106,7 +109,7 @@ async function expectUntouched(player: Player): Promise<void> {
   });
 }
 
-/** What is missing until the task is solved; null: nothing. */
+/** Returns what is still missing from the task, or null if it is solved. */
 export async function missingOfTask(
   { task }: Lesson,
   system: StoreUnderTest,

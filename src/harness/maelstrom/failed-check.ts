@@ -1,5 +1,5 @@
-// A check of `dsys test` that has failed although the history may be valid. It is saved with the run, so that
-// `dsys explain` can show the requests or the states behind it. Times are on the clock of the timeline.
+// A check of `dsys test` that has failed although the history may be valid. It is saved with the run, so
+// that `dsys explain` can show the requests or the states behind it. Times are relative to the timeline.
 
 /** Identifies a state that a node has published. */
 export interface Publication {
@@ -17,11 +17,11 @@ interface Failure {
 export interface BrokenInvariant extends Failure {
   readonly kind: 'invariant';
   readonly invariant: string;
-  /** The states that break it, the earlier one first. */
+  /** The states that violate the invariant, the earlier one first. */
   readonly states: readonly Publication[];
 }
 
-/** No write that began after `fromMs` has succeeded. */
+/** A failure in which no write that began after `fromMs` has succeeded. */
 export interface Outage extends Failure {
   readonly kind: 'outage';
   readonly fromMs: number;
@@ -29,7 +29,7 @@ export interface Outage extends Failure {
   readonly excused: string | null;
 }
 
-/** These nodes have served no read. */
+/** A failure in which some nodes have served no read. */
 export interface MissingReads extends Failure {
   readonly kind: 'reads';
   readonly nodes: readonly string[];
@@ -37,7 +37,10 @@ export interface MissingReads extends Failure {
 
 export type FailedCheck = BrokenInvariant | Outage | MissingReads;
 
-/** In the summary of a run. The first two fields are set only if they are the reason for its verdict. */
+/**
+ * The findings in a run's summary. The first two fields are set only if they are the reason for the
+ * verdict.
+ */
 export interface CheckFindings {
   readonly failedCheck?: FailedCheck;
   /** Too few requests have succeeded for `--availability`. */

@@ -24,23 +24,23 @@ export type TurnKind = (typeof turnKinds)[number];
 export interface TurnPlan {
   /** Writes must succeed during these faults, and after them. */
   readonly tolerate?: readonly TurnKind[];
-  /** Writes must succeed only after these faults. */
+  /** Writes must succeed after these faults, but not necessarily during them. */
   readonly recoverFrom?: readonly TurnKind[];
-  /** How long a success may take. */
+  /** How long to wait for a write to succeed. */
   readonly settleMs: number;
 }
 
 interface FaultTurnsOptions {
   readonly plan: TurnPlan;
   readonly system: ProgramSystem;
-  /** They send requests meanwhile. Each node has at least one. */
+  /** The clients that send requests during the faults. Each node has at least one. */
   readonly clients: readonly ProgramClient[];
   /** The nodes that have published the role `leader`, the most recent one last. */
   readonly leaders: () => readonly string[];
   readonly onFault?: ((event: NemesisEvent) => void) | undefined;
 }
 
-/** Long enough for both sides of a cut to go on with their work, so that their states differ. */
+/** How long a fault is held, so that both sides of a split keep working and their states diverge. */
 const holdMs = 1000;
 const pollMs = 20;
 const conditions = { isolate: 'cut off', kill: 'killed', pause: 'paused' } as const;
@@ -50,7 +50,7 @@ export function turnKindsOf({ tolerate = [], recoverFrom = [] }: TurnPlan): read
 }
 
 export class FaultTurns {
-  /** The first outage, which ends the turns. */
+  /** The first outage, after which no further faults are injected. */
   failure: Outage | null = null;
   readonly #options: FaultTurnsOptions;
   readonly #injected: ClusterEffect[] = [];
@@ -63,7 +63,7 @@ export class FaultTurns {
     return countFaults(this.#options.system, this.#injected);
   }
 
-  /** No fault is active when it resolves. */
+  /** Injects the faults in turn. No fault is active when it resolves. */
   async run(): Promise<void> {
     const { plan } = this.#options;
     await this.#expectWrite('before the first fault', null);

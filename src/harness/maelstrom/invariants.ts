@@ -32,7 +32,10 @@ const forms: readonly (readonly [RegExp, (first: string, second: string) => Rule
 export const invariantForms =
   "'one ROLE per FIELD', 'same FIELD per FIELD', 'FIELD never decreases' or 'FIELD at most N'";
 
-/** Returns the text with single spaces. Throws a usage error if it has none of the forms. */
+/**
+ * Validates an invariant and normalizes its spaces. Throws a usage error if it has none of the supported
+ * forms.
+ */
 export function parseInvariant(text: string): string {
   const invariant = text.trim().split(/\s+/).join(' ');
   createRule(invariant);
@@ -63,7 +66,10 @@ export class Invariants {
     this.#rules = new Map(invariants.map((invariant) => [invariant, createRule(invariant)]));
   }
 
-  /** Set if an invariant holds only because the nodes have published too little. */
+  /**
+   * Explains why an invariant was not really tested because the nodes published too little. Null if all
+   * were.
+   */
   get doubt(): string | null {
     for (const [invariant, rule] of this.#rules) {
       const missing = rule.missing();
@@ -100,7 +106,10 @@ export class Invariants {
   }
 }
 
-/** null if the field is missing. A name such as `constructor` must not find an inherited value. */
+/**
+ * Returns a field of the state, or null if it is missing. Inherited names such as `constructor` are
+ * ignored.
+ */
 function valueIn({ fields }: State, name: string): Json {
   return Object.hasOwn(fields, name) ? (fields[name] ?? null) : null;
 }
@@ -125,7 +134,7 @@ function oneRolePer(role: string, per: string): Rule {
 
 /** Beyond this many characters, the oldest values are forgotten. */
 const rememberedMax = 32 << 20;
-/** Nodes that agree only on their initial state have shown nothing. */
+/** The fewest states that must be compared, because agreeing only on the initial state proves nothing. */
 const comparedMin = 2;
 
 function sameValuePer(field: string, per: string): Rule {
@@ -166,7 +175,7 @@ function sameValuePer(field: string, per: string): Rule {
   };
 }
 
-/** The value of a node is remembered when the node restarts. */
+/** Creates the rule that a field never decreases on a node, even across restarts. */
 function neverDecreases(field: string): Rule {
   const latest = new Map<string, Publication & { readonly value: number }>();
   let hasIncreased = false;
@@ -205,7 +214,7 @@ function atMost(field: string, limit: string): Rule {
   };
 }
 
-/** JSON has null in place of NaN. */
+/** Is the field present but not a number? Null counts, because JSON encodes NaN as null. */
 function hasOtherThanNumber(state: State, field: string): boolean {
   return Object.hasOwn(state.fields, field) && typeof valueIn(state, field) !== 'number';
 }

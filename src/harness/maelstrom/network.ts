@@ -1,6 +1,6 @@
-// The network between programs. It delays messages, and plays the faults of the links between nodes. Clients
-// reach nodes at once, because a delay there only hides bugs. Services are as far away as other
-// nodes, but no fault cuts them off.
+// The network between programs. It delays messages, and applies the faults of the links between nodes.
+// Clients reach nodes without delay, because a delay there only hides bugs. Services are as far away as
+// other nodes, but no fault cuts them off.
 
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import type { Random } from '../../core/model/random.ts';
@@ -17,7 +17,7 @@ export interface Latency {
 }
 
 export interface Envelope {
-  /** Who has really sent it. A node that passes a request on may keep the client as its `src`. */
+  /** The actual sender. A node that forwards a request may leave the client in `src`. */
   readonly from: string;
   readonly message: Message;
   readonly sentAt: number;
@@ -33,12 +33,12 @@ interface NetworkOptions {
 }
 
 export class Network {
-  /** Messages that no client has sent or received, including lost ones. */
+  /** The number of messages between nodes and services, including lost ones. */
   sent = 0;
-  /** The length of all lines that are on their way. */
+  /** The total length of all messages in transit. */
   backlog = 0;
   readonly #options: NetworkOptions;
-  /** By the millisecond at which they arrive. */
+  /** The messages in transit, by the millisecond at which they arrive. */
   readonly #due = new Map<
     number,
     { readonly envelopes: Envelope[]; readonly cancel: () => void }
@@ -91,7 +91,7 @@ export class Network {
     if (this.#meets(envelope, 'dup')) this.#hold(envelope, this.#delayOf(envelope));
   }
 
-  /** Decides whether this happens to the message, and notes the faults that cause it. */
+  /** Decides whether this effect hits the message, and records which faults were responsible. */
   #meets(envelope: Envelope, what: 'isCut' | 'delayMs' | 'loss' | 'dup' | 'reorder'): boolean {
     const amount = this.#linkOf(envelope)[what];
     const isCertain = what === 'isCut' || what === 'delayMs';
@@ -127,7 +127,10 @@ export class Network {
     this.backlog += envelope.message.line.length;
   }
 
-  /** Timers that are late may fire in any order, but messages with the same delay must keep theirs. */
+  /**
+   * Delivers everything that is due by `ms`, in order. Late timers may fire in any order, which must not
+   * reorder messages.
+   */
   #deliverUntil(ms: number): void {
     const { deliver, lose } = this.#options;
     while (this.#deliveredUntil < ms) {

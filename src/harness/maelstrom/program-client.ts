@@ -15,10 +15,13 @@ import { certainErrors, errors } from './protocol.ts';
 /** A field that a response must have. */
 export interface Field {
   readonly name: string;
-  /** For example `a list`. */
+  /** A description of the expected type, for example `a list`. */
   readonly shape: string;
   readonly fits: (value: Json) => boolean;
-  /** Its value if it is null or left out, as an empty list is in Go. Default: it must be there. */
+  /**
+   * The value to assume if the field is null or missing, as Go encodes an empty list. By default, it is
+   * required.
+   */
   readonly empty?: Json;
 }
 
@@ -39,7 +42,7 @@ const envelope = ['type', 'in_reply_to', 'msg_id'];
 
 export class ProgramClient extends BaseClient {
   readonly node: string;
-  /** Its requests, the responses to them, and how many of those were no error. */
+  /** How many requests this client has sent, how many got a response, and how many succeeded. */
   readonly counts = { requests: 0, responses: 0, successes: 0 };
   /** When the latest write that has succeeded began. */
   lastWriteMs = Number.NEGATIVE_INFINITY;
@@ -53,7 +56,9 @@ export class ProgramClient extends BaseClient {
     this.#options = options;
   }
 
-  /** Returns the field of the response. Rejects with a DsysError that has the outcome. */
+  /**
+   * Sends a request and returns a field of the response. Rejects with a DsysError that carries the outcome.
+   */
   async ask(body: JsonMap & { readonly type: string }, field?: Field): Promise<Json> {
     const { system, timeoutMs, tally } = this.#options;
     const count = tally.get(body.type) ?? { asked: 0, answered: 0, lastError: '' };
@@ -102,19 +107,25 @@ export class ProgramClient extends BaseClient {
   }
 }
 
-/** A node can serve these from an old copy, so their success does not show that the cluster works. */
+/**
+ * Is the request a read? A node can serve reads from a stale copy, so their success does not show that the
+ * cluster works.
+ */
 export function isRead({ type, txn }: JsonMap): boolean {
   if (isList(txn)) return txn.every((step) => isList(step) && step[0] === 'r');
   return type === 'read' || type === 'poll' || type === 'list_committed_offsets';
 }
 
-/** For a register, two errors say what its value is. */
+/** Is this error really a result? For a register, "no such key" and "wrong value" reveal its value. */
 function isFinding({ type, key }: JsonMap, code: Json): boolean {
   if (type === 'cas') return code === errors.missingKey || code === errors.otherValue;
   return type === 'read' && key !== undefined && code === errors.missingKey;
 }
 
-/** undefined: it is missing, or does not fit. `extra`: the names of the other fields. */
+/**
+ * Returns the field, or undefined if it is missing or has the wrong type. `extra` names the response's
+ * other fields.
+ */
 function fieldIn(
   answer: JsonMap,
   { name, fits, empty }: Field,

@@ -1,5 +1,6 @@
-// One process of a user's program, with everything that it starts: lines go in and come out, and its standard
-// error is appended to a log. The log is read before each message, so its lines keep their place among those.
+// One process of a user's program, with all processes that it starts. Messages go in and out as lines, and
+// its stderr is appended to a log. The log is read before each message, to keep log lines and messages in
+// order.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
@@ -18,16 +19,16 @@ export interface ProgramLaunch {
 
 export interface ProcessListener {
   readonly onLine: (line: string) => void;
-  /** A line of its standard error. `stackOf`: where a simulated program has printed it. */
+  /** Called for each line of stderr. `stackOf` returns where a simulated program printed it. */
   readonly onLog: (line: string, stackOf?: () => Stack) => void;
-  /** Not after `kill`. For example `exit code 1`. */
+  /** Called when the process ends by itself, but not after `kill`. `how` is, for example, `exit code 1`. */
   readonly onEnd: (how: string) => void;
 }
 
 /** A real or a simulated process. */
 export interface NodeProcess {
   readonly stdoutLines: LineSplitter;
-  /** The length of what it has not read yet, and of its unfinished line. */
+  /** The length of the input that the process has not read yet, plus its unfinished output line. */
   readonly backlog: number;
   send(line: string): void;
   signal(name: 'SIGSTOP' | 'SIGCONT'): void;
@@ -52,7 +53,7 @@ export class LineSplitter {
   }
 }
 
-/** For a node that logs but sends nothing. */
+/** How often the log is polled, in case a node logs but sends no messages. */
 const logEveryMs = 20;
 
 export class ProgramProcess implements NodeProcess {
@@ -72,7 +73,7 @@ export class ProgramProcess implements NodeProcess {
       for (const { line } of this.#isOver ? [] : tail.newLines()) onLog(line);
     };
     this.#logTimer = setInterval(this.#readLog, logEveryMs);
-    // It begins only after the reaper knows of it, so it cannot outlive dsys, whenever that dies.
+    // Hold the program back until the reaper knows about it, so that it cannot outlive dsys.
     const launch = gated({ command, env });
     const [shell = '', ...args] = launch.command;
     // In a process group of its own: `go run` and shell scripts start the real program as their child.
@@ -84,7 +85,7 @@ export class ProgramProcess implements NodeProcess {
     closeSync(file);
     this.#child = child;
     const forget = child.pid === undefined ? null : reaper.watchGroup(child.pid);
-    // Its end says more than a broken pipe.
+    // Ignore a broken pipe, because the exit of the process is the more useful error.
     child.stdin?.on('error', () => undefined).write('\n');
     this.stdoutLines = new LineSplitter((line) => this.#isOver || onLine(line));
     child.stdout?.setEncoding('utf8').on('data', (text: string) => {

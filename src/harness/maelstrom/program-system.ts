@@ -28,7 +28,7 @@ import type { TimelineWriter } from './timeline-writer.ts';
 /** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
 export interface ProgramHost extends Timer {
   start(node: string, listener: ProcessListener): NodeProcess;
-  /** How long clients must wait before they send anything. */
+  /** How long clients must wait before each request. */
   readonly idleMs?: number;
   onMessage?(node: string, message: Message): void;
 }
@@ -66,7 +66,7 @@ export function nodeNames(plan: {
 
 export class ProgramSystem implements SystemUnderTest {
   readonly nodes: readonly NodeId[];
-  /** Random faults spare a majority. */
+  /** The value that makes random faults spare a majority of the nodes. */
   readonly consensus = 'raft';
   /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;
@@ -76,13 +76,13 @@ export class ProgramSystem implements SystemUnderTest {
   readonly #network: Network;
   readonly #stores: ReadonlyMap<string, Service>;
   readonly #processes = new Map<string, NodeProcess>();
-  /** Nodes that have answered their greetings. */
+  /** The nodes that have responded to `init` and the other startup requests. */
   readonly #ready = new Set<string>();
   readonly #faults = new Map<string, LiveEffect>();
-  /** The client of every request. Its msg_id is its position, so no two clients have the same. */
+  /** The client of each request, indexed by msg_id, which is therefore unique across clients. */
   readonly #askers: string[] = [''];
   readonly #open = new Map<unknown, (reply: Reply) => void>();
-  /** Faults of clients that a request has met. */
+  /** The client faults that have affected at least one request. */
   readonly #met = new WeakSet<LiveEffect>();
   #faultsEver = 0;
   #delivered = 0;
@@ -107,7 +107,7 @@ export class ProgramSystem implements SystemUnderTest {
     void this.#watchBacklog();
   }
 
-  /** Between nodes and services. */
+  /** The number of messages sent between nodes and services. */
   get messages(): number {
     return this.#network.sent;
   }
@@ -163,7 +163,7 @@ export class ProgramSystem implements SystemUnderTest {
     return 'silent';
   }
 
-  /** Ends the test. Only the first protocol violation counts, because it may cause others. */
+  /** Ends the test with a protocol violation. Only the first one is kept, because it may cause others. */
   blame(protocolViolation: ProtocolViolation): void {
     if (!this.signal.aborted) this.protocolViolation = { ...protocolViolation, atMs: this.nowMs() };
     this.#over.abort();
@@ -284,7 +284,7 @@ export class ProgramSystem implements SystemUnderTest {
   }
 }
 
-/** For the charts of a page that follows the test. */
+/** Creates the operation event for the charts of the web UI. */
 function operationOf(
   client: string,
   { type }: JsonMap,
@@ -305,7 +305,7 @@ function operationOf(
   };
 }
 
-/** Maelstrom gives every message an `id`, and programs in strict languages insist on it. */
+/** Adds an `id` to the message, as Maelstrom does. Programs in strictly typed languages may require it. */
 function numbered({ line, hasId }: Message, id: number): string {
   return hasId ? line : `{"id":${id},${line.slice(1)}`;
 }
@@ -318,7 +318,7 @@ function ended(node: string, how: string, nodes: readonly string[]): ProtocolVio
     'exit code 126': 'make the program executable (chmod +x), or name its interpreter first',
     'exit code 127': 'check the command after --; a program in this directory begins with ./',
   };
-  // A program that counts from n0 has no entry for the last node.
+  // A program that expects nodes to be numbered from n0 has no entry for the last node.
   const mayExpectN0 = !(how in hints) && nodes[0] !== 'n0' && node === nodes.at(-1);
   const hint = hints[how] ?? 'its log should say why';
   return { node, what: `has ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };

@@ -16,7 +16,7 @@ export interface Message {
   readonly src: string;
   readonly dest: string;
   readonly body: JsonMap;
-  /** Nodes get what the sender has written, so nothing is changed on the way. */
+  /** The line exactly as the sender wrote it, which is what the receiver gets. */
   readonly line: string;
   readonly hasId: boolean;
 }
@@ -35,7 +35,7 @@ export function messageOf(src: string, dest: string, body: JsonMap): Message {
   return { src, dest, body, line, hasId: false };
 }
 
-/** Returns what is wrong with the line if it is no message. */
+/** Parses a line. If it is not a valid message, returns a string that says why. */
 export function parseMessage(text: string): Message | string {
   const line = text.trim();
   const found = jsonObjectIn(line) as Json;
@@ -53,7 +53,7 @@ function parsedExactly(line: string): JsonMap {
   return parseExactJson(line, (digits) => ({ $integer: digits })) as JsonMap;
 }
 
-/** For a history: each large integer of a message becomes its digits. */
+/** Replaces each wrapped large integer with a string of its digits, for a history. */
 export function unwrapIntegers(value: Json): Json {
   if (isList(value)) return value.map(unwrapIntegers);
   if (!isMap(value)) return value;
@@ -62,7 +62,7 @@ export function unwrapIntegers(value: Json): Json {
   return Object.fromEntries(entries);
 }
 
-/** For a message: digits become an integer. */
+/** Wraps a string of digits so that it is written as an integer in a message. */
 export function wrapInteger(integer: number | string): Json {
   return typeof integer === 'string' ? { $integer: integer } : integer;
 }
@@ -70,10 +70,10 @@ export function wrapInteger(integer: number | string): Json {
 /** A program has broken the protocol, so its test ends. */
 export interface ProtocolViolation {
   readonly node: string;
-  /** Follows the name of the node. */
+  /** What the node did, as the rest of a sentence that starts with its name. */
   readonly what: string;
   readonly line?: string;
   readonly hint: string;
-  /** A possible cause. Unlike the hint, it does not tell kinds of failures apart. */
+  /** A possible cause. Unlike the hint, it is not used to distinguish kinds of failures. */
   readonly guess?: string;
 }

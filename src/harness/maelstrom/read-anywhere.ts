@@ -7,7 +7,7 @@ import type { ProgramSystem } from './program-system.ts';
 
 const pollMs = 20;
 
-/** The clients send requests meanwhile. Resolves with null as soon as each node has served a read. */
+/** Waits until each node has served a read to the running clients. Resolves to null on success. */
 export async function awaitReads(
   system: ProgramSystem,
   clients: readonly ProgramClient[],

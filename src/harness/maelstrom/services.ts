@@ -1,5 +1,6 @@
 // The services that nodes can use as if they were other nodes: three key-value stores with different
-// promises, and a source of growing numbers. The weaker stores really do what their promises allow.
+// guarantees, and a source of growing numbers. The weaker stores really show the anomalies that their
+// guarantees allow.
 
 import type { Random } from '../../core/model/random.ts';
 import {
@@ -34,7 +35,7 @@ interface Executed {
   readonly written?: Json;
 }
 
-/** `value`: undefined if the key has none. */
+/** Executes a request on `value`, which is undefined if the key does not exist. */
 function execute(request: JsonMap, value: Json | undefined): Executed {
   const { type = null, key, from = null, to = null } = request;
   if (type !== 'read' && type !== 'write' && type !== 'cas')
@@ -64,12 +65,12 @@ function linearizable(): Service {
 const behindMax = 32;
 
 /**
- * A request that changes nothing in an older state may be executed there: a read, a cas that fails, or a
- * write of the same value. That is any state between the last one that its sender has seen and the present.
+ * Creates a sequentially consistent store. A request that changes nothing (a read, a failed cas, or a write
+ * of the same value) may run on any state between the last one that its sender saw and the present.
  */
 function sequential(random: Random): Service {
   const values = new Map<string, Json>();
-  /** What the latest writes have replaced. */
+  /** The previous values of the latest writes, from which older states are rebuilt. */
   const replaced: { readonly key: string; readonly value: Json | undefined }[] = [];
   const seen = new Map<string, number>();
   let writes = 0;
@@ -97,7 +98,9 @@ function sequential(random: Random): Service {
 
 const mergeShare = 0.3;
 
-/** Each request reaches one of two replicas. Now and then, both take the latest write of its key. */
+/**
+ * Creates a last-write-wins store. Each request reaches one of two replicas, which sync a key now and then.
+ */
 function lastWriteWins(random: Random, isMaelstrom: boolean): Service {
   const replicas = [new Map<string, Json>(), new Map<string, Json>()] as const;
   const latest = new Map<string, Json>();

@@ -12,7 +12,7 @@ interface Starter {
   /** A line for a shell; null: there is nothing to build. */
   readonly build: string | null;
   readonly command: readonly string[];
-  /** Set for a complete solution of this workload. The others only answer `echo`. */
+  /** Set for a complete solution, to the workload that it solves. Other starters only implement `echo`. */
   readonly sampleOf?: string;
 }
 
@@ -64,14 +64,17 @@ const starters = {
 type Language = keyof typeof starters;
 export const languages = Object.keys(starters) as readonly Language[];
 
-/** Overwrites nothing. */
+/** Copies the starter's files into the current directory. Never overwrites a file. */
 export function writeStarter(language: Language): Starter {
   const starter: Starter = starters[language];
   copyFiles(starter.files, (file) => templateOf(language, file));
   return starter;
 }
 
-/** The solutions of the course import a first program, and get their own copy of it. */
+/**
+ * Returns the template for a file. The course's solutions import the basic starter, so they get their own
+ * copy of it.
+ */
 function templateOf(language: Language, file: string): string {
   if (language === 'raft') return `templates/samples/${file}`;
   if (language === 'raft-course' && parse(file).name !== 'node') return `templates/${file}`;

@@ -1,4 +1,4 @@
-// `dsys test`: starts a user's program as several nodes, plays a workload and random faults, and checks the
+// `dsys test`: starts a user's program as several nodes, runs a workload with random faults, and checks the
 // history. What remains is a recorded run with the history, the timeline, and the log of every node.
 //
 //   Workload ─► ProgramClient ─► ProgramSystem ─► the program
@@ -57,7 +57,7 @@ import {
   type WorkloadContext,
 } from './workloads.ts';
 
-/** Only simulated nodes get the faults of disks. */
+/** The faults of `dsys test`. Disk faults are available only for simulated nodes. */
 export type TestFaultKind = RandomFaultKind | DiskEffect['how'];
 
 export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
@@ -74,7 +74,7 @@ export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
   /** Every node must serve a read. */
   readonly readAnywhere?: boolean;
   readonly shape?: NonNullable<WorkloadContext['shape']>;
-  /** Services and responses are treated as in Maelstrom, where it differs. */
+  /** If true, services and responses behave as in Maelstrom wherever dsys differs from it. */
   readonly isMaelstrom?: boolean;
   readonly latency: Latency;
   readonly topology: WorkloadContext['topology'];
@@ -91,19 +91,22 @@ export interface CheckedRun {
   readonly checked: HistoryResult;
   /** Set if the program has broken the protocol. */
   readonly protocolViolation: ProgramSystem['protocolViolation'];
-  /** What the history does not show. */
+  /** Findings that the history itself does not show. */
   readonly findings: RunFindings & CheckFindings;
   /** True if nodes did not serve requests after the faults had ended. */
   readonly isUnresponsive: boolean;
-  /** While the workload ran. `failed`: with an error, or without a response. */
+  /**
+   * The number of operations during the workload. `failed` counts those with an error or without a
+   * response.
+   */
   readonly operations: number;
   readonly failed: number;
   readonly messages: number;
   readonly latencyMs: { readonly median: number | null; readonly max: number | null };
-  /** True if a latency is the time until all reads have an element. */
+  /** True if latencies measure how long an element takes to appear in all reads, instead of request times. */
   readonly isSpread: boolean;
   readonly faults: Readonly<Record<string, number>>;
-  /** On the clock of the timeline. */
+  /** When the run ended, relative to the timeline. */
   readonly endMs: number;
 }
 
@@ -117,19 +120,22 @@ interface TestContext {
   readonly signal: AbortSignal;
   /** Injects the faults of the plan while the workload runs. Default: at random. */
   readonly nemesis?: () => Promise<FaultCounts>;
-  /** When the fault of a turn (`--tolerate`, `--recover-from`) starts or ends. */
+  /** Called when a fault of `--tolerate` or `--recover-from` starts or ends. */
   readonly onFault?: (event: NemesisEvent) => void;
-  /** Before the checker runs, which can take long. */
+  /** Called before the checker runs, which can take long. */
   readonly onCheck?: () => void;
 }
 
 const checkMsMax = 60_000;
 const checkBytesMax = 400_000_000;
-/** Before the first of the final reads, and between their rounds. */
+/** The pause before the final reads, and between their rounds. */
 const recoveryMs = 1000;
-/** Between the requests to a node that has not recovered yet. */
+/** The pause between requests to a node that has not recovered yet. */
 const retryMs = 100;
-/** During the turns, so that a node which is able to serve a write soon gets one. */
+/**
+ * The minimum request rate per node during `--tolerate` and `--recover-from`, so that a node that can serve
+ * a write soon gets one.
+ */
 const ratePerNodeMin = 10;
 
 interface TestRunOptions {
@@ -139,13 +145,13 @@ interface TestRunOptions {
   readonly onBegin: (run: Run) => Promise<void>;
 }
 
-/** If it rejects or is killed, the directory of the run is deleted. */
+/** Runs the test. If it rejects or is killed, the directory of the run is deleted. */
 export async function runTest(
   plan: TestPlan,
   { signal, progress, onBegin }: TestRunOptions,
 ): Promise<TestResult> {
   assertUnixLineEnds({ command: plan.command, cwd: process.cwd(), env: process.env });
-  // The reaper is there first: starting it takes long enough to be killed meanwhile.
+  // Start the reaper before creating the run, because this process could be killed while the reaper starts.
   const reaper = newReaper();
   try {
     const run = createRun(programTests(), plan.workload);
@@ -185,7 +191,7 @@ export class TestRun {
   readonly #recorder = new Recorder(() => this.#nextMicros());
   readonly #tally: RequestStats = new Map();
   readonly #invariants: Invariants;
-  /** The nodes whose latest state has the role `leader`, the one that took it up last at the end. */
+  /** The nodes whose latest state has the role `leader`, with the most recent leader last. */
   readonly #leaders = new Set<string>();
   #micros = 0;
 
@@ -252,8 +258,8 @@ export class TestRun {
   }
 
   /**
-   * Nodes that never talk to each other can publish any states, so their invariants say nothing about a
-   * protocol.
+   * Returns a doubt if isolating nodes had no effect. Nodes that never talk to each other can publish any
+   * states, so their invariants prove nothing.
    */
   #isolationDoubt(effective: FaultCounts['effective']): string | null {
     const isNeeded =
@@ -274,7 +280,10 @@ export class TestRun {
     this.#invariants.observe({ t, node, fields });
   }
 
-  /** In simulated time, many things happen in the same instant. The history keeps their order. */
+  /**
+   * Returns a strictly increasing timestamp, so the history keeps the order of events at the same simulated
+   * instant.
+   */
   #nextMicros(): number {
     this.#micros = Math.max(this.#micros + 1, Math.round(this.system.nowMs() * 1000));
     return this.#micros;
@@ -326,7 +335,8 @@ export class TestRun {
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
       warnings: this.#extraFieldWarnings(),
-      // The turns always take effect, so they would hide that none of the random faults did.
+      // Prefer the random faults here. Those of `--tolerate` always take effect, and would hide that no
+      // random one did.
       faults: {
         requested: plan.faults.length > 0 ? plan.faults : kinds,
         effective: faults.effective,
@@ -336,7 +346,7 @@ export class TestRun {
     return { ...figures, findings, outage, isUnresponsive: silence !== null };
   }
 
-  /** The workload runs until each node has served its read and has had its faults, as far as required. */
+  /** Runs the workload until each node has served a read and had its faults, if the plan requires that. */
   async #runChecks(clients: readonly ProgramClient[], progress: WaitProgress) {
     const plan = this.#plan;
     const system = this.system;
@@ -360,7 +370,7 @@ export class TestRun {
     return { steps, faults: turns.counts, outage };
   }
 
-  /** The workload runs for its duration. Its steps go on from `firstStep`, so that values stay unique. */
+  /** Runs the workload for its duration. Steps are numbered from `firstStep`, so that values stay unique. */
   async #runLoad(all: readonly ProgramClient[], firstStep: number, progress: WaitProgress) {
     const plan = this.#plan;
     const system = this.system;
@@ -385,7 +395,7 @@ export class TestRun {
     );
   }
 
-  /** At least one for each node, for the final reads. */
+  /** Creates the clients, at least one for each node, because the final reads go to every node. */
   #connect(): readonly ProgramClient[] {
     const plan = this.#plan;
     const clients = Math.max(plan.clients, plan.nodes);
@@ -409,9 +419,9 @@ export class TestRun {
   }
 
   /**
-   * For workloads without final reads: goes on until every node has responded and one request has
+   * For workloads without final reads: continues until every node has responded and one request has
    * succeeded. An error counts as a response, because a follower may refuse all requests. Returns what is
-   * missing when the time is over; null: nothing.
+   * missing on timeout, or null.
    */
   async #probe(clients: readonly ProgramClient[], firstStep: number): Promise<string | null> {
     const system = this.system;
@@ -437,8 +447,8 @@ export class TestRun {
   }
 
   /**
-   * Repeats the final reads until they are right or the time is over. Only their last round stays in the
-   * history. Returns which nodes have not answered it; null: all have.
+   * Repeats the final reads until they are right or time runs out. Only the last round stays in the
+   * history. Describes the nodes that did not respond in it, or returns null.
    */
   async #settle(clients: readonly ProgramClient[]): Promise<string | null> {
     const { finish, format } = this.#definition;
@@ -470,7 +480,7 @@ export class TestRun {
   }
 }
 
-/** null if enough requests have succeeded. `lastError`: why one of the others has not. */
+/** Describes why too few requests succeeded, or returns null if enough did. */
 function shortfallOf(
   { operations, failed, lastError }: { operations: number; failed: number; lastError: string },
   availability = 0,
@@ -508,7 +518,7 @@ function liveHost(plan: TestPlan, run: Run, reaper: Reaper): ProgramHost {
   };
 }
 
-/** A node keeps its directory when it is killed and started again. */
+/** Returns a node's command and environment. Its directory stays the same across restarts. */
 export function commandOf(
   node: string,
   { command }: TestPlan,

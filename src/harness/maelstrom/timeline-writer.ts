@@ -8,7 +8,10 @@ import { LineFile } from '../cluster/processes/line-file.ts';
 import type { Envelope } from './network.ts';
 import { isClient, type Message } from './protocol.ts';
 
-/** Together about 100 MB. Later messages are delivered and counted, and later lines are in the logs. */
+/**
+ * Keeps the timeline to about 100 MB. Later messages are still delivered and counted, and later lines are
+ * still logged.
+ */
 const limits = { messages: 250_000, 'log lines': 100_000, 'published states': 100_000 };
 const bodyLengthMax = 240;
 const flushMs = 100;
@@ -36,7 +39,7 @@ export class TimelineWriter {
     this.#file.flush();
   }
 
-  /** Where the program has sent the message. */
+  /** Records where in the program the message was sent. */
   noteStack(message: Message, stack: Stack): void {
     this.#stacks.set(message, stack);
   }
@@ -58,7 +61,7 @@ export class TimelineWriter {
     this.add({ t, kind: 'message', node, from, what, ...unknown, program });
   }
 
-  /** `stackOf`: where the program has printed the line. */
+  /** Adds a log line. `stackOf` returns where the program printed it. */
   addLogLine(t: number, node: string, line: string, stackOf?: () => Stack): void {
     const event = eventOfLogLine(t, node, line);
     if (!this.#admits(t, event.kind === 'log' ? 'log lines' : 'published states')) return;

@@ -21,9 +21,11 @@ import type { Field, ProgramClient } from './program-client.ts';
 import { unwrapIntegers, wrapInteger } from './protocol.ts';
 
 export interface MaelstromWorkload extends Omit<Workload<ProgramClient>, 'setUp'> {
-  /** What every node is told after `init`. */
+  /** The requests that every node gets after `init`. */
   readonly greetings?: readonly JsonMap[];
-  /** In milliseconds, if the workload does not mean the time of a request by it. */
+  /**
+   * Returns the latencies in milliseconds, for workloads that define latency differently from request time.
+   */
   readonly latencies?: () => readonly number[];
 }
 
@@ -33,7 +35,7 @@ export interface WorkloadContext {
   readonly nodes: readonly string[];
   readonly topology: (typeof topologies)[number];
   readonly nowMs: () => number;
-  /** Of workloads with keys. Each has its own defaults. */
+  /** The settings of workloads that use keys. Each workload has its own defaults. */
   readonly shape?: Readonly<Record<'keys' | 'stepsMax' | 'writesPerKey', number | undefined>>;
 }
 
@@ -96,7 +98,7 @@ export function neighborsOf({
 }: Omit<WorkloadContext, 'nowMs'>): Record<string, readonly string[]> {
   const side = Math.ceil(Math.sqrt(nodes.length));
   const tree = (children: number) => (a: number, b: number) => Math.floor((b - 1) / children) === a;
-  /** For positions a < b. */
+  /** For each topology: are the nodes at positions a < b neighbors? */
   const isLinked = {
     grid: (a: number, b: number) => b - a === side || (b - a === 1 && b % side !== 0),
     line: tree(1),
@@ -130,7 +132,7 @@ function growingSet(
     added.push({ element, at: nowMs(), missedMs: 0 });
     return element;
   };
-  // With the elements of every read, the history would grow with the square of its length.
+  // Record only the count, or the history would grow quadratically with the elements of every read.
   const count = async (client: ProgramClient) => ({ elements: (await read(client)).length });
   return {
     format: 'events',
@@ -181,7 +183,7 @@ function keyChooser(
 
 function linKv(setting: WorkloadContext): MaelstromWorkload {
   const keyAt = keyChooser(setting, { stepsPerKey: 100, stepsPerWrite: 2 });
-  /** What a cas expects, so that many of them succeed. */
+  /** The last value written to each key. A cas expects it, so that many of them succeed. */
   const written = new Map<number, number>();
   const step: MaelstromWorkload['step'] = async (client, value) => {
     const key = keyAt(value, client.random);

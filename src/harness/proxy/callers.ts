@@ -1,5 +1,5 @@
-// Tells who has opened a connection, by asking the system. That takes milliseconds, so it happens in another
-// thread (lookup-thread.ts), and one listing serves all connections that are waiting.
+// Identifies who opened a connection by listing the system's sockets. That takes milliseconds, so it
+// happens in another thread (lookup-thread.ts), and one listing serves all waiting connections.
 
 import type { Socket } from 'node:net';
 import type { NodeId } from '../../core/model/ids.ts';
@@ -9,11 +9,11 @@ export type Caller =
   | { readonly kind: 'node'; readonly node: NodeId }
   /** A process outside all nodes. */
   | { readonly kind: 'client' }
-  /** A client or some other node, unless it had already closed the connection. */
+  /** The caller is none of these nodes, unless it closed the connection before the lookup. */
   | { readonly kind: 'none-of'; readonly nodes: readonly NodeId[] }
   | { readonly kind: 'unknown'; readonly reason: string };
 
-/** null: the caller must be identified in any case. */
+/** The nodes that need to be ruled out as the caller, or null if the caller must be identified exactly. */
 type Suspects = readonly NodeId[] | null;
 
 export interface SocketQuery {
@@ -31,7 +31,7 @@ interface Question {
   tries: number;
 }
 
-/** The system can skip a socket if others are closed while it lists them. */
+/** How often to look for a socket. A listing can skip one if others are closed at the same time. */
 const triesMax = 2;
 export const closedTooSoon = 'the caller closed it too soon';
 
@@ -52,7 +52,7 @@ export class Callers {
     socket: Pick<Socket, 'remotePort' | 'localPort'>,
     suspects: Suspects = null,
   ): Promise<Caller> {
-    // As the caller sees them. A socket that was reset has no ports, and matches nothing.
+    // The ports from the caller's side. A socket that was reset has no ports, and matches nothing.
     const ends: PortPair = `${socket.remotePort ?? -1}>${socket.localPort ?? -1}`;
     return new Promise((resolve) => {
       this.#waiting.push({ ends, suspects, resolve, tries: 0 });

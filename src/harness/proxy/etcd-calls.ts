@@ -1,5 +1,6 @@
-// Loses single calls of etcd's clients. While there is a rule for that, their connections lead to this
-// server, which understands gRPC and makes each call again at etcd. All other calls go on undisturbed.
+// Drops individual requests or responses of etcd clients. While such a rule is active, their connections
+// are routed to this server, which understands gRPC and forwards each call to etcd. Calls that do not match
+// are unaffected.
 
 import { once } from 'node:events';
 import {
@@ -22,14 +23,14 @@ const operations: Readonly<Record<string, string>> = {
   '/etcdserverpb.KV/DeleteRange': 'del',
   '/etcdserverpb.KV/Txn': 'transaction',
 };
-/** Before each message of gRPC: whether it is compressed, and its length. */
+/** The length of the gRPC message prefix, which holds a compression flag and the message length. */
 const prefixBytes = 5;
-/** etcd accepts much less, and the library reads no more. */
+/** The largest message. etcd accepts much less, and the client library reads no more. */
 const messageBytesMax = 64 << 20;
 
 type Loses = (what: 'request' | 'answer', accesses: readonly Access[]) => boolean;
 
-/** Listens at a free port. `port`: where the etcd server of `node` listens. */
+/** Starts the gRPC server on a free port. `port` is where the etcd server of `node` listens. */
 export function serveEtcdCalls(node: string, port: number, losses: Losses): Server {
   const loses: Loses = (what, accesses) => losses.loses(what, { node, accesses });
   const grpc = createHttp2Server().on('session', (session) => {
@@ -56,7 +57,7 @@ export function serveEtcdCalls(node: string, port: number, losses: Losses): Serv
   }).listen(0, loopback);
 }
 
-/** A lost call stays open until its client gives up. */
+/** Forwards a call to etcd. A lost call stays open until its client gives up. */
 async function forward(
   call: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
@@ -98,7 +99,7 @@ async function messageOf(stream: Readable): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** The response says which branch of a transaction has run. */
+/** Returns the keys that a call accessed. For a transaction, the response says which branch ran. */
 function accessesOf(
   { operation, bytes }: { operation: string; bytes: Buffer },
   answer: Buffer | null,

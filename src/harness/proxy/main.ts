@@ -1,5 +1,5 @@
 // The process of a cluster's proxy (harness/cluster/processes/proxy-process.ts starts it). It reads and
-// confirms faults.json exactly as a node does, and tells commands what it has seen in its state file.
+// confirms faults.json exactly as a node does, and publishes what it has seen in its state file.
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -31,7 +31,7 @@ const proxy = new FaultyProxy(routesOf(cluster), {
   serviceOf: (node) => serviceOf(cluster, node)?.name,
   counterOf: (rule) => counterIn(home, rule),
   isDown: (node) => isDown(cluster.paths, node),
-  // By then, the ports have been opened.
+  // Publish in the next turn, when the ports have been opened.
   onChange: () => setImmediate(publish),
   onError,
 });

@@ -1,4 +1,4 @@
-// Plays network faults for servers that know nothing of dsys. Every address that a server or a client is
+// Injects network faults for servers that know nothing of dsys. Every address that a server or a client is
 // given belongs to the proxy; the servers listen at other ports (docs/internals/decisions/014).
 //
 //   node1 ──► address of the link node1 → node2 ──┐
@@ -20,13 +20,13 @@ import { serveEtcdCalls } from './etcd-calls.ts';
 import { loopback, Relay, socketOptions } from './tcp-relay.ts';
 
 interface ProxyOptions extends StreamContext {
-  /** Also those without an address. */
+  /** All nodes, including those without an address. */
   readonly nodes: readonly NodeId[];
-  /** A node is a client of the nodes of other services. */
+  /** Returns a node's service. A node counts as a client of the nodes of other services. */
   readonly serviceOf: (node: NodeId) => string | undefined;
   readonly callers: Pick<Callers, 'find'>;
   readonly counterOf: (rule: LossRule) => LossCounter;
-  /** The addresses of such a node refuse connections. */
+  /** Has the node's server ended? Its addresses then refuse connections. */
   readonly isDown: (node: NodeId) => boolean;
   /** Called when `state` may have changed. */
   readonly onChange: () => void;
@@ -38,16 +38,16 @@ interface Connection {
   readonly route: Route;
   readonly socket: Socket;
   readonly relay: Relay;
-  /** It leads to the server, and not to etcd-calls.ts. */
+  /** True if the connection goes straight to the server instead of through etcd-calls.ts. */
   readonly isDirect: boolean;
   /** Looked up only when a fault may affect the connection, because that takes milliseconds. */
   caller?: Caller;
-  /** While one is in progress. */
+  /** The lookup of the caller, while it is in progress. */
   lookup?: Promise<void> | undefined;
 }
 
 const connectionsMax = 4096;
-/** An end that was already waiting is read within this time. */
+/** If a connection ends within this time, its caller had probably closed it before the lookup. */
 const earlyEndMsMax = 50;
 
 export class FaultyProxy {
@@ -66,7 +66,7 @@ export class FaultyProxy {
   #down: readonly NodeId[] = [];
   #inEffect: Promise<void> = Promise.resolve();
 
-  /** Begins to listen after the first call of `change`. */
+  /** The proxy starts to listen only after the first call of `change`. */
   constructor(routes: readonly Route[], options: ProxyOptions) {
     const { random, counterOf, onChange } = options;
     this.#options = options;
@@ -100,7 +100,7 @@ export class FaultyProxy {
     return this.#inEffect;
   }
 
-  /** An open connection continues as before until its caller is known. */
+  /** Replaces the active faults. An open connection is unaffected until its caller is known. */
   change(effects: readonly NetworkEffect[]): void {
     this.#effects = effects;
     this.#rules.change(effects);
@@ -122,7 +122,10 @@ export class FaultyProxy {
     this.#inEffect = Promise.all([this.#inEffect, ...lookups]).then(() => this.listen());
   }
 
-  /** Closes the ports that must refuse, and opens the others, also those that were in use before. */
+  /**
+   * Closes the ports that must refuse connections, and opens all others, including those that were busy
+   * before.
+   */
   listen(): void {
     this.#down = this.#options.nodes.filter(this.#options.isDown);
     if (this.#effects.some(isRefusal)) this.#noteSharingServices();
@@ -135,7 +138,10 @@ export class FaultyProxy {
     this.#options.onChange();
   }
 
-  /** An address that replicas use too stays open. Its clients are reset instead. */
+  /**
+   * Should this port be closed? An address that replicas also use stays open, and its clients are reset
+   * instead.
+   */
   #refusesAll({ from, to }: Route): boolean {
     return (
       from === 'clients' &&
@@ -191,7 +197,7 @@ export class FaultyProxy {
     const { route, relay, caller } = connection;
     const apply = (known: Caller) =>
       relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, known)));
-    // HTTP/2 can only be understood from its first byte on, so the client must connect again.
+    // HTTP/2 can only be parsed from its first byte, so force the client to reconnect.
     if (connection.isDirect && this.#hasKeyRule(route)) relay.reset();
     else if (isFinal(caller)) apply(caller);
     else if (!this.#dependsOnCaller(connection)) relay.apply(noRules);
@@ -199,7 +205,8 @@ export class FaultyProxy {
       const suspects = this.#suspectsOf(connection);
       if (caller !== undefined && suspects.every((node) => caller.nodes.includes(node)))
         apply(caller);
-      // At a peer address, a caller that has closed its socket must not pass for a client.
+      // At a peer address, identify the caller exactly: one that has closed its socket must not be mistaken
+      // for a client.
       else this.#identify(connection, route.from === 'clients' ? suspects : null);
     }
   }
@@ -227,7 +234,8 @@ export class FaultyProxy {
         callers: [caller.node],
         isClient: serviceOf(caller.node) !== serviceOf(callee),
       };
-    // An unknown caller at a peer address may be any node. A cut must hold in any case.
+    // An unknown caller at a peer address may be any node, so treat it as all of them to keep a split
+    // effective.
     const isPeer = caller.kind === 'unknown' && from === 'peers';
     return { callee, callers: isPeer ? nodes : [], isClient: !isPeer };
   }
@@ -249,7 +257,7 @@ export class FaultyProxy {
       if (caller.kind === 'unknown') this.#watchUnknown(connection, caller.reason);
       if (caller.kind === 'none-of') this.#watchEarlyEnd(connection);
       if (this.#connections.has(connection)) this.#treat(connection);
-      // The faults may have changed meanwhile, and have other suspects.
+      // Wait for any new lookup, because the faults may have changed meanwhile and involve other nodes.
       return connection.lookup;
     });
   }
@@ -261,7 +269,10 @@ export class FaultyProxy {
     this.#options.onChange();
   }
 
-  /** A wrong guess does no harm to a connection that carries nothing, such as a port check. */
+  /**
+   * Watches a connection from an unknown caller. A wrong guess is harmless if it carries no data, as with a
+   * port check.
+   */
   #watchUnknown(connection: Connection, reason: string): void {
     const { route, socket } = connection;
     const breaks = (from: NodeId) =>
@@ -271,7 +282,10 @@ export class FaultyProxy {
     else socket.on('data', () => this.#noteGuess(connection, reason));
   }
 
-  /** A node that had closed its socket before the lookup was ruled out wrongly. */
+  /**
+   * Watches for an immediate end of the connection, which means that its caller may have been ruled out
+   * wrongly.
+   */
   #watchEarlyEnd(connection: Connection): void {
     const { socket } = connection;
     const { clock } = this.#options;
@@ -291,12 +305,12 @@ export class FaultyProxy {
   }
 }
 
-/** Another lookup would not tell more. */
+/** Is the caller known well enough that another lookup would add nothing? */
 function isFinal(caller: Caller | undefined): caller is Exclude<Caller, { kind: 'none-of' }> {
   return caller !== undefined && caller.kind !== 'none-of';
 }
 
-/** It refuses all clients of a node. */
+/** Does this effect refuse all clients of a node? */
 function isRefusal(effect: NetworkEffect): boolean {
   return effect.kind === 'clients' && effect.how === 'refuse' && effect.stream === undefined;
 }

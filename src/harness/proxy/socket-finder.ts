@@ -16,14 +16,17 @@ import {
 import { ProcessTable } from '../cluster/processes/processes.ts';
 import type { SocketQuery } from './callers.ts';
 
-/** The column of the inode in the tables of other sockets than TCP. */
+/** The column that holds the inode in each of the non-TCP socket tables. */
 const otherTables = { unix: 6, udp: 9, udp6: 9, netlink: 9 };
-/** Within this time, the system does not give a pid to another process. */
+/** How long the process table is cached. The system does not reuse a pid within this time. */
 const processTableMsMax = 1000;
 
 export class SocketFinder {
   readonly #nodesByPid: (table: ProcessTable) => ReadonlyMap<number, NodeId>;
-  /** By inode; null: it is not for TCP. A TCP socket that is not connected yet is in no table, nor here. */
+  /**
+   * The ports of each socket by inode, or null for non-TCP sockets. TCP sockets that are not yet connected
+   * are absent.
+   */
   #known = new Map<string, PortPair | null>();
   #processes: {
     readonly table: ProcessTable;
@@ -35,7 +38,7 @@ export class SocketFinder {
     this.#nodesByPid = nodesByPid;
   }
 
-  /** null: none of the suspects has one of the wanted sockets. */
+  /** Lists the wanted sockets. Returns null if none of the suspects owns any of them. */
   find({ wanted, suspects }: SocketQuery): SocketListing<NodeId> | null {
     const isLinux = process.platform === 'linux';
     const owners = this.#nodesByPid(isLinux ? this.#processTable() : new ProcessTable());
@@ -74,7 +77,10 @@ export class SocketFinder {
     }
   }
 
-  /** Reading it costs more than all the rest, so it is kept while no process starts or ends. */
+  /**
+   * Returns the process table. Reading it is the most expensive step, so it is cached until a process
+   * starts or ends.
+   */
   #processTable(): ProcessTable {
     const pids = readdirSync('/proc').join();
     const atMs = monotonicMs();

@@ -17,7 +17,7 @@ export class Relay {
   readonly #onOver: () => void;
   #openSockets = 0;
 
-  /** Passes nothing on before the first call of `apply`. `onOver`: both sockets are closed. */
+  /** Forwards nothing until `apply` is first called. `onOver` is called when both sockets are closed. */
   constructor(
     caller: Socket,
     target: { readonly host: string; readonly port: number },
@@ -42,7 +42,7 @@ export class Relay {
     this.#connection.reset();
   }
 
-  /** `direction`: of what the other end of the socket sends. */
+  /** Feeds the socket's incoming data into the connection, as `direction`. */
   #watch(socket: Socket, direction: Direction): Socket {
     const connection = this.#connection;
     this.#openSockets += 1;

@@ -27,12 +27,12 @@ import {
 } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
-/** Whoever opens a page does not wait as long as for `dsys check`. */
+/** The time limit for a check made to open a page, which is shorter than that of `dsys check`. */
 const checkMsMax = 10_000;
 const checkBytesMax = 400_000_000;
 const valueLengthMax = 200;
 
-/** With the verdict that is stored with the run. Without one, the history is checked now. */
+/** Returns the timeline with the run's stored verdict. If there is none, the history is checked now. */
 export function checkedTimeline(history: FoundHistory): RecordedTimeline {
   const timeline = recordedTimeline(history);
   if (timeline.events.some(({ kind }) => kind === 'verdict')) return timeline;
@@ -48,7 +48,7 @@ export function explainedTimeline(history: FoundHistory): readonly TimelineEvent
   return withExplanation(history, checkedTimeline(history));
 }
 
-/** With the verdict of this check. That of the run itself may be for another model. */
+/** Returns the timeline with the verdict of this check, because the run's own may be for another model. */
 export function timelineWithResult(
   history: TimelineInput,
   result: HistoryResult,
@@ -57,7 +57,10 @@ export function timelineWithResult(
   return withExplanation(history, { ...timeline, events: replaceVerdict(timeline, result) });
 }
 
-/** The page has only the events, but the explanation of a failed test also needs the files of the run. */
+/**
+ * Adds the explanation of a failed test to the verdict. It needs the run's files, which the page cannot
+ * read.
+ */
 function withExplanation(
   { directory }: TimelineInput,
   timeline: RecordedTimeline,
@@ -71,7 +74,7 @@ function withExplanation(
   );
 }
 
-/** `endMs`: when the run ended, on the clock of its timeline. */
+/** Appends the verdict to the run's timeline. `endMs` is when the run ended, relative to that timeline. */
 export function saveVerdict(
   run: Run,
   { text, endMs }: { readonly text: TimelineInput['text']; readonly endMs: number },
@@ -99,14 +102,15 @@ function replaceVerdict(
   result: HistoryResult,
 ): readonly TimelineEvent[] {
   const others = events.filter(({ kind }) => kind !== 'verdict');
-  // Recorded messages tell more about a write than the reads after it.
+  // Skip the clues from reads if messages were recorded, because those say more about what happened to a
+  // write.
   const clues = events.some(({ kind }) => kind === 'message') ? [] : cluesOf(result, operations);
   const verdict = verdictOf(result, operations, others.at(-1)?.t ?? 0, clues);
   const told = operationsOf(verdict);
   return [...others.map((event) => withTextOf(told, event)), verdict].sort((a, b) => a.t - b.t);
 }
 
-/** An operation of the violation has the same text in the diagram as in the explanation. */
+/** Gives an operation of the violation the same text in the diagram as in the explanation. */
 function withTextOf(told: readonly WitnessOperation[], event: TimelineEvent): TimelineEvent {
   if (event.kind !== 'operation') return event;
   const { text } = told.find(({ t, client }) => t === event.t && client === event.client) ?? {};
@@ -134,7 +138,7 @@ function witnessIn(operations: readonly Operation[], result: HistoryResult): rea
   return operations.filter(({ id }) => ids.has(id));
 }
 
-/** `operations`: with their times, which the checkers replace by ranks. */
+/** Creates the verdict event. `operations` supply the real times, which the checkers replace with ranks. */
 function verdictOf(
   result: HistoryResult,
   operations: readonly Operation[],
@@ -169,7 +173,7 @@ function witnessOf(operation: Operation, all: readonly Operation[]): WitnessOper
   };
 }
 
-/** null: nothing, or several values. */
+/** Returns the value that the operation writes, or null if it writes none or several. */
 export function writtenBy({ f, input }: Operation): Json {
   if (f === 'cas') return isList(input) ? (input[1] ?? null) : null;
   if (f === 'send') return isMap(input) ? (input.msg ?? null) : null;

@@ -20,7 +20,7 @@ import { findAnyRun, historyOf } from './history-file.ts';
 import { operationEventOf } from './run-timeline.ts';
 import { findRun, programTests } from './runs.ts';
 
-/** `subject`: a run, or a run and a line of its history, such as `3-lin-kv:57`. null: it is neither. */
+/** Explains a run, or one line of its history such as `3-lin-kv:57`. Returns null if `subject` is neither. */
 export async function explainRun(
   subject: string,
   clusterName: string | undefined,
@@ -98,7 +98,10 @@ function stepOf({ t, from, to, text, isLost }: Row): DiagramStep {
   return { t, from, to, text, ...(isLost && { isLost }) };
 }
 
-/** The request has the names of its clients as lanes, and the rows have them in their texts. */
+/**
+ * Merges the two explanations. The request's steps move to one shared client lane and name the client in
+ * their text, like the added ones.
+ */
 function merged(request: Explanation, more: Pick<Explanation, 'sentences' | 'steps'>): Explanation {
   const own = request.steps.map(({ from, to, text, ...step }): DiagramStep => {
     const client = [from, to].find((lane) => lane !== null && isClient(lane));

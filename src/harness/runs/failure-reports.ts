@@ -12,7 +12,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { timelineWithResult } from './checked-timeline.ts';
 import type { FoundHistory } from './history-file.ts';
 
-/** `result` is not valid. */
+/** Creates the failure report for a history whose `result` is invalid or unknown. */
 export function reportOfHistory(
   title: string,
   history: FoundHistory,
@@ -29,7 +29,7 @@ export function reportOfHistory(
   };
 }
 
-/** The logs of all its processes, and the secrets that these could print. */
+/** Returns the logs of all the cluster's processes, and the secrets to mask in them. */
 export function partsOfCluster({
   paths,
   file,
@@ -44,7 +44,10 @@ export function partsOfCluster({
   };
 }
 
-/** Servers that did not start are deleted, but their error says where their logs are kept. */
+/**
+ * Returns the logs of servers that failed to start. Their cluster is deleted, but the error says where the
+ * logs are kept.
+ */
 export function logsOfError({ details: { logs } }: DsysError): FailureReport['logs'] & {} {
   return typeof logs === 'string' ? logsIn(logs) : {};
 }

@@ -22,7 +22,7 @@ import type { ServerWork } from './server-work.ts';
 interface FullRead {
   readonly node: string;
   readonly operations: readonly Recorded[];
-  /** null: it has succeeded. */
+  /** The error, or null if the read succeeded. */
   readonly error: string | null;
 }
 
@@ -36,7 +36,7 @@ export interface FinalReads {
 const retryMs = 100;
 const roundPauseMsMax = 1000;
 const readPauseMsMin = 250;
-/** The pauses grow with the set, so that the history grows no faster than the run. */
+/** Scales the pause between reads with the size of the set, so that the history grows only linearly. */
 const elementsPerMs = 5;
 const probeMsMax = 1000;
 const queueWarning =
@@ -80,7 +80,7 @@ export class FullReads {
     return late === undefined ? null : `${late.node} does not have the data that was just created`;
   }
 
-  /** Resolves after `over` has aborted. */
+  /** Reads a set repeatedly at every node, until `over` aborts. */
   async repeat(over: AbortSignal): Promise<void> {
     if (this.#work.workload.model !== 'set' || this.#hasSideEffects) return;
     const repeatAt = async (node: string): Promise<void> => {
@@ -95,7 +95,10 @@ export class FullReads {
     await Promise.all(this.#clients.nodes.map(repeatAt));
   }
 
-  /** A node that is down or has not joined may have what the others lack, so then nothing counts as lost. */
+  /**
+   * Runs the final reads. While a node is down or has not joined, nothing counts as lost, because it may
+   * have what the others lack.
+   */
   async finish(leader: string, down: readonly string[], isFormed: boolean): Promise<FinalReads> {
     const isWhole = down.length === 0 && isFormed;
     if (this.#hasSideEffects) return this.#readOnce(leader, isWhole);
@@ -125,8 +128,8 @@ export class FullReads {
   }
 
   /**
-   * The adapter of a queue may consume what it reads, or hold it until its client is closed. Further reads
-   * would then look like losses. So this adds one element, and waits twice for a read that returns it.
+   * Finds out whether reads have side effects. A queue's adapter may consume or hold what it reads, which
+   * would look like a loss. So this adds one element and checks that two reads return it.
    */
   async #probeSideEffects(leader: string): Promise<boolean> {
     const { workload, recorder, signal } = this.#work;
@@ -144,7 +147,7 @@ export class FullReads {
       const appears = () => waitUntil({ ask, everyMs: retryMs, timeoutMs: probeMsMax, signal });
       if (!(await appears()) || (await appears())) return false;
       this.#forget(reads);
-      // Whether the element comes again depends on the queue.
+      // Mark the add as uncertain, because whether the element is delivered again depends on the queue.
       recorder.doubt(add);
       await reader.disconnect();
       return true;
@@ -169,7 +172,7 @@ export class FullReads {
     };
   }
 
-  /** With a new connection, because the old one may have been broken by a fault. */
+  /** Reads over a new connection, because a fault may have broken the old one. */
   async #readAgain(node: string): Promise<FullRead> {
     await this.#clients.readerAt(node).disconnect();
     return this.#readAt(node);
@@ -188,7 +191,10 @@ export class FullReads {
     return { node, operations, error: errorIn(operations) };
   }
 
-  /** It changes when the node restarts, or a node that the adapter reaches only through it. */
+  /**
+   * Returns a number that changes when this node restarts, or any node that the adapter reaches only
+   * through it.
+   */
   #incarnationOf(node: string): number {
     const { cluster, adapter } = this.#work;
     const direct = adaptedNodes(cluster, { services: adapter.clients ?? adapter.services });
@@ -206,7 +212,9 @@ export class FullReads {
     return number;
   }
 
-  /** A node that does not serve reads, although it cannot be one of the followers that refuse them. */
+  /**
+   * Finds a node whose read failed and that cannot be explained as one of the followers that refuse reads.
+   */
   #findSilent(reads: readonly FullRead[]): FullRead | undefined {
     const failed = reads.filter(({ error }) => error !== null);
     const ofClients = failed.filter(({ node }) => this.#clients.nodes.includes(node));
@@ -233,7 +241,7 @@ function errorIn(operations: readonly Recorded[]): string | null {
   return failed === undefined ? null : (failed.error ?? '');
 }
 
-/** Such a read would only make the history longer. */
+/** Did the next read return the same? The earlier one would then only make the history longer. */
 function isSuperseded(read: FullRead, next: FullRead | undefined): boolean {
   const outputsOf = ({ operations }: FullRead) => operations.map(({ output }) => output);
   return next !== undefined && isDeepStrictEqual(outputsOf(read), outputsOf(next));
@@ -263,7 +271,7 @@ function asOperation(recorded: Recorded, id: number): Operation {
   return { ...recorded, id, client: String(recorded.client), line: 0, times };
 }
 
-/** Waits for this time at most. */
+/** Waits up to `ms` for the signal, and returns whether it has aborted. */
 async function hasAborted(signal: AbortSignal, ms: number): Promise<boolean> {
   const ask = () => signal.aborted || null;
   return (await waitUntil({ ask, everyMs: 20, timeoutMs: ms })) !== null;

@@ -16,11 +16,11 @@ import { findRun, programTests, type Run, type RunSummary, readSummary } from '.
 
 export interface FoundHistory extends Partial<RunSummary> {
   readonly text: HistoryText;
-  /** For messages. */
+  /** The name to show in messages. */
   readonly name: string;
-  /** null for files that are no recorded run. */
+  /** The name of the run, or null for a file that is not a recorded run. */
   readonly run: string | null;
-  /** Of the run. */
+  /** The directory of the run, if it is one. */
   readonly directory: string | null;
   /** Set for a recording that is still on. */
   readonly isOpen?: true;
@@ -39,10 +39,10 @@ export async function findHistory(
     return { text: decodedHistory(readFileSync(0), 'stdin'), name: 'stdin', ...file };
   if (word !== null && (existsSync(word) || /[./\\]/.test(word)))
     return { ...readHistoryFile(word), ...file };
-  // A script or `dsys serve` that sets the variable means this cluster, as with --name.
+  // DSYS_CLUSTER counts like --name, because scripts and `dsys serve` set it to select a cluster.
   const name = clusterName ?? (process.env.DSYS_CLUSTER || undefined);
   if (word === null) return newestHistory(name);
-  // A number alone could be that of any run.
+  // A bare number could match a run of any cluster, so DSYS_CLUSTER narrows it down too.
   const run = await findAnyRun(word, /^\d+$/.test(word) ? name : clusterName);
   if (run === null) throw noRun(word);
   const { name: runName, directory, history } = run;
@@ -56,8 +56,8 @@ function changedMs(path: string): number {
 }
 
 /**
- * A run of `dsys test` belongs to no cluster. It is only meant if no cluster is named, and if it is newer
- * than everything that the selected one has recorded, including its start and its faults.
+ * Finds the newest history. A run of `dsys test` is chosen only if no cluster is named, and if it is newer
+ * than everything that the selected cluster has recorded, including its start and its faults.
  */
 async function newestHistory(clusterName: string | undefined): Promise<FoundHistory> {
   const test = clusterName === undefined ? findRun(programTests(), null) : null;
@@ -151,13 +151,13 @@ function unfinished({ name }: Run): DsysError {
 
 interface HistoryFile {
   readonly text: HistoryText;
-  /** For messages. */
+  /** The name to show in messages. */
   readonly name: string;
 }
 
 /** Jepsen writes the same history in several files. The first ones have the most information. */
 const jepsenFiles = ['history.edn', 'history.json', 'history.jsonl', 'history.txt', 'jepsen.log'];
-/** Links of Jepsen to its newest test. */
+/** The names of Jepsen's symbolic links to its newest test. */
 const newest = ['latest', 'current'];
 
 function readHistoryFile(path: string): HistoryFile {
@@ -220,7 +220,9 @@ function clientsIn(directory: string): readonly string[] {
     .filter(existsSync);
 }
 
-/** The operations of one client alone would look like a violation. */
+/**
+ * Is this one of several client files of a robustness test? Checked alone, it would look like a violation.
+ */
 function isOneOfClients(path: string): boolean {
   const all = join(path, '../..');
   return /(^|[\\/])client-\d+[\\/]operations\.json$/.test(path) && clientsIn(all).length > 1;

@@ -22,7 +22,7 @@ import { ProcessSystem } from './process-system.ts';
 import { ServerSystem } from './server-system.ts';
 
 interface LiveSystemOptions {
-  /** Ends the operations of its clients, and with them the work. */
+  /** Aborts the clients' operations, and with them the work. */
   readonly signal?: AbortSignal | undefined;
   /** Faults stay active afterwards, and nodes stay down. */
   readonly leavesFaults?: boolean;
@@ -68,7 +68,10 @@ export async function withLiveSystem<Result>(
   return hasAdapter(cluster) ? withAdapter(serversOf(cluster), play) : play(null);
 }
 
-/** Throws `unsupported`. Servers of the user can do more if their adapter has the functions. */
+/**
+ * Throws `unsupported` if the cluster cannot run these steps. For a user's servers, that depends on the
+ * adapter's functions.
+ */
 export async function expectPlayable(cluster: Cluster, steps: readonly Step[]): Promise<void> {
   const kind = kindOf(cluster);
   const functions = hasAdapter(cluster)

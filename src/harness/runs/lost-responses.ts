@@ -7,10 +7,10 @@ import { waitUntil } from '../cluster/wait-until.ts';
 import { endIfActive } from './process-system.ts';
 
 const pollMs = 20;
-/** Time for a retry, which must not be hit too. */
+/** The pause after each lost response, so that the retry gets through. */
 const restMs = 500;
 
-/** Resolves to the number of lost responses after `signal` has aborted. */
+/** Loses responses until `signal` aborts, and resolves to how many were lost. */
 export async function loseResponses(
   cluster: Cluster,
   containing: string,

@@ -5,7 +5,7 @@ import { isList, isMap, type Json, show } from '../../verification/checkers/hist
 
 const itemsShownMax = 4;
 
-/** null: the text of a checker is short enough. */
+/** Returns a short summary, or null if the checker's own text is short enough. */
 export function summarizeOperation({ f, input, output, outcome }: Operation): string | null {
   const isDone = outcome === 'ok';
   if (f === 'read') return isDone && isLong(output) ? `read → ${valueText(output)}` : null;

@@ -18,7 +18,7 @@ import type { PortPair } from '../cluster/ports/port-occupant.ts';
 import { actOnNodes } from '../cluster/processes/node-actions.ts';
 import { pause } from '../cluster/wait-until.ts';
 
-/** What ends an action on a node. */
+/** For each action on a node, the action that undoes it. */
 const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
   kill: 'start',
   'power-cut': 'start',
@@ -26,21 +26,21 @@ const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
   pause: 'resume',
 };
 
-/** Breaks processes and their network, whatever they are. */
+/** Injects faults into the processes and network of any kind of cluster. */
 export class ProcessSystem implements SystemUnderTest {
   readonly consensus: ConsensusName;
   cluster: Cluster;
   /** How long an action on a node may take. */
   readonly actionTimeoutMs: number;
-  /** Set once traffic has bypassed a fault: what that means, as a sentence. */
+  /** A sentence that describes the problem, set once traffic has bypassed a fault. */
   bypass: string | null = null;
   /** The faults that are not over, by id. */
   readonly #faults = new Map<string, LiveEffect>();
-  /** Faults that had met no traffic, or that some had bypassed, when they were last looked at. */
+  /** The faults that had seen no traffic, or were bypassed, when they were last reviewed. */
   readonly #missed = new WeakSet<LiveEffect>();
   /**
-   * As of the start of the latest fault of clients. The probes of this process connect directly too, and stay
-   * open while it lists sockets, so only a connection that outlasts the fault is a bypass.
+   * The direct client connections at the start of the latest client fault. This process's own probes also
+   * connect directly, so only a connection that lasts through the fault counts as a bypass.
    */
   #direct: readonly PortPair[] | undefined;
   readonly #warnings = new Set<string>();
@@ -82,7 +82,8 @@ export class ProcessSystem implements SystemUnderTest {
   }
 
   async inject(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
-    // A random fault may be generated for the first few requests, which a proxy cannot count.
+    // A random fault may be meant for only the first few requests. A proxy cannot count them, so apply it
+    // to all.
     const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
     const played = isForAll ? { ...effect, first: null } : effect;
     const { started } = await startFaults(this.cluster, [played], forMs);
@@ -102,7 +103,10 @@ export class ProcessSystem implements SystemUnderTest {
     return [...this.#warnings];
   }
 
-  /** Most warnings end with their fault, so this is also called before each end. */
+  /**
+   * Notes which faults are missing their target. Called before each fault ends, because most warnings
+   * disappear with it.
+   */
   #review(): void {
     for (const effect of this.#faults.values()) this.#missed.delete(effect);
     for (const { kind, faults, message, hint } of faultWarnings(this.cluster, [], this.#direct)) {
@@ -135,7 +139,7 @@ export class ProcessSystem implements SystemUnderTest {
   }
 }
 
-/** The fault may have expired, or was replaced by another one, or somebody else has ended it. */
+/** Ends a fault, unless it has already expired, been replaced or been ended by someone else. */
 export async function endIfActive(cluster: Cluster, id: string): Promise<void> {
   try {
     await endFaults(cluster, id);

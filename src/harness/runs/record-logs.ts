@@ -15,10 +15,10 @@ import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
 const everyMs = 25;
-/** Later lines are only in the logs. */
+/** The most lines that go into the timeline. Later ones are only in the logs. */
 const linesMax = 100_000;
 
-/** Resolves after `signal` aborts, or when it cannot go on: the run is complete without it. */
+/** Records until `signal` aborts. Errors are ignored, because the run is usable without the logs. */
 export function recordLogs(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
   return record(cluster, run, signal).catch(() => undefined);
 }
@@ -45,7 +45,7 @@ function readEvents(logs: readonly Tail[], t: number, countMax: number): Timelin
   const events: TimelineEvent[] = [];
   for (const log of logs)
     for (const { name, line } of log.newLines()) {
-      // A part of a string would keep the whole block of the log in memory.
+      // Clone the event, because a substring would keep the whole block of the log in memory.
       events.push(structuredClone(eventOfLogLine(t, name, line)));
       if (events.length === countMax) return events;
     }

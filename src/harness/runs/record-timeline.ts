@@ -11,13 +11,14 @@ import { recordCrashes } from '../servers/server-events.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
-/** The history has the operations of all clients. */
+/** The kinds of events that are not recorded, because the history already has all client operations. */
 const leftOut: readonly TimelineEvent['kind'][] = [
   ...(['message', 'entry', 'applied', 'operation', 'rate', 'skipped'] as const),
 ];
 
 /**
- * Resolves after `signal` aborts, or when it cannot go on: the history of the run is complete without it.
+ * Records until `signal` aborts. Errors are ignored, because the run's history is complete without the
+ * timeline.
  */
 export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
   return record(cluster, run, signal).catch(() => undefined);
@@ -41,14 +42,16 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
       return { ...event, t, epochMs: event.epochMs + began };
     });
     if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
-    // A round that has begun before the end can lack the last events, and a crash is often among them.
+    // A round that began before the end may miss a crash, so poll a user's servers once more.
     if (isLast || (signal.aborted && cluster.file.servers === undefined)) return;
     isLast = signal.aborted;
     if (cluster.file.servers !== undefined) recordCrashes(cluster);
   }
 }
 
-/** The first batch arrives when the run has begun. Only what happened before that is its initial state. */
+/**
+ * Splits the first batch at `t`: earlier events are reduced to the initial state, and later ones are kept.
+ */
 export function fromMoment(t: number, events: readonly TimelineEvent[]): readonly TimelineEvent[] {
   const before = new ClusterState();
   const later: TimelineEvent[] = [];

@@ -64,15 +64,16 @@ export function recordingStart(cluster: Recorded, isPermanent: boolean): Recordi
   return { at: wallMs(), micros: nowMicros(), faults, isPermanent };
 }
 
-/** False if a recording was already on. It goes on. */
+/** Starts recording. Returns false if a recording is already in progress, which then continues. */
 export function startRecording(cluster: Recorded, isPermanent = false): boolean {
   const directory = cluster.paths.recording;
   if (existsSync(directory)) return false;
   mkdirSync(directory, { mode: 0o700 });
-  // After this pause, every call that ends is recorded.
+  // Wait until every client has noticed the recording, so that all later calls are recorded.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, noticeMsMax + 1);
   const start = recordingStart(cluster, isPermanent);
-  // A client that has seen the directory may have written already.
+  // Open the file in append mode, because a client that has seen the directory may already have written to
+  // it.
   closeSync(openSync(join(directory, recordingFiles.calls), 'a', 0o600));
   writeFileWhole(join(directory, recordingFiles.start), `${JSON.stringify(start)}\n`);
   return true;
@@ -95,7 +96,10 @@ export function endRecording(cluster: Recorded): RecordedHistory & { readonly ru
   return { ...recorded, run };
 }
 
-/** Clients would create their file again while the directory is being emptied, so it is moved first. */
+/**
+ * Deletes a recording. The directory is moved first, or clients would recreate their file while it is
+ * emptied.
+ */
 function deleteRecording(directory: string): void {
   const ended = `${directory}.ended`;
   rmSync(ended, { recursive: true, force: true });
@@ -103,7 +107,10 @@ function deleteRecording(directory: string): void {
   rmSync(ended, { recursive: true, force: true, maxRetries: 3 });
 }
 
-/** Deletes a recording that cannot be used. `from`: the `bytes` of an earlier result. */
+/**
+ * Reads the recording from offset `from`, the `bytes` of an earlier result. An unusable recording is
+ * deleted.
+ */
 export function readRecording({ paths }: Recorded, from = 0): Recording {
   const directory = paths.recording;
   if (!existsSync(directory))
@@ -130,7 +137,7 @@ export function readRecording({ paths }: Recorded, from = 0): Recording {
   };
 }
 
-/** A client may be writing the last line at this moment. */
+/** Reads only complete lines, because a client may be writing the last one. */
 function completeLines(path: string, from: number): { lines: string[]; bytes: number } {
   const file = openSync(path, 'r');
   try {
@@ -146,7 +153,7 @@ function completeLines(path: string, from: number): { lines: string[]; bytes: nu
   }
 }
 
-/** Clients of earlier versions write one key on each line, and only when a call has ended. */
+/** Parses a recorded call. Older clients write one key on each line, and only when the call has ended. */
 function callOf(line: string, position: number): RecordedCall {
   const { key, value, excluded, ...call } = JSON.parse(line);
   if (key === undefined) return call;
@@ -160,17 +167,20 @@ function callOf(line: string, position: number): RecordedCall {
 }
 
 export interface RecordedHistory {
-  /** For `dsys check --model register`. */
+  /** The history, in the format of `dsys check --model register`. */
   readonly history: string;
   readonly operations: number;
-  /** Those of them whose outcome is known. */
+  /** The number of operations whose outcome is known. */
   readonly answered: number;
-  /** Keys of which nothing can be checked. */
+  /** The keys that cannot be checked. */
   readonly excluded: readonly string[];
   readonly context: RunContext;
 }
 
-/** `isComplete`: the cluster was empty at the start, and all its clients were recorded. */
+/**
+ * Converts a recording to a history. `isComplete` means that the cluster started empty and all its clients
+ * were recorded.
+ */
 export function historyOfRecording(
   cluster: Recorded,
   { start, calls }: Pick<Recording, 'start' | 'calls'>,
@@ -190,7 +200,10 @@ export function historyOfRecording(
   };
 }
 
-/** The time of day also goes on while the machine sleeps. A wrong clock leaves traces in timestamps. */
+/**
+ * Returns how far the wall clock has drifted from the monotonic one, as it does while the machine sleeps.
+ * After a clock skew fault, the drift is unbounded.
+ */
 function driftMsOf({ at, micros }: RecordingStart, events: readonly ClusterEvent[]): number {
   if (events.some(({ kind, detail }) => kind === 'fault' && detail.kind === 'skew'))
     return Infinity;
@@ -199,7 +212,7 @@ function driftMsOf({ at, micros }: RecordingStart, events: readonly ClusterEvent
 
 const faultActions = ['kill', 'stop', 'restart', 'pause'];
 
-/** Those that anybody has injected since the start. */
+/** Returns the faults that anyone has injected since the recording started. */
 export function faultsOf(
   cluster: Recorded,
   start: Pick<RecordingStart, 'at' | 'faults'>,

@@ -11,11 +11,11 @@ import { isOwnerAlive, programTests, type Run, readLastVerdict, runsOf } from '.
 
 export interface ListedRun {
   readonly name: string;
-  /** null: it is a run of `dsys test` or `dsys run`. */
+  /** The run's cluster, or null for a run of `dsys test` or `dsys run`. */
   readonly cluster: string | null;
-  /** `cut-off`: it has ended without a history. */
+  /** `cut-off` means that the run ended without a history. */
   readonly state: 'finished' | 'running' | 'cut-off';
-  /** null: it has not been checked. */
+  /** The verdict, or null if the run has not been checked. */
   readonly verdict: 'valid' | 'invalid' | 'unknown' | null;
   /** ISO 8601. */
   readonly changedAt: string;
@@ -23,10 +23,13 @@ export interface ListedRun {
   readonly directory: string;
 }
 
-/** The verdict is the last line of a timeline. Most are shorter than the first length, and none is longer. */
+/**
+ * How much of a timeline's end to read for its last line, the verdict. The first size is usually enough,
+ * the second always.
+ */
 const verdictBytes = [8 << 10, 2 << 20];
 
-/** The oldest first. */
+/** Lists all runs, oldest first. */
 export function listRuns(): readonly ListedRun[] {
   const keepers = [
     { cluster: null, ...programTests() },
@@ -37,7 +40,10 @@ export function listRuns(): readonly ListedRun[] {
     .sort((a, b) => Date.parse(a.changedAt) - Date.parse(b.changedAt));
 }
 
-/** `word`: a run, a cluster, or `CLUSTER/RUN`. Runs in different places can have the same name. */
+/**
+ * Selects runs by `word`: a run, a cluster, or `CLUSTER/RUN`. Runs in different clusters can have the same
+ * name.
+ */
 export function runsNamed(word: string, all: readonly ListedRun[]): readonly ListedRun[] {
   const named = all.filter(({ name, cluster }) => [name, `${cluster}/${name}`].includes(word));
   const test = named.find(({ cluster }) => cluster === null);
@@ -62,7 +68,7 @@ export function deleteRun({ directory }: ListedRun): void {
   rmSync(directory, { recursive: true, force: true });
 }
 
-/** null: it is no directory, or has just been deleted. */
+/** Describes a run. Returns null if it is not a directory or has just been deleted. */
 function describe(run: Run, cluster: string | null): ListedRun | null {
   const { name, directory, history } = run;
   const found = lstatSync(directory, { throwIfNoEntry: false });
@@ -100,7 +106,7 @@ function readEnd(path: string, size: number, lengthMax: number): string {
   }
 }
 
-/** Symbolic links are not followed. */
+/** Returns the total size of a file or directory, without following symbolic links. */
 function bytesIn(path: string): number {
   return orElse(0, () => {
     const found = lstatSync(path);
@@ -109,7 +115,7 @@ function bytesIn(path: string): number {
   });
 }
 
-/** The files of a run may vanish at any moment, and a program may have left some that cannot be read. */
+/** Returns `fallback` if `read` throws. A run's files may vanish at any moment, or be unreadable. */
 function orElse<Value>(fallback: Value, read: () => Value): Value {
   try {
     return read();

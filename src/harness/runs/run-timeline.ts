@@ -24,16 +24,19 @@ import { pause } from '../cluster/wait-until.ts';
 import { summarizeOperation } from './operation-summary.ts';
 import { type Run, readSummary } from './runs.ts';
 
-/** In the directory of a run. Its times are those of the history. */
+/** Returns the path of a run's timeline, whose times match those of the history. */
 export function timelineFile({ directory }: Pick<Run, 'directory'>): string {
   return join(directory, 'timeline.jsonl');
 }
 
 const followMs = 200;
-/** Longer than the check at the end of a test may take. */
+/** A run that has been silent for this long is considered dead. The final check of a test takes less time. */
 const silentMsMax = 120_000;
 
-/** A run without a summary may also be left from before a power failure. */
+/**
+ * Is the run still in progress? It must also have changed recently, because a power failure also leaves no
+ * summary.
+ */
 export function isRunning(run: Run): boolean {
   const changes = [run.directory, timelineFile(run)].map(
     (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0,
@@ -55,14 +58,14 @@ export async function* followRun(
 
 export interface RecordedTimeline {
   readonly events: readonly TimelineEvent[];
-  /** Those of a run have their times in microseconds. */
+  /** The operations of the history. For a recorded run, their times are in microseconds. */
   readonly operations: readonly Operation[];
 }
 
 export interface TimelineInput {
   readonly name: string;
   readonly text: HistoryText;
-  /** Of the run; null: the history comes from elsewhere. */
+  /** The directory of the run, or null if the history comes from elsewhere. */
   readonly directory: string | null;
   /** Set for a run that has a timeline but no history. */
   readonly isCutOff?: true;
@@ -78,12 +81,13 @@ export function recordedTimeline(input: TimelineInput): RecordedTimeline {
   // Only dsys writes such lines about its cluster into a history.
   const isOwn = directory !== null || found.length > 0;
   const operations = isCutOff ? [] : withNodes(timedOperations({ name, text }, isOwn), found);
-  // The history has them, too, and in more detail.
+  // Drop the timeline's operations, because the history has them in more detail.
   const cluster = isCutOff ? found : found.filter(({ kind }) => kind !== 'operation');
   const opening = cluster.find((event) => event.kind === 'opening');
   const events = [...cluster, ...operations.map(operationEventOf)]
     .filter((event) => event !== opening)
-    // The first status of servers arrives a moment after the first operations.
+    // Move the initial status of a user's servers to the start, because it arrives just after the first
+    // operations.
     .map((event) =>
       'isInitial' in event && opening?.partitions === 0 ? { ...event, t: 0 } : event,
     )
@@ -106,7 +110,10 @@ function isRanked({ call, return: end, times }: Operation): boolean {
   return times[0] === call && times[1] === end;
 }
 
-/** `isOwn`: dsys has written the history, so its times are microseconds. */
+/**
+ * Reads the operations with their times. `isOwn` means that dsys wrote the history, so its times are
+ * microseconds.
+ */
 export function timedOperations(
   { name, text }: Pick<TimelineInput, 'name' | 'text'>,
   isOwn: boolean,
@@ -118,7 +125,10 @@ export function timedOperations(
   return hasOwnTimes ? withTimes(history.operations, wholeText(text)) : history.operations;
 }
 
-/** In a history of events, the checkers only count the lines. Those that dsys writes have a time. */
+/**
+ * Replaces line numbers with timestamps. For a history of events the checkers only count lines, but dsys
+ * writes a time on each.
+ */
 function withTimes(operations: readonly Operation[], text: string): readonly Operation[] {
   const times = text.split('\n').map((line) => Number(jsonObjectIn(line)?.time));
   return operations.map((operation) => {
@@ -130,7 +140,7 @@ function withTimes(operations: readonly Operation[], text: string): readonly Ope
   });
 }
 
-/** The histories of earlier versions name no nodes, but the messages of a test do. */
+/** Fills in the node of each operation from a test's messages, because older histories do not name nodes. */
 function withNodes(
   operations: readonly Operation[],
   events: readonly TimelineEvent[],
@@ -148,11 +158,11 @@ const textLengthMax = 200;
 /** Longer than any key of the store. */
 const keyLengthMax = 2000;
 
-/** Times are in microseconds. An operation without a result is shown for a moment. */
+/** Converts an operation, timed in microseconds, to an event. One without a result is shown as an instant. */
 export function operationEventOf(operation: Operation): OperationEvent & { readonly text: string } {
   const { client, f, request = f, key, node = null, outcome, times } = operation;
   const [call, end] = times;
-  // The result of a transaction repeats its steps.
+  // Omit the input of a successful transaction, because its result repeats the steps.
   const shown = f === 'txn' && outcome === 'ok' ? { ...operation, input: null } : operation;
   const text = shortened(showOperation(shown), textLengthMax);
   const summary = summarizeOperation(operation);
@@ -193,7 +203,7 @@ interface NemesisLine {
   readonly value: { readonly node: string | null; readonly [name: string]: unknown };
 }
 
-/** Histories of other programs have other lines about their clusters. */
+/** Is this a nemesis line in dsys's own format? Histories from other tools use other formats. */
 function isNemesisLine(line: unknown): line is NemesisLine {
   const { process, time, f, value } = (line ?? {}) as Partial<Record<string, unknown>>;
   if (process !== 'nemesis' || typeof time !== 'number' || typeof f !== 'string') return false;

@@ -22,12 +22,15 @@ export interface RunKeeper {
 const ownerFile = 'owner.json';
 const verdictFile = 'verdict.json';
 
-/** Keeps the runs of `dsys test` and `dsys run`, which outlast their nodes. No cluster can have this name. */
+/**
+ * The place for the runs of `dsys test` and `dsys run`, which outlast their nodes. No cluster can have this
+ * name.
+ */
 export function programTests(): RunKeeper {
   return { paths: { runs: join(homeDirectory(), 'test.runs') } };
 }
 
-/** The oldest first. */
+/** Returns the runs, oldest first. */
 export function runsOf({ paths }: RunKeeper): readonly Run[] {
   const numberOf = (name: string) => Number(name.split('-')[0]);
   return namesIn(paths.runs)
@@ -42,7 +45,7 @@ export function createRun(keeper: RunKeeper, what: string): Run {
   for (;;) {
     const last = Number.parseInt(runsOf(keeper).at(-1)?.name ?? '0', 10);
     const run = runAt(runs, `${last + 1}-${what}`);
-    // undefined: another command has just made it.
+    // `mkdirSync` returns undefined if another command has just created this directory.
     if (mkdirSync(run.directory, { recursive: true, mode: 0o700 }) === undefined) continue;
     const owner = { pid: process.pid, startTime: processFacts(process.pid).startTime };
     writeFileWhole(join(run.directory, ownerFile), `${JSON.stringify(owner)}\n`);
@@ -50,7 +53,10 @@ export function createRun(keeper: RunKeeper, what: string): Run {
   }
 }
 
-/** Does the command that has created the run still run? null: an earlier version has not recorded it. */
+/**
+ * Is the command that created the run still running? Null for runs of earlier versions, which did not
+ * record it.
+ */
 export function isOwnerAlive({ directory }: Run): boolean | null {
   const { pid, startTime } = readJsonObjectIfAny(join(directory, ownerFile)) ?? {};
   if (typeof pid !== 'number') return null;
@@ -58,14 +64,17 @@ export function isOwnerAlive({ directory }: Run): boolean | null {
   return found.condition !== 'gone' && found.startTime === startTime;
 }
 
-/** For `dsys ls --runs`. The directory keeps its time, by which `dsys check` finds the newest run. */
+/**
+ * Saves the verdict for `dsys ls --runs`. The directory's timestamp is preserved, because `dsys check`
+ * finds the newest run by it.
+ */
 export function saveLastVerdict(directory: string, verdict: HistoryResult['verdict']): void {
   try {
     const { atimeMs, mtimeMs } = statSync(directory);
     writeFileWhole(join(directory, verdictFile), `${JSON.stringify({ verdict })}\n`);
     utimesSync(directory, atimeMs / 1000, mtimeMs / 1000);
   } catch {
-    // A run on a full or read-only disk can still be checked.
+    // Ignore the error: a run on a full or read-only disk can still be checked.
     return;
   }
 }
@@ -92,13 +101,13 @@ export function saveSummary({ directory }: Run, summary: RunSummary): void {
   writeFileWhole(join(directory, 'summary.json'), `${JSON.stringify(summary)}\n`);
 }
 
-/** null if the workload was killed. */
+/** Reads the run's summary. Null if the workload was killed before writing it. */
 export function readSummary({ directory }: Pick<Run, 'directory'>): RunSummary | null {
   const found = readJsonObjectIfAny(join(directory, 'summary.json'));
   return typeof found?.model === 'string' ? { ...found, model: found.model } : null;
 }
 
-/** A full disk must not end a workload without its faults being healed. */
+/** Writes the history. A write error becomes a `disk-full` error with a hint. */
 export function saveHistory(run: Run, text: string): void {
   try {
     writeFileWhole(run.history, text);

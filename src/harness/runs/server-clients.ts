@@ -1,5 +1,6 @@
 // The clients of a workload on servers of the user. Each stays at one node, so a split has clients on both
-// sides. Besides those that play the workload, every node has one that reads everything (full-reads.ts).
+// sides. Besides the clients that run the workload, every node has one that reads everything
+// (full-reads.ts).
 
 import { seededRandom } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -32,7 +33,7 @@ export interface NodeClient {
   readonly client: WorkloadClient;
   /** Runs `work`, and returns the operations that this client has made in it. */
   record(work: (client: WorkloadClient) => Promise<unknown>): Promise<readonly Recorded[]>;
-  /** Its next operation connects again. */
+  /** Closes the connection. The next operation opens a new one. */
   disconnect(): Promise<void>;
 }
 
@@ -40,12 +41,12 @@ export interface NodeClient {
 const fullReadMsMax = 10_000;
 const errorsKeptMax = 1000;
 const errorsShown = 5;
-/** A status code tells errors apart, so it is no part of this. */
+/** Matches the numbers to mask in error messages. Status codes are kept, because they distinguish errors. */
 const numbers = /(?<!(?:status|code):? )\b\d[\d.:]*\b/gi;
 
 export class ServerClients {
   readonly all: readonly NodeClient[];
-  /** Where clients can be. */
+  /** The nodes to which clients can connect. */
   readonly nodes: readonly string[];
   readonly #settings: ClientSettings;
   readonly #readers = new Map<string, NodeClient>();
@@ -67,7 +68,7 @@ export class ServerClients {
     );
   }
 
-  /** The most frequent ones. */
+  /** The most frequent errors. */
   get errors(): readonly ClientError[] {
     return [...this.#errors.values()].sort((a, b) => b.count - a.count).slice(0, errorsShown);
   }
@@ -81,7 +82,7 @@ export class ServerClients {
     return reader;
   }
 
-  /** For requests that are no part of the history. */
+  /** Stops counting errors, before requests that are not part of the history. */
   stopCountingErrors(): void {
     this.#countsErrors = false;
   }
@@ -120,7 +121,7 @@ export class ServerClients {
     return { node, client, record, disconnect: () => connection.close() };
   }
 
-  /** `text` comes from the user's driver. */
+  /** Counts an error message from the user's driver. */
   #count(text: string, outcome: ClientError['outcome']): void {
     const pattern = `${outcome} ${text.replaceAll(numbers, 'N')}`;
     const known = this.#errors.get(pattern);
@@ -130,7 +131,7 @@ export class ServerClients {
   }
 }
 
-/** Of two texts that differ only in their numbers. */
+/** Merges two texts that differ only in their numbers, replacing each number that differs with N. */
 function commonText(one: string, other: string): string {
   const partsOf = (text: string) => text.split(/(\b\d[\d.:]*\b|\bN\b)/);
   const others = partsOf(other);

@@ -37,7 +37,7 @@ export class ServerSystem extends ProcessSystem {
     return readyServers(this.cluster);
   }
 
-  /** Where a client goes that has no node of its own. */
+  /** Returns the node for a client that is not tied to one: the leader, or else the first suitable node. */
   async leaderOrFirst(): Promise<string> {
     const [leader] = (await this.adapter?.leaders()) ?? [];
     const nodes = this.#loaded === null ? this.nodes : adaptedNodes(this.cluster, this.#loaded);

@@ -1,4 +1,4 @@
-// Plays a workload on servers of the user, through their adapter. A run that proves too little gets a doubt,
+// Runs a workload on servers of the user, through their adapter. A run that proves too little gets a doubt,
 // and is then never valid.
 //
 //   set up ─► read at every node ─► clients and faults ─► recover ─► write ─► read until all agree
@@ -34,14 +34,14 @@ import { describeCrash, WorkloadSystem } from './workload-system.ts';
 
 export interface ServerRun {
   readonly faults: FaultCounts;
-  /** When the clients played the workload. */
+  /** The period during which the clients ran the workload. */
   readonly period: Period;
   readonly convergedMs: number | null;
   readonly doubt: string | null;
   /** Why the history cannot be believed, even if it shows a violation. */
   readonly distrust?: string;
   readonly warnings: readonly string[];
-  /** The most frequent ones. */
+  /** The most frequent client errors. */
   readonly errors: readonly ClientError[];
 }
 
@@ -52,7 +52,7 @@ const callMs = 250;
 /** The first random fault comes after this many microseconds. */
 const faultlessMicros = 1_000_000;
 
-/** Throws `unsupported`. */
+/** Throws `unsupported` if the adapter does not implement this workload. */
 export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadName): void {
   const names = new Set(
     functions.filter((name) => name.includes('.')).map((name) => name.split('.')[0]),
@@ -108,7 +108,10 @@ class ServerWorkload {
     return this.#result();
   }
 
-  /** Without `isLeader`, only trying shows which node accepts writes. */
+  /**
+   * Sets up the workload, trying each node in turn. Without `isLeader`, that is the only way to find one
+   * that accepts writes.
+   */
   async #setUp(leader: string): Promise<void> {
     const nodes = [...new Set([leader, ...this.#clients.nodes])];
     for (const node of nodes)
@@ -136,7 +139,7 @@ class ServerWorkload {
     });
     const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
     const all = [playing, losing, this.#reads.repeat(over.signal)] as const;
-    // All of them end before an error is thrown.
+    // Wait for all tasks to end before throwing the error of any.
     await Promise.allSettled(all);
     const [{ faults, steps }, lose] = await Promise.all(all);
     const lost = lose === 0 ? {} : { lose };
@@ -147,7 +150,10 @@ class ServerWorkload {
     };
   }
 
-  /** A deposed leader may still have writes that it is about to lose, so the recovery comes first. */
+  /**
+   * Waits for recovery, and then runs the final reads. A deposed leader may still show writes that it is
+   * about to lose.
+   */
   async #finish(): Promise<void> {
     const { cluster, adapter, plan, progress, signal } = this.#work;
     const endedMs = monotonicMs();
@@ -254,7 +260,10 @@ class ServerWorkload {
     };
   }
 
-  /** If no fault at all took effect, that is a doubt instead. */
+  /**
+   * Describes the requested faults that had no effect. If none at all had any, that is reported as a doubt
+   * instead.
+   */
   #untestedFaults(): readonly string[] {
     const { effective } = this.#faults;
     const requested = new Set(requestedFaults(this.#work.plan));

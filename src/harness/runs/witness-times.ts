@@ -5,7 +5,7 @@ import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import type { HistoryText, Operation } from '../../verification/checkers/history/history.ts';
 import type { HistoryResult } from '../../verification/checkers/result.ts';
 
-/** `text`: a history that dsys has written, whose times are microseconds. */
+/** Adds real times to the witness. `text` is a history that dsys wrote, with times in microseconds. */
 export function withWitnessTimes(result: HistoryResult, text: HistoryText): HistoryResult {
   const { witness } = result;
   if (witness === undefined) return result;
@@ -21,7 +21,7 @@ export function withWitnessTimes(result: HistoryResult, text: HistoryText): Hist
   return { ...result, witness: timed };
 }
 
-/** By position, from 0. */
+/** Returns the times of the wanted lines, by their position from 0. */
 function timesOfLines(text: HistoryText, wanted: ReadonlySet<number>): ReadonlyMap<number, number> {
   const times = new Map<number, number>();
   let position = 0;

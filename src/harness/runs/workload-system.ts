@@ -12,7 +12,7 @@ import type { ServerWork } from './server-work.ts';
 
 const startMsMin = 30_000;
 
-/** In one line, with the error from the log if there is one. */
+/** Describes a crash in one line, with the error from the log if there is one. */
 export function describeCrash({ message, lastLines }: CrashReport): string {
   const error = lastLines.findLast(namesError);
   return error === undefined ? message : `${message}: ${error.trim()}`;
@@ -21,7 +21,7 @@ export function describeCrash({ message, lastLines }: CrashReport): string {
 export class WorkloadSystem extends ServerSystem {
   /** Why an action on a node has failed; null: none has. */
   failure: string | null = null;
-  /** Those that have ended. */
+  /** The periods during which a node was down that have already ended. */
   readonly downtimes: Downtime[] = [];
   readonly #work: ServerWork;
   readonly #stop = new AbortController();
@@ -33,12 +33,12 @@ export class WorkloadSystem extends ServerSystem {
     this.#work = work;
   }
 
-  /** Aborts at the failure. */
+  /** Aborts when an action on a node fails. */
   get signal(): AbortSignal {
     return this.#stop.signal;
   }
 
-  /** Those that have crashed, or could not be started. */
+  /** Returns the nodes that have crashed or could not be started. */
   downNodes(): readonly string[] {
     return [...this.#failedNodes, ...crashedNodes(this.cluster).map(({ name }) => name)];
   }

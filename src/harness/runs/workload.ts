@@ -64,27 +64,27 @@ const outageMsMin = 5000;
 
 export interface NamedPlan extends WorkloadPlan, ServerPlan {
   readonly workload: WorkloadName;
-  /** What `dsys check` is to test. Default: its own default. */
+  /** The isolation level that `dsys check` should test. Default: that of `dsys check`. */
   readonly isolation?: string | undefined;
 }
 
 export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors'>> {
   readonly run: Run;
   readonly model: string;
-  /** By outcome. */
+  /** The number of operations with each outcome. */
   readonly operations: Readonly<Record<Recorded['outcome'], number>>;
   /** How often each kind of fault has happened. */
   readonly faults: Readonly<Record<string, number>>;
-  /** null: dsys cannot compare the replicas of these servers. */
+  /** The result of comparing the replicas, or null if dsys cannot compare those of these servers. */
   readonly settled: Settled | null;
   /** Why the run cannot be valid, whatever its history shows; null: it can. */
   readonly doubt: string | null;
-  /** Nothing in it is checked yet. */
+  /** The evidence of the run, before any operation has been checked. */
   readonly evidence: Evidence;
 }
 
 interface WorkloadOptions {
-  /** The clients stop early if it aborts. The faults end in any case. */
+  /** Stops the clients early. The faults are healed in any case. */
   readonly signal: AbortSignal;
   readonly progress: WaitProgress;
   /** Where the run is stored. Default: with the cluster. */
@@ -170,7 +170,10 @@ function contextOf(
   };
 }
 
-/** An upstream outlives its clusters, so it may have the keys of an earlier run with this name. */
+/**
+ * Returns the prefix for the run's keys. An upstream server outlives its clusters, so there it includes the
+ * cluster id.
+ */
 function keyPrefix({ file: { servers, clusterId } }: Cluster, run: Run): string {
   const hasUpstream = servers?.services.some(({ upstreams }) => upstreams !== undefined);
   return hasUpstream ? `${run.name}-${clusterId.slice(0, 8)}/` : `${run.name}/`;
@@ -218,7 +221,7 @@ async function assertPlayable(cluster: Cluster, plan: NamedPlan): Promise<void> 
   for (const fault of faults) expectFault(cluster, fault);
 }
 
-/** Needs no running cluster. Throws `unsupported`. */
+/** Throws `unsupported` if these servers cannot run the plan. It needs no running cluster. */
 export async function assertPlayableOn(
   servers: ServerFacts,
   { workload, faults }: NamedPlan,
@@ -273,7 +276,7 @@ async function whileNodesRun<Result>(
   });
 }
 
-/** Reads of a store that accepts no writes cannot be wrong. */
+/** Returns a doubt if no write succeeded, because reads of an empty store cannot be wrong. */
 function idleness(operations: readonly Recorded[]): string | null {
   const done = operations.filter(({ outcome }) => outcome === 'ok');
   if (done.length === 0) return 'no operation succeeded, so there is nothing to check';
@@ -281,7 +284,7 @@ function idleness(operations: readonly Recorded[]): string | null {
   return hasWritten ? null : 'no write succeeded, so there is nothing to check';
 }
 
-/** The workload starts only the nodes that it has stopped itself. */
+/** Warns about nodes that are down at the end. The workload restarts only those that it stopped itself. */
 function downWarnings(cluster: Cluster): readonly string[] {
   const down = cluster.nodes.filter((node) => hasEnded(cluster, node));
   return down.length === 0 ? [] : [`not running at the end, so not compared: ${down.join(', ')}`];
@@ -297,7 +300,7 @@ function tally(operations: readonly Recorded[]): WorkloadResult['operations'] {
 
 interface Settled {
   readonly verdict: 'equal' | 'different' | 'unsettled';
-  /** After the end of the workload. */
+  /** How long after the end of the workload the comparison finished. */
   readonly afterMs: number;
   /** What is wrong; null: nothing. */
   readonly difference: string | null;
@@ -308,7 +311,7 @@ interface Settled {
 type ReplicaState = ReplicaHash & Partial<EtcdHash> & { readonly node: string };
 
 const pollMs = 100;
-/** A replica that is behind and applies nothing for so long will never catch up. */
+/** A lagging replica that applies nothing for this long will never catch up. */
 const stuckMs = 10_000;
 
 /**
@@ -350,7 +353,10 @@ export async function settle(
   return { verdict: 'unsettled', afterMs, difference, silence };
 }
 
-/** Of an attached cluster, dsys knows no processes. */
+/**
+ * Has the node been stopped by a command? Always false for an attached cluster, whose processes dsys does
+ * not know.
+ */
 function hasEnded({ paths }: Cluster, node: string): boolean {
   return liveProcess(paths, node) === null && readLastAction(nodePaths(paths, node)) !== null;
 }

@@ -9,13 +9,15 @@ import { placeholdersIn } from './placeholders.ts';
 
 const word = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+|\S|\n/g;
 const commentOrWord = new RegExp(`#.*|${word.source}`, 'g');
-/** YAML keeps the line breaks around lines that are indented further, although the block is folded. */
+/**
+ * Matches the line breaks that YAML keeps in a folded block: those around lines that are indented further.
+ */
 const unfoldedBreak = /\\?(?<!\n)\n(?=[ \t])|(?<=^[ \t].*)\\?\n(?=.)/gm;
 const quoting = /\\([\s\S])|'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"/g;
 const operator = /^(?:&&?|\|\|?|;|\d?>>?\S*|<)$/;
 const useShell = `write a script, or use a shell: sh -c 'mkdir "$DSYS_DIR/a" && …'`;
 
-/** A text, or a list with one argument in each item. */
+/** Reads a command, given as one string or as a list of arguments. */
 export function readCommand(found: YamlValue): CommandLine {
   const isList = Array.isArray(found.value);
   const command = isList ? found.items('a command').map(readArgument) : splitCommand(found);
@@ -38,7 +40,7 @@ export function readSteps(found: YamlValue | null): readonly CommandLine[] {
   });
 }
 
-/** YAML takes `{port}` without quotes for a mapping. */
+/** Reads one argument, with a helpful error for an unquoted `{port}`, which YAML parses as a mapping. */
 export function readArgument(found: YamlValue): string {
   const { value } = found;
   const [name, ...more] = typeof value === 'object' && value !== null ? Object.keys(value) : [];
@@ -88,7 +90,10 @@ function splitLines(found: YamlValue): string[][] {
   return lines.filter((words) => words.length > 0);
 }
 
-/** A directory or a setting could contain anything that has a meaning for the shell. */
+/**
+ * Rejects directory and setting placeholders in a shell script, because their values could contain shell
+ * syntax.
+ */
 function assertNoShellText(
   found: YamlValue,
   [program = '', option = '', script = '']: CommandLine,

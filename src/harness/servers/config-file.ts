@@ -22,12 +22,12 @@ import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
 import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
 
 export interface ServerConfig {
-  /** Of the cluster. */
+  /** The name of the cluster. */
   readonly name: string | undefined;
   readonly servers: ServerFacts;
 }
 
-/** A test compares both lists with the JSON Schema. */
+/** The allowed keys. A test checks that this list and the next match the JSON Schema. */
 export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url', 'adapter'];
 export const serviceKeys = [
   ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
@@ -38,7 +38,10 @@ const portsMax = 16;
 const namePattern = /^[a-z][a-z0-9_-]{0,23}$/i;
 const hint = 'docs/reference/configuration.md describes the file';
 
-/** `chosen`: values of its settings. Throws `config-invalid`, or `start-failed` if a program is missing. */
+/**
+ * Reads the file, with the `chosen` values for its settings. Throws `config-invalid`, or `start-failed` if
+ * a program is missing.
+ */
 export async function readServerConfig(file: string, chosen: Texts): Promise<ServerConfig> {
   const text = readGivenFile(file, 'a configuration file');
   refuseProcfile(file, text);
@@ -208,7 +211,7 @@ function readReady(found: YamlValue | null): Pick<Service, 'readyPath' | 'readyC
   return { readyPath: path ?? found.fail('expected GET and a path', 'for example: GET /health') };
 }
 
-/** Of `GET /health` or `/health`. */
+/** Extracts the path from `GET /health` or `/health`. */
 export function readyPathOf(ready: string): string | undefined {
   return /^(?:GET +)?(\/[!-~]*)$/.exec(ready)?.[1];
 }
@@ -270,7 +273,7 @@ function assertNoTypos(root: YamlValue, servers: ServerFacts): void {
   }
 }
 
-/** `elsewhere`: the placeholders of other parts of the file. */
+/** Rejects unknown placeholders. `elsewhere` lists those that are valid only in other parts of the file. */
 function assertKnown(
   found: YamlValue,
   text: string,

@@ -25,10 +25,13 @@ function matchingPaths(pattern: string): readonly string[] {
     .flatMap((name) => matchingPaths(`${parent}${name}${rest}`));
 }
 
-/** `root`: the file, which may say how to install a service and whether root may run it. */
+/**
+ * Throws if a program cannot run here. `root` is the parsed file, which may say how to install it and
+ * whether root may run it.
+ */
 export function assertInstalled(root: YamlValue, { services, setup, env, directory }: ServerFacts) {
   const assertFound = (commands: readonly CommandLine[], path = '', install?: string): void => {
-    // A program that is named by its path may be made by a step.
+    // Skip programs that are named by a path, because a step may still create them.
     const names = commands
       .flatMap((command) => command.slice(0, 1))
       .filter((name) => !/[/{]/.test(name));

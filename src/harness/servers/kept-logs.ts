@@ -7,7 +7,10 @@ import { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 
-/** Writes NODE.log for every process. Returns the directory, or null if that fails. Default: a new one. */
+/**
+ * Copies each process's log to NODE.log in `directory`, by default a new one. Returns the directory, or
+ * null on failure.
+ */
 export function keepLogs({ paths }: Pick<Cluster, 'paths'>, directory?: string): string | null {
   try {
     const entries = readdirSync(paths.root, { withFileTypes: true });
@@ -24,7 +27,10 @@ export function keepLogs({ paths }: Pick<Cluster, 'paths'>, directory?: string):
   }
 }
 
-/** For an error after which the cluster is deleted. */
+/**
+ * Saves the logs of a failed start and adds their location to the error, because the cluster is about to be
+ * deleted.
+ */
 export function withKeptLogs(cluster: Cluster, cause: unknown): unknown {
   if (!(cause instanceof DsysError) || !['start-failed', 'not-ready'].includes(cause.code))
     return cause;

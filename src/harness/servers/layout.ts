@@ -8,7 +8,7 @@ export function nodesOfService({ name, count }: Pick<Service, 'name' | 'count'>)
   return Array.from({ length: count }, (_, at) => `${name}${at + 1}`);
 }
 
-/** In the order of the services. */
+/** Returns the names of all nodes, in the order of their services. */
 export function serverNodes({
   services,
 }: {
@@ -17,7 +17,10 @@ export function serverNodes({
   return services.flatMap(nodesOfService);
 }
 
-/** The service of `dsys run -- SERVER` is left out, because its name `node` is no target. */
+/**
+ * Returns the nodes of each service. The implicit service of `dsys run -- SERVER` is left out, because
+ * `node` is not a valid target.
+ */
 export function nodesByService(
   servers: ServerFacts | undefined,
 ): ReadonlyMap<string, readonly string[]> {
@@ -25,7 +28,7 @@ export function nodesByService(
   return new Map(named.map((service) => [service.name, nodesOfService(service)]));
 }
 
-/** undefined: the nodes of the cluster are not servers of the user. */
+/** Returns the node's service, or undefined if the cluster does not consist of a user's servers. */
 export function serviceOf(
   { file }: { readonly file: Pick<ClusterFile, 'servers'> },
   node: string,
@@ -59,11 +62,11 @@ export interface Address {
 }
 
 interface Upstream extends Address {
-  /** As it was given. */
+  /** The address as the user wrote it. */
   readonly text: string;
 }
 
-/** Where the server of this node is if others have started it; otherwise null. */
+/** Returns the address of the node's server if it was started outside dsys, or else null. */
 export function upstreamOf(
   cluster: Parameters<typeof serviceOf>[0],
   node: string,
@@ -73,7 +76,7 @@ export function upstreamOf(
   return address === undefined ? null : parseUpstream(address);
 }
 
-/** Throws `usage`. An address of IPv6 is in brackets. */
+/** Parses `HOST:PORT`, with an IPv6 address in brackets. Throws `usage` if it is invalid. */
 export function parseUpstream(text: string): Upstream {
   const [, name, bracketed, port] = /^(?:([\w.-]+)|\[([\da-f:.]+)\]):(\d{1,5})$/i.exec(text) ?? [];
   const host = name ?? bracketed;

@@ -10,7 +10,7 @@ const composeNames = ['compose', 'docker-compose'].flatMap((stem) => [
   `${stem}.yml`,
 ]);
 
-/** Of the current directory. */
+/** Returns the name of a Compose file or Procfile in the current directory, if there is one. */
 export function findFileOfAnotherTool(): string | undefined {
   return [...composeNames, 'Procfile'].find((name) => existsSync(name));
 }
@@ -48,7 +48,7 @@ export function refuseComposeFile(file: string, root: YamlValue): void {
   throw refusal(`${file} describes containers, which dsys does not start`, hint, services);
 }
 
-/** From `[HOST:]PUBLISHED:TARGET[/tcp]`, or from the long form. */
+/** Extracts the published port from `[HOST:]PUBLISHED:TARGET[/tcp]` or from Compose's long syntax. */
 function publishedPort(port: unknown): readonly string[] {
   const { published, protocol = 'tcp' } = Object(port);
   const found = String(published ?? /(?:^|:)(\d+):\d+(?:\/tcp)?$/.exec(String(port))?.[1]);

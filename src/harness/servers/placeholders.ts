@@ -14,7 +14,7 @@ export interface NodePort {
   readonly proxied: number;
 }
 
-/** Where a node is. */
+/** The directory and ports of a node. */
 export interface Site {
   readonly directory: string;
   readonly ports: readonly NodePort[];
@@ -28,7 +28,7 @@ type Facts = Pick<ServerFacts, 'services' | 'settings'>;
 type Entries = readonly (readonly [name: string, value: string | number])[];
 
 export const host = '127.0.0.1';
-/** `${name}` belongs to shells and scripts. */
+/** Matches `{name}`, but not `${name}`, which belongs to shells and scripts. */
 const placeholder = /(?<!\$)\{([a-z][\w.-]*)\}/gi;
 
 export function fill(text: string, values: Texts): string {
@@ -41,7 +41,10 @@ export function placeholdersIn(text: string): readonly string[] {
   return [...text.matchAll(placeholder)].map(([, name = '']) => name);
 }
 
-/** Without `node`: what `setup` and the URL of the cluster can use. */
+/**
+ * Returns the values of a node's placeholders. Without `node`, returns those for `setup` and the cluster's
+ * URL.
+ */
 export function placeholderValues(
   facts: Facts,
   siteOf: (node: string) => Site,
@@ -59,7 +62,7 @@ export function placeholderValues(
   return Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
 }
 
-/** `{db1.address}` is also in `DSYS_DB1_ADDRESS`. */
+/** Turns placeholders into environment variables: `{db1.address}` becomes `DSYS_DB1_ADDRESS`. */
 export function variablesOf(values: Texts): Texts {
   const nameOf = (name: string) => `DSYS_${name.toUpperCase().replaceAll(/[.-]/g, '_')}`;
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [nameOf(name), value]));
@@ -105,7 +108,7 @@ function ownEntries(service: Service, node: string, siteOf: (node: string) => Si
   ];
 }
 
-/** `kind` alone stands for the first port. */
+/** Creates a `kind.NAME` placeholder for each port, plus a plain `kind` for the first one. */
 function perPort(
   kind: string,
   ports: readonly string[],
@@ -141,8 +144,8 @@ export function placeholderNames(facts: Facts, service?: Service): readonly stri
 }
 
 /**
- * Other words in braces are left alone. A text with spaces may be a script, so there only a word with a dot
- * counts as a placeholder, if it begins like one.
+ * Finds a misspelled placeholder, and ignores other words in braces. A text with spaces may be a script, so
+ * there a word counts only if it has a dot and begins like a placeholder.
  */
 export function findTypo(
   text: string,

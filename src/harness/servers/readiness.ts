@@ -17,11 +17,11 @@ import { earlyEnd, type Obstacle, startFailure, usePort } from './server-exit.ts
 import { launchOf } from './sites.ts';
 
 const responseMsMax = 2000;
-/** A command may be a program that starts slowly. */
+/** The timeout of a readiness command, which may be slow to start. */
 const commandMsMax = 5000;
 const pollMs = 50;
 
-/** False while it is paused. */
+/** Is the process that represents the node running? False while it is paused. */
 export function isServing(cluster: Cluster, node: string): boolean {
   return isRunning(cluster.paths, processOf(cluster, node));
 }
@@ -33,7 +33,7 @@ export async function readyServers(cluster: Cluster): Promise<readonly string[]>
   return running.filter((_, at) => obstacles[at] === null);
 }
 
-/** Rejects if one of them ends or the time is over. */
+/** Waits for the servers to reach the goal. Rejects if one of them exits or time runs out. */
 export async function waitForServers(
   cluster: Cluster,
   nodes: readonly string[],
@@ -90,7 +90,10 @@ function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: Wai
   }).with({ libraryWording: { hint: `${hint}, or raise timeoutMs` }, cause: undefined });
 }
 
-/** null: the server has reached the goal. One that need not listen only has to run. */
+/**
+ * Returns what keeps the server from the goal, or null if it has reached it. A server without ports only
+ * has to run.
+ */
 async function obstacleOf(
   cluster: Cluster,
   node: string,
@@ -129,7 +132,7 @@ async function commandObstacle(
   return { node, what, hint: 'give `ready` a command that exits with 0' };
 }
 
-/** Connects, and sends nothing. null: it has worked. */
+/** Opens a connection without sending anything. Returns why that failed, or null on success. */
 function refusalOf({ host, port }: Address): Promise<string | null> {
   return new Promise((resolve) => {
     const finish = (reason: string | null): void => {

@@ -13,13 +13,16 @@ import { namesError } from './server-exit.ts';
 
 const errorLengthMax = 200;
 
-/** A node that is just being started also looks like a crashed one, but it has no exit code. */
+/**
+ * Records crashed nodes. One that is just being started also looks crashed, but has no exit code and is
+ * skipped.
+ */
 export function recordCrashes(cluster: Cluster): void {
   for (const { name, crash } of crashedNodes(cluster))
     if (crash !== null && crash.exitCode !== null) recordCrash(cluster, name, crash);
 }
 
-/** Once for each process, although several commands may notice it. */
+/** Records a crash only once per process, although several commands may notice it. */
 export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport): void {
   const pid = readPidRecord(nodePaths(paths, node))?.pid ?? null;
   const isKnown = readEvents(paths).some(
@@ -33,7 +36,7 @@ export function recordCrash({ paths }: Cluster, node: string, crash: CrashReport
   recordEvent(paths, { kind: 'crash', node, detail: { pid, exitCode, signal, why } });
 }
 
-/** A timeline asks for the roles only once a second, so this is for moments at which they must be exact. */
+/** Records the roles now, for moments when they must be exact. A timeline only polls them once a second. */
 export async function recordRoles(cluster: Cluster): Promise<void> {
   const { leaders, followers } = (await askRoles(cluster)) ?? {};
   if (leaders) recordEvent(cluster.paths, { kind: 'roles', detail: { leaders, followers } });

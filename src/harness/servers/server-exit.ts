@@ -14,14 +14,17 @@ import { serviceOf } from './layout.ts';
 import { host } from './placeholders.ts';
 
 interface ServerExit {
-  /** As in a shell: 128 plus the number of a signal. null: it is not known. */
+  /** The exit code, or 128 plus the signal number as in a shell. Null if it is unknown. */
   readonly exitCode: number | null;
   readonly signal: string | null;
   /** Such as `ended with exit code 1`. */
   readonly text: string;
 }
 
-/** Node.js prints whole objects after an error, and Go the stacks of all goroutines. */
+/**
+ * How much output to read. Node.js prints whole objects after an error, and Go the stacks of all
+ * goroutines.
+ */
 const outputBytesMax = 256 << 10;
 const errorsShown = 3;
 const lastShown = 5;
@@ -35,7 +38,7 @@ export function exitOf(paths: NodePaths): ServerExit {
   return { exitCode, signal, text };
 }
 
-/** The monitor writes it a moment after the server has ended. */
+/** Waits for the exit status, which the monitor writes a moment after the server has ended. */
 export async function waitForExitStatus(paths: NodePaths): Promise<void> {
   const record = readPidRecord(paths);
   const ask = () => record === null || !isMonitored(record) || null;
@@ -77,18 +80,19 @@ export interface Obstacle {
   readonly subject?: string;
   readonly what: string;
   readonly hint: string;
-  /** Waiting does not help. */
+  /** True if waiting longer will not help. */
   readonly isFinal?: boolean;
 }
 
 export const usePort = `let the server listen at ${host} and {port} or $DSYS_PORT`;
 
-/** Of a server that has ended while it was starting. */
+/** Describes why a server exited while it was starting. */
 export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle> {
   const files = nodePaths(cluster.paths, node);
   await waitForExitStatus(files);
   const lines = outputOf(files);
-  // The shell that starts the server has this name (child-process.ts).
+  // The prefix `dsys: ` comes from the shell that starts the server, which runs under that name
+  // (child-process.ts).
   if (lines.at(-1)?.startsWith('dsys: '))
     return {
       node,

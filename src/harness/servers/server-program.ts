@@ -29,7 +29,7 @@ export async function startServer(
   const service = serviceOf(cluster, node);
   assert(service !== undefined, () => `${node} belongs to no service`);
   await initialize(cluster, node, service, limit);
-  // The scripts may come from `files` or `init`, so they cannot be checked earlier.
+  // Check the scripts only now, because `files` or `init` may have just created them.
   for (const command of [service.command, service.readyCommand ?? []])
     assertUnixLineEnds(launchOf(cluster, command, node));
   const launch = { ...launchOf(cluster, service.command, node), stopSignal: service.stopSignal };
@@ -65,7 +65,7 @@ interface Step {
   readonly node?: string;
 }
 
-/** What a step leaves running is killed. */
+/** Runs an init or setup step, and kills any processes that it leaves running. */
 async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<void> {
   const { kind, command, node = setupName } = step;
   const launch = launchOf(cluster, command, step.node);

@@ -6,12 +6,13 @@ import type { ClusterReport, NodeReport } from '../cluster/status/report.ts';
 import { askRoles, type Roles } from './adapters/roles.ts';
 import { clusterUrl, endpointOf, serversOf } from './sites.ts';
 
-/** `probe`: makes the report on the processes. */
+/** Adds the details of a user's servers to the report on their processes, which `probe` creates. */
 export async function serverReport(
   cluster: Cluster,
   probe: () => Promise<ClusterReport>,
 ): Promise<ClusterReport> {
-  // First, so that the connections of the adapter are closed when those that bypass the proxy are listed.
+  // Ask for the roles first, so that the adapter's connections are closed before bypassing connections are
+  // listed.
   const roles = await askRoles(cluster).catch(noRoles);
   const report = await probe();
   const nodes = report.nodes.map((node): NodeReport => {
@@ -46,7 +47,9 @@ function roleOf(node: string, { leaders, followers }: Roles): 'leader' | 'follow
   return followers.includes(node) ? 'follower' : null;
 }
 
-/** The adapter may have been edited since the start. */
+/**
+ * Turns an adapter error into a reported problem, because the adapter may have been edited since the start.
+ */
 function noRoles(cause: unknown): Roles {
   if (cause instanceof DsysError)
     return { nodes: [], leaders: [], followers: [], problem: cause.message };

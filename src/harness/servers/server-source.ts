@@ -62,7 +62,7 @@ export async function describeServers(source: ServerSource): Promise<ServerConfi
     throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
   const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
   const described = await readServerConfig(file, chosen);
-  // A missing driver is reported before a server starts.
+  // Load the adapter now, so that a missing driver is reported before any server starts.
   if (described.servers.adapter !== undefined)
     await withAdapter(described.servers, () => undefined);
   return described;

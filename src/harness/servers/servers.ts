@@ -46,7 +46,10 @@ export async function withServers<Result>(
   }
 }
 
-/** The reaper deletes the directory, so it must never get one that belongs to somebody else. */
+/**
+ * Creates the cluster's directory and its reaper. The reaper deletes the directory, so it must never belong
+ * to someone else.
+ */
 function claim(paths: ClusterPaths): Reaper {
   makeHome(paths);
   if (existsSync(paths.root)) throw nameTaken(paths);
@@ -60,13 +63,16 @@ function claim(paths: ClusterPaths): Reaper {
   return reaper;
 }
 
-/** Resolves when `signal` aborts, or `dsys rm` has deleted the cluster. Only `onCrash` keeps logs. */
+/**
+ * Watches for crashes until `signal` aborts or `dsys rm` deletes the cluster. Logs are kept only if
+ * `onCrash` is given.
+ */
 export async function watchServers(
   cluster: Cluster,
   onCrash: OnCrash | null,
   signal?: AbortSignal,
 ): Promise<void> {
-  // For a moment, a node that another command starts or deletes looks like a crashed one.
+  // Count sightings, because a node that another command is starting or deleting briefly looks crashed.
   let timesSeen = new Map<string, number>();
   while (!signal?.aborted && existsSync(cluster.paths.root) && !isReplaced(cluster)) {
     const crashed = crashedNodes(cluster);
@@ -90,7 +96,7 @@ async function report(cluster: Cluster, name: string, onCrash: OnCrash | null): 
   });
 }
 
-/** It was deleted, and another cluster has its name now. */
+/** Has the cluster been deleted, and its name reused by another? */
 function isReplaced({ file: { name, clusterId } }: Cluster): boolean {
   return allClusters().some(({ file }) => file.name === name && file.clusterId !== clusterId);
 }

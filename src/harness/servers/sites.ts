@@ -14,12 +14,12 @@ import { addressOf, fill, placeholderValues, type Site, variablesOf } from './pl
 export interface Endpoint {
   readonly name: string;
   readonly service: string;
-  /** Of its first port, as `HOST:PORT`; empty if it has none. */
+  /** The address of the node's first port, as `HOST:PORT`. Empty if it has none. */
   readonly address: string;
-  /** By the name of the port. */
+  /** The node's addresses, by port name. */
   readonly addresses: Texts;
   readonly url: string | null;
-  /** Where its server is, if others have started it. */
+  /** The address of the server, if it was started outside dsys. */
   readonly upstream?: string | undefined;
 }
 
@@ -32,7 +32,10 @@ export function dataDirectory({ paths }: Cluster, node: string): string {
   return join(nodePaths(paths, node).root, 'data');
 }
 
-/** `isDirect`: with the ports at which the server listens, so that no fault is in the way. */
+/**
+ * Returns how to reach a node. With `isDirect`, it uses the server's own ports, which bypass the proxy and
+ * its faults.
+ */
 export function endpointOf(cluster: Cluster, node: string, { isDirect = false } = {}): Endpoint {
   const service = serviceOf(cluster, node);
   assert(service !== undefined, () => `${node} belongs to no service`);
@@ -48,7 +51,10 @@ export function endpointOf(cluster: Cluster, node: string, { isDirect = false } 
   };
 }
 
-/** Of any cluster, as `HOST:PORT`; empty for a server without ports. */
+/**
+ * Returns a node's client address as `HOST:PORT`, for any kind of cluster. Empty for a server without
+ * ports.
+ */
 export function clientAddress(cluster: Cluster, node: string): string {
   const hasPorts = serviceOf(cluster, node)?.ports.length !== 0;
   return hasPorts ? addressOf(publicPorts(cluster, node).client) : '';
@@ -62,7 +68,7 @@ export function clusterUrl(cluster: Cluster): string | null {
   return first === undefined ? null : endpointOf(cluster, `${first.name}1`).url;
 }
 
-/** Without `node`, the command belongs to `setup`. */
+/** Fills in a command's placeholders and environment. Without `node`, the command is a step of `setup`. */
 export function launchOf(cluster: Cluster, command: CommandLine, node?: string): LaunchOptions {
   const { directory, env } = serversOf(cluster);
   const values = valuesOf(cluster, node);

@@ -32,18 +32,18 @@ export async function startInOrder(
   }
 }
 
-/** For a new cluster whose nodes are ready. */
+/** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
 export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
   await runSetup(cluster, limit);
   if (!hasAdapter(cluster)) return;
   await withAdapter(serversOf(cluster), async (adapter) => {
-    // Otherwise Ctrl-C would wait for a `setUp` that hangs.
+    // Close the adapter on abort, or Ctrl-C would wait for a `setUp` that hangs.
     limit.signal?.addEventListener('abort', () => adapter.thread.close());
     if (adapter.functions.includes('setUp')) await setUpAdapter(cluster, adapter, limit);
     const missing = await waitUntilFormed(cluster, adapter, limit);
     assertNotInterrupted(limit);
     if (missing === null) return;
-    // A node that has ended explains more.
+    // First check whether a node has exited, which would be the more useful error.
     await waitForServers(cluster, cluster.nodes, limit, 'listening');
     if (adapter.thread.bug !== null) throw adapterFailed(adapter, missing);
     throw new DsysError({
@@ -55,7 +55,10 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
   });
 }
 
-/** Any node may have won the first election, and the others may refuse writes. */
+/**
+ * Calls the adapter's `setUp`, trying each node in turn, because only the one that won the first election
+ * may accept writes.
+ */
 async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: WaitLimit) {
   const adapted = adaptedNodes(cluster, adapter);
   const service = serviceOf(cluster, adapted[0] ?? '');
@@ -76,7 +79,7 @@ async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: Wai
     );
     await connection.close();
     if (failure?.details.hadNoEffect) refusals += 1;
-    // A node that has ended explains more.
+    // First check whether a node has exited, which would be the more useful error.
     if (failure !== null) await waitForServers(cluster, cluster.nodes, limit, 'listening');
     return failure?.outcome !== 'failed' || adapter.thread.bug !== null || null;
   };

@@ -6,7 +6,7 @@ import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
 export interface TestCluster extends AsyncDisposable {
-  /** For commands beside the test: `DSYS_HOME=… dsys status`. */
+  /** The cluster's DSYS_HOME, for running commands alongside the test: `DSYS_HOME=… dsys status`. */
   readonly home: string;
   /** `redis://127.0.0.1:…`, if the cluster was started with `redis: true`. */
   readonly redisUrl: string | null;
@@ -18,16 +18,16 @@ export interface TestCluster extends AsyncDisposable {
   readonly url: string | null;
   /** The URL of each node that has one, by its name. */
   readonly urls: Readonly<Record<string, string>>;
-  /** Another client. It is closed with the cluster. */
+  /** Opens another client, which is closed when the cluster stops. */
   connect(options?: Pick<ConnectOptions, 'name'>): Promise<Db>;
 
   /**
-   * Targets are node names such as `node1`, or `leader`, `followers`, `one`, `minority`, `majority`,
-   * `all`. Returns the names of the nodes.
+   * Kills the target nodes and returns their names. A target is a node name such as `node1`, or `leader`,
+   * `followers`, `one`, `minority`, `majority` or `all`.
    */
   kill(target: string, options?: { readonly loseUnsynced?: boolean }): Promise<readonly string[]>;
   pause(target: string): Promise<readonly string[]>;
-  /** Resumes those of the nodes that are paused. Default: all. */
+  /** Resumes the target nodes that are paused. Default: all. */
   resume(target?: string): Promise<readonly string[]>;
   /** Starts nodes that are down, and resumes paused ones. Default: all. */
   start(target?: string): Promise<readonly string[]>;
@@ -47,11 +47,13 @@ export interface TestCluster extends AsyncDisposable {
   isolate(target: string, options?: Pick<SplitOptions, 'reset'>): Promise<readonly string[]>;
   /** Delays all messages by milliseconds, or by a time such as `'100ms'`. */
   slow(link: Link, delay: number | string): Promise<void>;
-  /** Behind a proxy, it can also limit the bandwidth, and affect only some connections. */
+  /**
+   * For clusters behind a proxy, the options can also limit the bandwidth or affect only some connections.
+   */
   slow(link: Link, options: SlowOptions): Promise<void>;
   /** Loses a share of the messages, such as `0.3` or `'30%'`. */
   flaky(link: Link, share: number | string): Promise<void>;
-  /** Behind a proxy, it can also break connections. */
+  /** For clusters behind a proxy, the options can also break connections. */
   flaky(link: Link, options: FlakyOptions): Promise<void>;
   /** Delivers a share of the messages twice. */
   dup(link: Link, share: number | string): Promise<void>;
@@ -80,8 +82,8 @@ export interface TestCluster extends AsyncDisposable {
   /** Ends all faults. It neither starts nor resumes nodes. */
   heal(): Promise<void>;
   /**
-   * Why faults miss their target at the moment, for example because servers bypass the proxy. Faults, `heal`
-   * and `stop` also emit these as process warnings of the type `DsysWarning`.
+   * Reports why faults currently have no effect, for example because servers bypass the proxy. Starting a
+   * fault, `heal` and `stop` also emit these as process warnings of the type `DsysWarning`.
    */
   warnings(): Promise<readonly FaultWarning[]>;
 
@@ -94,7 +96,10 @@ export interface TestCluster extends AsyncDisposable {
 
   /** Asks every node for its state. */
   status(): Promise<ClusterStatus>;
-  /** `leader`: every partition has one. `all-up`: every node responds. `converged`: replicas are equal. */
+  /**
+   * Waits for a goal. `leader`: every partition has a leader. `all-up`: every node responds. `converged`:
+   * the replicas are equal.
+   */
   waitFor(
     goal: 'leader' | 'all-up' | 'converged',
     options?: { readonly timeoutMs?: number },
@@ -123,9 +128,9 @@ export interface TestCluster extends AsyncDisposable {
    */
   check(options?: CheckOptions): Promise<CheckedCalls>;
   /**
-   * For a test that has failed in another way than by `check`: writes the page, the history and the logs to a
-   * new directory in `artifacts`, and returns its path. Call it before `cleanup` or `stop`. Without
-   * `artifacts` and DSYS_ARTIFACTS, it does nothing and returns null.
+   * Saves the page, the history and the logs of a test that failed for a reason other than `check`. They go
+   * to a new directory in `artifacts`, whose path is returned. Call it before `cleanup` or `stop`. Without
+   * `artifacts` or DSYS_ARTIFACTS, it does nothing and returns null.
    */
   saveArtifacts(name?: string): Promise<string | null>;
   /** Ends all nodes and deletes their files. */
@@ -135,7 +140,7 @@ export interface TestCluster extends AsyncDisposable {
 /** A target, or several. */
 type Group = string | readonly string[];
 
-/** A target for all links of these nodes, or two for the links between them. */
+/** One target, meaning all links of its nodes, or a pair of targets, meaning the links between them. */
 export type Link = string | readonly [string, string];
 
 export interface SplitOptions {
@@ -165,7 +170,7 @@ export interface ClusterStatus {
     readonly role?: 'leader' | 'follower' | null;
   }[];
   readonly consensus: {
-    /** Its leader is the target `leader`. */
+    /** The control group. Its leader is the node that the target `leader` selects. */
     readonly control: {
       readonly leader: string | null;
       readonly term: number;
@@ -180,7 +185,7 @@ export interface ClusterStatus {
   };
   readonly data: {
     readonly keys: number;
-    /** Numbers of partitions. */
+    /** The number of partitions with too few reachable replicas. */
     readonly underReplicated: number;
     readonly unavailable: number;
     readonly pendingOneWrites: number;
@@ -188,7 +193,7 @@ export interface ClusterStatus {
   };
   readonly faults: readonly {
     readonly id: string;
-    /** As in the JSON, so a split has the kind `partition`. */
+    /** The kind as it appears in JSON output, where a split is called `partition`. */
     readonly kind: string;
     readonly summary: string;
     readonly targets: readonly string[];
@@ -210,16 +215,21 @@ export interface StreamFaultOptions {
   readonly bandwidth?: number | string;
   /** For `slow`: data arrives in pieces of at most this size. */
   readonly slice?: number | string;
-  /** For `flaky`, `reset`, `ignore` and `lose`: so many bytes of each connection pass first. */
+  /**
+   * For `flaky`, `reset`, `ignore` and `lose`: how many bytes of each connection pass before the fault
+   * applies.
+   */
   readonly afterBytes?: number | string;
-  /** Only the first so many connections, a share such as `'30%'`, or those that are open now. */
+  /**
+   * Limits the fault to the first N connections, to a share such as `'30%'`, or to those that are open now.
+   */
   readonly connections?: number | `${number}%` | 'open';
 }
 
 export interface SlowOptions extends Omit<StreamFaultOptions, 'afterBytes'> {
   /** Default: 100, but 0 with `bandwidth` or `slice`. */
   readonly delayMs?: number;
-  /** Only what the first target sends. */
+  /** Affects only what the first target sends. */
   readonly oneWay?: boolean;
 }
 
@@ -227,20 +237,20 @@ export interface SlowOptions extends Omit<StreamFaultOptions, 'afterBytes'> {
 export interface FlakyOptions extends Pick<StreamFaultOptions, 'afterBytes' | 'connections'> {
   /** Such as `0.3` or `'30%'`. Default: 0.2. */
   readonly share?: number | string;
-  /** Closes one side of each connection, and does not tell the other. */
+  /** Closes one side of each connection without notifying the other. */
   readonly halfOpen?: boolean;
-  /** Only what the first target sends. */
+  /** Affects only what the first target sends. */
   readonly oneWay?: boolean;
 }
 
 export interface ClientFaultOptions extends StreamFaultOptions {
   /** For `slow`. Default: 100, but 0 with `bandwidth` or `slice`. */
   readonly delayMs?: number;
-  /** For `reset`, `ignore`, `slow` and `lose`: only so many requests. */
+  /** For `reset`, `ignore`, `slow` and `lose`: how many requests to affect. */
   readonly times?: number;
   /** @deprecated Use `times`. */
   readonly first?: number;
-  /** For `reset` at `redis`: the command takes effect first. */
+  /** For `reset` at `redis`: resets the connection after the command has taken effect. */
   readonly after?: boolean;
   /**
    * For `reset`, `slow` and `half-open` behind a proxy. Default: `requests`, but `both` with `bandwidth`,
@@ -258,11 +268,11 @@ export interface LoseResponseOptions {
   readonly containing?: string;
   /** With `containing`, instead of `target`: requests between nodes, and not those of clients. */
   readonly link?: Link;
-  /** Default: 1. */
+  /** How many responses to lose. Default: 1. */
   readonly times?: number;
-  /** The request is lost instead, so it has no effect. */
+  /** Loses the request instead of the response, so the operation has no effect. */
   readonly before?: boolean;
-  /** Only at these nodes, or at `redis`. */
+  /** Limits the rule to these nodes, or to `redis`. */
   readonly target?: string;
 }
 
@@ -291,9 +301,12 @@ export interface CheckOptions {
 }
 
 export interface CheckedCalls {
-  /** Those in the history. */
+  /** The number of operations in the history. */
   readonly operations: number;
-  /** Keys that are no registers: they had siblings, or were incremented at level `one`. */
+  /**
+   * The keys that could not be checked as registers, because they had siblings or were incremented at level
+   * `one`.
+   */
   readonly excluded: readonly string[];
   readonly evidence: Evidence;
 }

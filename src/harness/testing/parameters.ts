@@ -86,7 +86,7 @@ export const checks = {
   checkOptions: optionsOf<CheckOptions>({ simulateMs: milliseconds, allowUnwritten: aBoolean }),
 } as const;
 
-/** In milliseconds. */
+/** Validates a delay and returns it in milliseconds. */
 export function delayOf(delay: unknown, owner: string): number {
   const ms = typeof delay === 'string' ? millisecondsIn(delay) || Number.NaN : delay;
   if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= delayMsMax) return ms;
@@ -97,7 +97,7 @@ export function delayOf(delay: unknown, owner: string): number {
   );
 }
 
-/** In milliseconds; negative for a clock that is behind. */
+/** Validates a clock offset and returns it in milliseconds. It is negative for a clock that is behind. */
 export function offsetOf(offset: unknown): number {
   const [, minus, time = ''] = (typeof offset === 'string' && /^(-?)(.*)$/.exec(offset)) || [];
   const ms = minus === undefined ? offset : (minus ? -1 : 1) * (millisecondsIn(time) || Number.NaN);
@@ -109,7 +109,7 @@ export function offsetOf(offset: unknown): number {
   );
 }
 
-/** More than 0, and at most 1. */
+/** Validates a share, given as a number or a percentage. It must be above 0 and at most 1. */
 export function shareOf(share: unknown, owner: string): number {
   const isPercent = typeof share === 'string' && share.endsWith('%');
   const number = isPercent ? Number(share.slice(0, -1)) / 100 : share;

@@ -1,5 +1,5 @@
-// From a failed `check()` to a seed: saves the run as a scenario, and plays that in the simulator until a
-// seed is not linearizable either, or the time is over.
+// Reproduces a failed `check()` in the simulator. It saves the run as a scenario, and runs that with
+// different seeds until one is not linearizable either, or time runs out.
 
 import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
@@ -12,12 +12,12 @@ import { bugOf, simulatorWith } from '../cluster/processes/known-bugs.ts';
 import { type RecordedTest, scenarioOf } from './scenario-export.ts';
 
 export interface Reproduction {
-  /** Its path. */
+  /** The path of the scenario file. */
   readonly scenario: string;
   /** The content of that file. */
   readonly yaml: string;
   readonly seed: number | null;
-  /** For people. */
+  /** A description of the result for the user. */
   readonly text: string;
 }
 
@@ -60,7 +60,7 @@ async function findSeed(
     const { failure } = await simulate(scenario, seed, ({ kind }) => {
       if (kind !== 'title') passed += 1;
     });
-    // The check is the last step.
+    // The seed reproduces the failure only if the last step, the check, is the one that failed.
     return failure?.invariant === 'expectation' && passed === scenario.steps.length - 1;
   };
   const endMs = monotonicMs() + timeMs;

@@ -1,5 +1,5 @@
 // Writes what happened to a live cluster as a scenario: its faults, and the calls of some keys, one after
-// the other in the order in which they ended. What has no step becomes a remark.
+// the other in the order in which they ended. Events that have no equivalent step become comments.
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
@@ -29,7 +29,8 @@ const anyOutcome = ['ok', 'unknown', 'unavailable', 'failed'];
 export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedTest): string {
   const atOf = (micros: number): number => start.at + (micros - start.micros) / 1000;
   const faults = events.flatMap((event) => {
-    // A node can answer before the command that has resumed it is done.
+    // Use the time at which the command began, because a resumed node can respond before the command is
+    // done.
     const at = Number(event.detail.since ?? Date.parse(event.at));
     const step = stepOfEvent(event, nodes);
     return step === null ? [] : [{ began: at, ended: at, step }];
@@ -69,18 +70,21 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedT
   return [...heading, ...[...bindings, ...steps, check].map(lineOf), ''].join('\n');
 }
 
-/** Another node may lead when the scenario is played, so each gets a name by its role. */
+/**
+ * Returns the scenario's alias for a node. Aliases are assigned by role, because another node may lead on
+ * replay.
+ */
 function nameOf(node: string): string {
   return `was-${node}`;
 }
 
-/** JSON is YAML too, and keeps the text of users as it is. */
+/** Formats a step as JSON, which is valid YAML and preserves user text exactly. */
 function lineOf(step: YamlStep): string {
   const fields = Object.entries(step).filter(([, value]) => value !== undefined);
   return `  - { ${fields.map(([name, value]) => `${name}: ${JSON.stringify(value)}`).join(', ')} }`;
 }
 
-/** Conditions, TTLs and the atomicity of transactions are left out. */
+/** Converts one key access to steps. Conditions, TTLs and the atomicity of transactions are left out. */
 function stepsOf(
   { outcome, via, consistency }: RecordedCall,
   access: KeyAccess,

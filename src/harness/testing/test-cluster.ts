@@ -66,7 +66,7 @@ const shareDefault = 0.2;
 /** How late a reordered message may arrive. */
 const windowMs = 50;
 
-/** No node is down, or none is paused. */
+/** Returns no nodes instead of failing if the action did not apply, because no node was down or paused. */
 function noneIfUnfit(cause: unknown): readonly string[] {
   if (cause instanceof DsysError && ['not-running', 'still-running'].includes(cause.code))
     return [];
@@ -90,7 +90,7 @@ export class LiveTestCluster implements TestCluster {
   readonly #connections = new Set<Db>();
   readonly #rules: (LostResponses & { readonly summary: string })[] = [];
   readonly #warned = new Set<string>();
-  /** null for servers of the user, whose clients dsys does not see. */
+  /** The recorded history. Null for a user's servers, whose clients dsys does not see. */
   readonly #history: TestHistory | null;
 
   constructor(options: {
@@ -293,7 +293,7 @@ export class LiveTestCluster implements TestCluster {
     return this.loseResponse(options);
   }
 
-  /** Nodes, or the Redis gateway. */
+  /** Resolves targets to nodes or the Redis gateway. */
   async #serversOf(targets: readonly string[]) {
     const cluster = this.#cluster;
     return (await selectNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
@@ -371,14 +371,17 @@ export class LiveTestCluster implements TestCluster {
     const unmatched = this.#takeUnmatchedRules();
     await this.heal();
     const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
-    // A node that starts waits for the others, so none of them may be paused.
+    // Resume paused nodes first, because a starting node waits for the others.
     await this.#actWherePossible(['resume', 'start'], all);
     await this.waitFor('all-up', options);
     if (this.#history !== null) await this.#deleteEverywhere(options.timeoutMs ?? waitMsDefault);
     expectMatched(unmatched);
   }
 
-  /** A write at `one` that is not merged yet would come back after the deletion. */
+  /**
+   * Deletes all keys once all writes at `one` are merged. An unmerged one would reappear after the
+   * deletion.
+   */
   async #deleteEverywhere(timeoutMs: number): Promise<void> {
     const ask = async () => {
       const { unavailable, pendingOneWrites } = (await this.status()).data;
@@ -427,7 +430,10 @@ export class LiveTestCluster implements TestCluster {
     expectMatched(unmatched);
   }
 
-  /** Their descriptions. Each rule is reported only once. */
+  /**
+   * Returns the descriptions of the loss rules that never matched, and forgets all rules so each is
+   * reported once.
+   */
   #takeUnmatchedRules(): readonly string[] {
     const unmatched = this.#rules.splice(0).filter(({ count }) => count === 0);
     return unmatched.map(({ summary }) => summary);
@@ -464,7 +470,8 @@ export class LiveTestCluster implements TestCluster {
     target: string,
   ): Promise<readonly string[]> {
     const changed: string[] = [];
-    // One by one, because a list is refused as a whole if one of its nodes does not fit.
+    // Act on one target at a time, because a list is rejected as a whole if the action does not apply to
+    // one node.
     for (const action of actions)
       for (const word of target.split(','))
         changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));

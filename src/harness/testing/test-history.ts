@@ -37,9 +37,9 @@ const checkMsMax = 30_000;
 const memoryBytesMax = 400_000_000;
 
 export class TestHistory {
-  /** The last reset. Its calls are the writes that may still take effect afterwards. */
+  /** The recording as of the last reset. Its calls are the writes that may still take effect afterwards. */
   #since: Recording;
-  /** From `valuesOf`: what was written before the last reset. */
+  /** The values that were written before the last reset, in the form that `valuesOf` returns. */
   readonly #olderValues = new Set<string>();
 
   constructor(cluster: Cluster) {
@@ -63,7 +63,7 @@ export class TestHistory {
     this.#since = { start, calls: writes.filter(mayOutlast), bytes };
   }
 
-  /** `artifacts`: the directory that keeps a failure. */
+  /** Checks the history. A failure is saved in the directory `artifacts`, if one is given. */
   async check(
     cluster: Cluster,
     options: CheckOptions,
@@ -115,7 +115,7 @@ export class TestHistory {
     return { start, calls: callsSince(latestCalls([...open, ...calls]), start.micros), bytes };
   }
 
-  /** A replica that lags behind may still have the values from before the reset. */
+  /** Leaves out reads of values from before the reset, which a lagging replica may still have. */
   #withoutOlderReads(recording: Recording): Recording & { readonly omitted: Omission } {
     const current = new Set(valuesOf(recording.calls, 'write'));
     const isOlder = (value: string) => this.#olderValues.has(value) && !current.has(value);
@@ -128,7 +128,7 @@ export class TestHistory {
   }
 }
 
-/** Each key with its value, as one text. */
+/** Returns each key and value that the calls read or wrote, encoded as one string. */
 function valuesOf(calls: readonly RecordedCall[], field: 'read' | 'write'): readonly string[] {
   return calls
     .flatMap(({ accesses }) => accesses.filter((each) => typeof each[field] === 'string'))
@@ -175,7 +175,7 @@ function violation(result: HistoryResult, { text, ...found }: Partial<Reproducti
   });
 }
 
-/** Whatever goes wrong here must not hide the verdict. */
+/** Tries to reproduce the violation in the simulator. An error here must not hide the verdict. */
 async function reproduce(
   cluster: Cluster,
   { start, calls: all }: Recording,

@@ -64,23 +64,26 @@ export type {
 } from './api.ts';
 
 export interface StartOptions {
-  /** Default 3; for `pbft` 4. */
+  /** The number of nodes. Default: 3, or 4 with `pbft`. */
   readonly nodes?: number;
   /** `etcd`: the nodes are etcd servers (docs/guide/etcd.md). Default: dsys. */
   readonly engine?: EngineName;
-  /** The nodes are this server of yours, with placeholders such as `{port}` (docs/guide/servers.md). */
+  /**
+   * The command that starts your own server as each node, with placeholders such as `{port}`
+   * (docs/guide/servers.md).
+   */
   readonly command?: readonly string[];
   /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
   readonly ready?: string;
-  /** The nodes are real servers, such as `postgres` (docs/guide/recipes.md). */
+  /** Runs real servers from a recipe such as `postgres` as the nodes (docs/guide/recipes.md). */
   readonly recipe?: string;
-  /** The nodes are the services of this file (docs/reference/configuration.md). */
+  /** Runs the services of this configuration file as the nodes (docs/reference/configuration.md). */
   readonly config?: string;
   /** `HOST:PORT` of servers that already run. The cluster is only the proxy in front of them. */
   readonly upstream?: string | readonly string[];
   /** With `recipe` or `config`: values of its settings, like `--set`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
-  /** `pbft`: one of four nodes may lie, two of seven. Default: raft. */
+  /** With `pbft`, one of four nodes may lie, or two of seven. Default: raft. */
   readonly consensus?: ConsensusName;
   /** Copies of each key. Default: as many as there are nodes, at most 3. */
   readonly replication?: number;

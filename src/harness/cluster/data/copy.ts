@@ -20,18 +20,18 @@ const batchKeysMax = 100;
 const batchesMax = 64;
 /** Larger values are written alone, because the size of a batch is limited. */
 const batchedBytesMax = 8 << 10;
-/** The nodes may be busy for a while. */
+/** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
 
 type Put = Extract<BatchOperation, { put: string }>;
 
 interface Destination {
   readonly db: Db;
-  /** Of the cluster. */
+  /** The cluster.json of the destination. */
   readonly file: ClusterFile;
 }
 
-/** Returns the number of keys. Values whose time has passed are left out. */
+/** Writes the entries and returns the number of keys. Values that have already expired are skipped. */
 export async function copyEntries(
   entries: AsyncIterable<CopiedEntry>,
   destination: Destination,
@@ -61,7 +61,7 @@ class Copy {
     this.#destination = destination;
   }
 
-  /** Rejects if an earlier write has failed. Returns false if the time of the value has passed. */
+  /** Queues an entry. Returns false if it has already expired, and rejects if an earlier write has failed. */
   async add(entry: CopiedEntry): Promise<boolean> {
     const { db, file } = this.#destination;
     const put = putOf(entry);
@@ -103,7 +103,7 @@ class Copy {
   }
 }
 
-/** null: its time has passed. */
+/** Converts an entry to a put, or returns null if it has already expired. */
 function putOf({ key, value, expiresAt }: CopiedEntry): Put | null {
   if (expiresAt === undefined) return { put: key, value };
   const ttlMs = expiresAt.getTime() - wallMs();
@@ -114,7 +114,7 @@ async function putAlone(db: Db, { put: key, ...first }: Put, entry: CopiedEntry)
   const { value, ...ttl } = first;
   await db.put(key, value, { timeoutMs, ...ttl });
   for (const sibling of entry.siblings?.slice(1) ?? []) {
-    // A writer that has seen nothing does not replace the other values.
+    // Write with an empty context, so that the value becomes a sibling instead of replacing the others.
     if (sibling.value !== null)
       await db.put(key, sibling.value, { timeoutMs, consistency: 'one', context: {} });
   }
@@ -122,7 +122,7 @@ async function putAlone(db: Db, { put: key, ...first }: Put, entry: CopiedEntry)
 
 // `dsys copy`: copies keys between clusters, whatever their engines are.
 
-/** Returns their number. */
+/** Copies all keys with this prefix, and returns how many were copied. */
 export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Promise<number> {
   if (from.paths.root === to.paths.root)
     throw new DsysError({
@@ -139,7 +139,10 @@ export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Prom
   return withConnection(from, (source) => withConnection(to, copy(source)));
 }
 
-/** The time of the cluster may have jumped. In a copy, each value keeps the time that it has left. */
+/**
+ * Converts expiry times from the cluster's clock, which may have jumped, so that each value keeps its
+ * remaining TTL.
+ */
 export async function* onMachineTime(
   { paths }: Cluster,
   entries: AsyncIterable<ExportedEntry>,

@@ -4,9 +4,9 @@ import type { Db } from '../../../database/client/api.ts';
 import { scanVisible } from '../../../redis/storage/effect-log.ts';
 import { collectAllLogs } from '../../../redis/storage/garbage.ts';
 
-/** Far fewer than a node accepts at once, and enough to share its writes to the disk. */
+/** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
 const deletesMax = 500;
-/** The nodes may be busy for a while. */
+/** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
 
 /**

@@ -25,12 +25,12 @@ import { isInternal } from '../../../redis/storage/effect-log.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import type { CopiedEntry } from './copy.ts';
 
-/** Changes when the lines have another meaning. */
+/** The version of the file format. Increase it when the meaning of the lines changes. */
 const format = 1;
 
 export interface Header {
   readonly cluster: string;
-  /** Without the internal keys of large Redis collections. */
+  /** The number of keys, not counting the internal keys of large Redis collections. */
   readonly keys: number;
   /** ISO 8601, UTC. */
   readonly savedAt: string;
@@ -54,7 +54,7 @@ export function formatEntry({
   return JSON.stringify({ key, ...encoded(value), expiresAt, siblings: siblings?.map(encoded) });
 }
 
-/** Text, or Base64 of other bytes. */
+/** Encodes a value as text if possible, and otherwise as Base64. */
 function encoded({ text, value }: Pick<Entry, 'text'> & { value: Uint8Array | null }): Fields {
   return text === null ? { bytes: Buffer.from(value ?? []).toString('base64') } : { text };
 }
@@ -145,7 +145,10 @@ function parseHeader({ cluster, keys, savedAt, settings, basePort }: Fields): He
   };
 }
 
-/** A file decides the shape of the cluster, but opens no port for Redis clients. */
+/**
+ * The settings that a snapshot keeps. They define the cluster's shape, but never open a port for Redis
+ * clients.
+ */
 const savedSettings = settingNames.filter((name) => !['name', 'basePort', 'redis'].includes(name));
 
 function parseSettings(settings: unknown): ClusterConfig {
@@ -200,7 +203,7 @@ function parseExpiry(value: unknown): Date {
   throw invalid('"expiresAt" must be at most a year from now');
 }
 
-/** Without its zone, a time would have another meaning for each reader. */
+/** Times must include their zone, or they would mean something different on each machine. */
 const timeWithZone = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/;
 
 function parseTime(value: unknown, name: string): Date {

@@ -49,7 +49,7 @@ export interface Snapshot {
   readonly bytes: number;
 }
 
-/** The keys are read one after the other, so programs should not write meanwhile. */
+/** Saves a snapshot. It is not atomic: keys are read one by one, so programs should not write meanwhile. */
 export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snapshot> {
   const path = pathOf(name);
   if (existsSync(path)) throw exists(name);
@@ -87,7 +87,7 @@ async function linesOf(cluster: Cluster, db: Db): Promise<{ lines: string[]; key
   return { lines, keys };
 }
 
-/** For a cluster with the same shape as this one has now. */
+/** Returns the settings that create a cluster with the same shape as this one has now. */
 function settingsOf({ file, nodes }: Cluster): ClusterConfig {
   const { replicationFactor, partitions, leaders, deadNodeTimeoutMs } = file.settings;
   if (file.etcd !== undefined) return { nodes: nodes.length, engine: 'etcd' };
@@ -114,7 +114,10 @@ interface RestorePlan {
   readonly exists: boolean;
 }
 
-/** Changes nothing. Rejects if the file has an error or the cluster is running. `name`: default as saved. */
+/**
+ * Validates a restore without changing anything. Rejects if the file is invalid or the cluster is running.
+ * `name` defaults to the saved one.
+ */
 export async function planRestore(
   snapshot: string,
   name: string | undefined,
@@ -145,7 +148,8 @@ export async function restoreSnapshot(
     const ports = [portOf(paths), basePort];
     const options: UpOptions = { wait: 'ready', limit };
     if (clusterNames().includes(name)) {
-      // The settings may contradict each other, or need an etcd that is not installed here.
+      // Check the settings before deleting anything: they may conflict, or need an etcd that is not
+      // installed.
       await planCreate(name, settings, options);
       deleteCluster(paths);
     }
@@ -170,12 +174,15 @@ export async function restoreSnapshot(
   });
 }
 
-/** undefined: there is no such cluster, or its file is damaged. */
+/** Returns the cluster's base port, or undefined if it does not exist or its file is damaged. */
 function portOf({ name }: ClusterPaths): number | undefined {
   return allClusters().find(({ paths }) => paths.name === name)?.file.basePort;
 }
 
-/** Programs keep the addresses of a cluster that is restored, so it gets its former ports if it can. */
+/**
+ * Returns the first of these base ports that is free. A restored cluster reuses its ports if it can,
+ * because programs keep its addresses.
+ */
 async function firstFree(
   ports: readonly (number | undefined)[],
   nodes: number,
@@ -237,7 +244,7 @@ function pathOf(name: string): string {
 
 function expectSnapshot(name: string): string {
   const path = pathOf(name);
-  // It is read twice, so a pipe will not do.
+  // The snapshot is read twice, so it must be a regular file and not a pipe.
   if (existsSync(path) && statSync(path).isFile()) return path;
   if (isPath(name))
     throw new DsysError({

@@ -54,7 +54,10 @@ export function parseStep(line: string, where = 'this step'): TxnStep {
   });
 }
 
-/** Every kind of space separates words, and within a value it is data. */
+/**
+ * Rejects invisible characters. Unicode spaces are allowed: they separate words, and are data inside a
+ * value.
+ */
 function refuseStray(line: string, where: string): void {
   const [word = '', key = '', ...values] = line.split(/[\t\p{Zs}]+/u);
   const stray = findStrayInWord(word) ?? findStrayInWord(key) ?? findInvisible(values.join(' '));

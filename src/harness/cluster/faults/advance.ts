@@ -22,7 +22,7 @@ import { pause, waitUntil } from '../wait-until.ts';
 
 interface Advanced {
   readonly byMs: number;
-  /** With all earlier jumps. */
+  /** How far the cluster's clock is ahead in total, including earlier jumps. */
   readonly aheadMs: number;
   readonly now: Date;
   /** False: some groups have no leader, or too much to delete. They catch up later. */
@@ -41,7 +41,7 @@ export async function advanceTime(
   const { byMs, aheadMs, record } = await withFaultsLock(paths, async () => {
     const { aheadMs: beforeMs } = readJump(paths.root);
     const byMs = jumpOf(time, beforeMs);
-    // A recording must know when values with a TTL may have expired.
+    // Record the jump, so that the checker knows when values with a TTL may have expired.
     const write = existsSync(paths.recording) ? recordTo(paths.recording) : () => undefined;
     const record = new CallRecord({ client: String(process.pid), f: 'advance', byMs, write }).send(
       () => [],

@@ -1,4 +1,4 @@
-// Checks what `dsys clients` or a test asks for, and makes faults of it.
+// Validates the arguments of `dsys clients` and of its equivalents in tests, and turns them into faults.
 
 import { randomUUID } from 'node:crypto';
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
@@ -28,7 +28,7 @@ interface WantedClientFault extends StreamSettings {
   readonly after?: boolean | undefined;
 }
 
-/** Why `times` does not work with these. */
+/** The faults that do not support `times`, each with the reason. */
 const uncounted: Partial<Record<WantedClientFault['how'], string>> = {
   refuse: 'no request arrives that could be counted',
   'half-open': 'it affects connections, not requests',
@@ -71,7 +71,7 @@ interface Loss extends SearchSettings, StreamSettings {
   readonly operation?: string | undefined;
 }
 
-/** `named`: empty for all nodes and the gateway. */
+/** Creates a rule for losing requests or responses. An empty `named` means all nodes and the gateway. */
 export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Loss): LossRule {
   if (wanted.containing !== undefined) {
     if ((wanted.key ?? wanted.operation) === undefined) return searchRule(named, wanted);
@@ -95,7 +95,7 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
   const mayBeOfRedis = gateways.length > 0 && /^\w+$/.test(operation ?? '');
   if (operation !== null && !known.includes(operation) && !mayBeOfRedis)
     throw usage(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
-  // These requests do not say who sends them, so those of the gateway would be hit twice.
+  // These requests do not identify their sender, so the gateway's would be hit twice: there and at a node.
   const isAnonymous = operation === 'get' || hasProxy(cluster);
   const nodes = named.length === 0 && isAnonymous ? gateways : named;
   return { kind: 'lose', nodes, key, operation, times, before, tally: randomUUID() };

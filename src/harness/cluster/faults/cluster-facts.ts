@@ -15,13 +15,13 @@ export function clusterFacts(cluster: Cluster): ClusterFacts {
   return {
     faults: faultsIfReadable(cluster),
     nodes: new Map(cluster.nodes.map((node) => [node, processStateOf(cluster, node)])),
-    // Unlike `dsys up`, `dsys run` does not select its cluster.
+    // Hints must name a cluster of `dsys run`, because unlike `dsys up` it does not select its cluster.
     name: cluster.file.servers && cluster.paths.name,
   };
 }
 
 function processStateOf(cluster: Cluster, node: string): ProcessState {
-  // dsys cannot start the servers of others, so no hint may suggest that.
+  // Report external servers as running, so that no hint suggests starting what dsys cannot start.
   if (!can(kindOf(cluster), 'processes') || upstreamOf(cluster, node) !== null) return 'running';
   const paths = nodePaths(cluster.paths, node);
   const record = readPidRecord(paths);
@@ -33,7 +33,10 @@ function processStateOf(cluster: Cluster, node: string): ProcessState {
   return code === 'disk-full' ? code : 'stopped';
 }
 
-/** The error with a hint that fits the cluster as it is now. Its members may have changed meanwhile. */
+/**
+ * Adds a hint to the error that fits the cluster's current state. Rereads cluster.json, because members may
+ * have changed.
+ */
 export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): unknown {
   try {
     return diagnose(cause, () => clusterFacts(readCluster(paths)));

@@ -41,7 +41,7 @@ export function networkMark(
   return [...new Set([...own, ...cutMark(cut, links.length), ...marksOf(others)])].join(', ');
 }
 
-/** What `linkState` does not show. */
+/** Returns the marks for stream faults, which `linkState` does not cover. */
 function streamMarks(
   effect: NetworkEffect,
   node: string,
@@ -58,7 +58,7 @@ function streamMarks(
   return effect.delayMs > 0 ? [] : ['slow'];
 }
 
-/** In at least one direction. */
+/** Is the link between the two nodes cut in at least one direction? */
 export function areCut(active: readonly LiveEffect[], one: string, other: string): boolean {
   const effects = active.filter(isNetworkEffect);
   const isCut = (from: string, to: string): boolean =>
@@ -93,7 +93,7 @@ export function describeCorruption(
   return `${node} ${isRunning ? '' : 'is not running; after its start, it '}${corruptActions[how]}`;
 }
 
-/** null: the cluster survives what is corrupt now. */
+/** Returns a warning about the corrupt nodes, or null if the cluster tolerates them. */
 export function corruptionWarning(cluster: Cluster): string | null {
   const corrupt = activeFaults(cluster).flatMap(({ effect }) =>
     effect.kind === 'corrupt' ? [effect.how] : [],
@@ -117,11 +117,11 @@ export function warningFor({ consensus, nodes, corrupt }: Corrupted): string | n
   return `clients can get wrong values or no responses: ${found}`;
 }
 
-/** What a single node can destroy. The other kinds are like a node that stops. */
+/** The damage that a single lying node can do. The other kinds of lies are no worse than a stopped node. */
 const harm: Readonly<Partial<Record<Corruption, string>>> = {
   'wrong-value': 'clients can get wrong values',
   equivocate: 'replicas can become different, and stay different until the keys are written again',
-  // An old acknowledgement counts for a new, empty replica on the same node.
+  // A replayed acknowledgement is credited to a new, empty replica on the same node.
   replay: 'acknowledged writes can be lost when nodes join or leave',
 };
 

@@ -24,9 +24,9 @@ import {
 import { faultsIfReadable, lostBy } from './faults.ts';
 
 /**
- * The state of the cluster now. Call it before faults end, too: most warnings end with them. `started`:
- * faults that have had no time yet to match any bytes. `earlier`: if given, a client bypasses the proxy only
- * with one of these connections.
+ * Returns the current warnings. Call it before ending faults too, because most warnings disappear with
+ * them. `started` lists faults that are too new to have matched any bytes. If `earlier` is given, only
+ * those client connections count as bypassing the proxy.
  */
 export function faultWarnings(
   cluster: Cluster,
@@ -75,7 +75,7 @@ interface Link {
   readonly to: NodeId;
 }
 
-/** In either direction, because responses travel back. */
+/** Does the fault affect this link? Either direction counts, because responses travel back. */
 function affects(cluster: Cluster, { effect }: ActiveFault, link: Link): boolean {
   const callers = link.from === null ? [] : [link.from];
   const parties = { callee: link.to, callers, isClient: isOfClient(cluster, link) };
@@ -97,7 +97,7 @@ function nodesOf({ file }: Cluster): readonly NodeId[] {
   return file.members.map(({ node }) => node);
 }
 
-/** From clients and from all other nodes. */
+/** Returns the links to this node from clients and from all nodes. */
 function linksTo(cluster: Cluster, to: NodeId): readonly Link[] {
   return [null, ...nodesOf(cluster)].map((from) => ({ from, to }));
 }
@@ -115,12 +115,15 @@ export interface Bypass extends Link {
   readonly ends: PortPair;
 }
 
-/** From here on, Linux and macOS choose the ports of sockets that only send, such as those of DNS. */
+/**
+ * The start of the ephemeral port range, which Linux and macOS use for sockets that only send, such as for
+ * DNS.
+ */
 const firstEphemeralPort = 32_768;
 const examplesMax = 3;
 const peerAddresses = '{peers}, {members} or {peer-address}';
 
-/** For connections between nodes that were found in another way. undefined: there are none. */
+/** Creates the warning for bypasses between nodes that the caller has found. Undefined if there are none. */
 export function warningAbout(
   cluster: Cluster,
   bypasses: readonly Bypass[],
@@ -150,7 +153,8 @@ function socketWarnings(facts: Facts, earlier?: readonly PortPair[]): readonly F
   const suspected = bypasses.filter(
     (link) => link.from === null && faultsOn(facts, [link]).length > 0,
   );
-  // Readiness checks of dsys connect directly as well, but only for a moment.
+  // Count only lasting connections, because the readiness checks of dsys also connect directly for a
+  // moment.
   const lasting = suspected.length === 0 ? [] : (earlier ?? directClients(cluster));
   const ofClients = suspected.filter(({ ends }) => lasting.includes(ends));
   return [
@@ -306,7 +310,10 @@ function unmatchedWarnings(
   return [{ kind: 'no-traffic', nodes, faults: [id], message, hint }];
 }
 
-/** The callers at the client port are all nodes of the same service. */
+/**
+ * Warns if a client fault has no clients to hit, because only nodes of the same service use the client
+ * port.
+ */
 function clientlessWarnings(
   cluster: Cluster,
   { id, name, node }: { readonly id: string; readonly name: string; readonly node: NodeId },

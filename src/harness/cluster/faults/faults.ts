@@ -42,7 +42,7 @@ import { gatewayName } from '../processes/sidecar.ts';
 import { waitUntil } from '../wait-until.ts';
 
 const pollMs = 5;
-/** A running node answers within milliseconds; more on a very busy machine. */
+/** A running node responds within milliseconds; more on a very busy machine. */
 const confirmMsMax = 10_000;
 
 /** The active faults, oldest first. Throws `config-invalid` if the file is damaged. */
@@ -53,7 +53,7 @@ export function activeFaults({ paths }: Pick<Cluster, 'paths'>): readonly Active
   );
 }
 
-/** True also if the file is damaged. */
+/** Are any faults active? A damaged faults.json counts as yes. */
 export function hasFaults(cluster: Pick<Cluster, 'paths'>): boolean {
   return !hasReadableFaults(cluster) || activeFaults(cluster).length > 0;
 }
@@ -69,11 +69,11 @@ function hasReadableFaults(cluster: Pick<Cluster, 'paths'>): boolean {
 
 interface StartedFaults {
   readonly started: readonly ActiveFault[];
-  /** Earlier faults of the same kind at the same place. */
+  /** The earlier faults that were replaced, because they had the same kind and target. */
   readonly replaced: readonly ActiveFault[];
 }
 
-/** Adds faults. They replace others of the same kind at the same place. */
+/** Starts faults. Each replaces any active fault with the same kind and target. */
 export async function startFaults(
   cluster: Cluster,
   effects: readonly LiveEffect[],
@@ -135,8 +135,8 @@ export function lostBy({ paths }: Pick<Cluster, 'paths'>, rule: LossRule): numbe
 }
 
 /**
- * A warning for each rule that has lost nothing, also if its time is over. Active rules for a text are left
- * to fault-warnings.ts. `id`: null for all.
+ * Returns a warning for each loss rule that has matched nothing, including expired ones. Active rules that
+ * search for a text are left to fault-warnings.ts. If `id` is given, only that rule is checked.
  */
 export function unmatchedRules(
   { paths }: Pick<Cluster, 'paths'>,
@@ -150,7 +150,7 @@ export function unmatchedRules(
     .map((fault) => `no operation has matched ${fault.id} ${describeEffect(fault.effect)}`);
 }
 
-/** Throws `unsupported` if the cluster cannot play this kind of fault. */
+/** Throws `unsupported` if the cluster does not support this kind of fault. */
 export function expectFault(cluster: Cluster, fault: string): void {
   const capability = capabilityFor(fault);
   if (capability === 'inner faults') expectCapability(kindOf(cluster), 'network faults');
@@ -175,7 +175,7 @@ export async function endFaults(
   return ended;
 }
 
-/** Ends what concerns a node that has left. A later node with this name would have its faults otherwise. */
+/** Removes a departed node from all faults. Otherwise a later node with the same name would inherit them. */
 export async function endFaultsOf(cluster: Cluster, node: string): Promise<void> {
   const isNamed = ({ effect }: ActiveFault) => effectWithout(effect, node) !== effect;
   if (!faultsIfReadable(cluster).some(isNamed)) return;
@@ -192,7 +192,10 @@ export async function endFaultsOf(cluster: Cluster, node: string): Promise<void>
   await confirmFaults(cluster);
 }
 
-/** null: nothing is left of it. The same object: it does not name the node. */
+/**
+ * Returns the effect without the node: null if nothing is left, or the same object if it does not name the
+ * node.
+ */
 export function effectWithout(effect: LiveEffect, node: string): LiveEffect | null {
   if ('node' in effect) return effect.node === node ? null : effect;
   const others = (nodes: readonly NodeId[]) => nodes.filter((each) => each !== node);
@@ -224,11 +227,14 @@ async function endAll(cluster: Cluster): Promise<readonly ActiveFault[]> {
     rmSync(faults, { force: true });
     return ended;
   };
-  // On a full disk the lock cannot be created.
+  // On a full disk the lock cannot be created, so remove the faults without it.
   return withFaultsLock(cluster.paths, async () => remove()).catch(remove);
 }
 
-/** Refuses what the nodes could not read, such as a delay of a year. */
+/**
+ * Writes faults.json. It is parsed first, to reject what the nodes could not read, such as a delay of a
+ * year.
+ */
 function writeFaults({ paths }: Cluster, faults: readonly ActiveFault[]): void {
   const text = formatFaultFile(faults);
   parseFaultFile(text, paths.faults);
@@ -254,8 +260,8 @@ export function faultsIfReadable(cluster: Pick<Cluster, 'paths'>): readonly Acti
 }
 
 /**
- * Tells the nodes that the file has changed, and waits until all running nodes have read it. A paused
- * node gets the signal when it resumes. A proxy plays the faults of all its nodes.
+ * Signals to the nodes that the file has changed, and waits until all running nodes have read it. A paused
+ * node gets the signal when it resumes. If the cluster has a proxy, the proxy confirms for all nodes.
  */
 export async function confirmFaults(cluster: Cluster, members = cluster.nodes): Promise<void> {
   if (!can(kindOf(cluster), 'network faults')) return;
@@ -272,7 +278,10 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
     throw unconfirmed(waiting());
 }
 
-/** The gateway of an earlier version never confirms, which matters only if a fault is meant for it. */
+/**
+ * Returns the gateway if it must confirm the change. An older gateway never confirms, so it is awaited only
+ * if a fault targets it.
+ */
 function gatewayToTell(cluster: Cluster): readonly string[] {
   const record = liveProcess(cluster.paths, gatewayName);
   if (record === null) return [];
@@ -284,7 +293,10 @@ function gatewayToTell(cluster: Cluster): readonly string[] {
     : [];
 }
 
-/** Nodes that are stopped or paused read the file before they do anything else. */
+/**
+ * Has the node read the current faults? Stopped and paused nodes count as yes, because they read the file
+ * first thing.
+ */
 function hasConfirmed(cluster: Cluster, node: string): boolean {
   const record = liveProcess(cluster.paths, node);
   if (record === null || recordedProcess(record).condition !== 'running') return true;
@@ -294,14 +306,17 @@ function hasConfirmed(cluster: Cluster, node: string): boolean {
   );
 }
 
-/** Two faults with the same place contradict each other. There is only one partition. */
+/**
+ * Returns a key that is equal for faults that replace each other. All splits share one, so only one is
+ * active.
+ */
 function placeOf(cluster: Cluster, effect: LiveEffect): string {
   if (effect.kind === 'partition') return effect.kind;
   if (effect.kind === 'lose') {
     const { nodes, key, operation, before, containing, links } = effect;
     return JSON.stringify([nodes, key, operation, before, containing, links]);
   }
-  // A proxy combines faults that differ in more than their amounts.
+  // A proxy combines stream faults unless they differ only in their amounts.
   const { direction, connections, ...amounts } = ('stream' in effect && effect.stream) || {};
   const variant = Object.keys(amounts).sort();
   if (effect.kind === 'clients' && effect.node !== gatewayName && hasProxy(cluster))
@@ -345,18 +360,18 @@ function unconfirmed(nodes: readonly string[]): DsysError {
 
 // Active faults as the JSON output shows them.
 
-/** Contains the fields of the effect, too. */
+/** An active fault in JSON output. It also contains the fields of the effect. */
 export interface FaultReport {
   readonly id: string;
   readonly kind: string;
-  /** For people, for example `slow node1 100 ms`. */
+  /** A readable description, for example `slow node1 100 ms`. */
   readonly summary: string;
   /** The affected nodes. */
   readonly targets: readonly string[];
   /** ISO 8601. */
   readonly since: string;
   readonly expires: string | null;
-  /** Of a rule of `dsys clients lose`: how many operations it has hit. */
+  /** For a rule of `dsys clients lose`: how many operations it has hit. */
   readonly lost?: number;
 }
 

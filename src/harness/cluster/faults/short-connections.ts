@@ -28,7 +28,10 @@ export async function findShortBypasses(
   return found;
 }
 
-/** The paused node has not accepted them, so only the sockets of their callers have an owner. */
+/**
+ * Finds direct connections to a paused node. It has not accepted them, so only the callers' sockets have an
+ * owner.
+ */
 function directCallsTo(cluster: Cluster, to: NodeId): readonly Bypass[] {
   const ports = namedPorts(cluster, to).map(({ own }) => own);
   const { sockets } = listSockets(nodesByPid(cluster), ['tcp']);

@@ -1,5 +1,5 @@
-// What the sides of a split can still decide. The control group and every partition have their own voters, so
-// the larger side of a cluster does not have a majority for every key. Only running nodes count.
+// Works out which sides of a split still have a quorum. The control group and every partition have their
+// own voters, so the larger side does not have a majority for every key. Only running nodes count.
 
 import { type ConsensusName, quorumOf } from '../../../core/model/configuration.ts';
 import { nodeId } from '../../../core/model/ids.ts';
@@ -7,7 +7,7 @@ import type { NetworkEffect } from '../../../foundation/faults/kinds.ts';
 import { linkState } from '../../../foundation/faults/links.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 
-/** Who votes in a cluster, and who can. */
+/** The voters of each group of a cluster, and which nodes are running. */
 export interface Voters {
   readonly nodes: readonly string[];
   readonly running: readonly string[];
@@ -20,13 +20,13 @@ export interface Voters {
 export interface Side {
   readonly nodes: readonly string[];
   readonly running: readonly string[];
-  /** In the control group. */
+  /** True if this side has a quorum in the control group. */
   readonly hasQuorum: boolean;
   /** The number of partitions in which it has a quorum. */
   readonly partitions: number;
 }
 
-/** A key with which to try two sides. */
+/** A sample key with which the user can try out writes on two sides of the split. */
 export interface Trial {
   readonly key: string;
   readonly replicas: readonly string[];
@@ -40,10 +40,10 @@ interface TrialPut {
   readonly hasQuorum: boolean;
 }
 
-/** Enough to meet every partition of a usual cluster. */
+/** How many keys to try. This is enough to hit every partition of a typical cluster. */
 const keysTriedMax = 1000;
 
-/** One side for each node that reaches other nodes than the nodes before it. */
+/** Groups the nodes into sides by the set of nodes that each can reach. */
 export function findSides(effect: NetworkEffect, voters: Voters): readonly Side[] {
   const sides = new Map<string, Side>();
   for (const from of voters.nodes) {
@@ -85,8 +85,8 @@ export function chooseTrial(sides: readonly Side[], voters: Voters): Trial | nul
 }
 
 /**
- * A good key can be written on one side, preferably on the one that has the control group, as a reader of
- * the sides expects. It also has a replica on both sides.
+ * Scores a sample key. A good one has a replica on both sides, and can be written on one of them,
+ * preferably the one with the control group's quorum, as the user would expect.
  */
 function rate(puts: readonly TrialPut[], sides: readonly Side[]): number {
   const succeeds = puts.some((put) => put.hasQuorum);

@@ -1,5 +1,5 @@
-// What a command that starts nodes can wait for while faults are active. Faults outlast the processes, and a
-// command that waited for what they prevent would lock the user out of the cluster.
+// Limits how long a command that starts nodes waits while faults are active. Faults outlast the processes,
+// so waiting for something that they prevent would lock the user out of the cluster.
 
 import { isSevere, mayPreventReadiness } from '../../../foundation/faults/impact.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
@@ -10,22 +10,22 @@ import { faultsIfReadable } from './faults.ts';
 
 /** Enough for a few elections among nodes that already listen. */
 const electionsMs = 2000;
-/** For servers, which have to start first, and for clusters that will probably get ready. */
+/** The longer wait, for servers that have to start first and for clusters that will probably become ready. */
 const patienceMs = 5000;
 
-/** Faults of the Redis gateway do not affect the nodes. */
+/** Returns the active faults, except those of the Redis gateway, which do not affect the nodes. */
 function effectsOnNodes(cluster: Cluster): readonly LiveEffect[] {
   return faultsIfReadable(cluster)
     .map(({ effect }) => effect)
     .filter((effect) => !('node' in effect) || cluster.nodes.includes(effect.node));
 }
 
-/** True if the cluster must not be called ready. */
+/** Is a fault active that is so severe that the cluster must not be reported as ready? */
 export function hasSevereFaults(cluster: Cluster): boolean {
   return effectsOnNodes(cluster).some(isSevere);
 }
 
-/** How long to wait for a readiness that may never come. null: no fault excuses a cluster that is late. */
+/** Returns a shorter wait if faults may keep the cluster from ever becoming ready, or null if none can. */
 export function limitDuringFaults(cluster: Cluster, limit: WaitLimit): WaitLimit | null {
   if (!effectsOnNodes(cluster).some(mayPreventReadiness)) return null;
   const waitMs = hasSevereFaults(cluster) && !hasProxy(cluster) ? electionsMs : patienceMs;
@@ -41,7 +41,7 @@ export function nodesWithoutClients(cluster: Cluster): readonly string[] {
   });
 }
 
-/** How much later than usual the other nodes may respond. */
+/** The longest delay that faults add to the responses of nodes that still respond. */
 export function clientDelayMs(cluster: Cluster): number {
   const delays = effectsOnNodes(cluster).flatMap((effect) =>
     effect.kind === 'clients' && !isSevere(effect) ? [effect.delayMs] : [],

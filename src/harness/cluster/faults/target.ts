@@ -18,7 +18,7 @@ import { withDiagnosis } from './cluster-facts.ts';
 export interface TargetFacts {
   /** Every node of the cluster, in order. */
   readonly nodes: readonly string[];
-  /** The Redis gateway, which only its name selects. */
+  /** Targets that can only be selected by name, namely the Redis gateway. */
   readonly others?: readonly string[];
   /** Nodes to which the action applies; quantities select from these. */
   readonly candidates: readonly string[];
@@ -26,7 +26,7 @@ export interface TargetFacts {
   readonly leader: string | null;
   /** How many nodes must take part in a decision: the size of a `majority`. */
   readonly quorum: number;
-  /** Of servers of the user: the nodes of each service, and those that could lead but do not. */
+  /** For a user's servers: the nodes of each service. */
   readonly services?: ReadonlyMap<string, readonly string[]>;
   readonly followers?: readonly string[] | undefined;
 }
@@ -46,7 +46,7 @@ type Quantity = (typeof quantities)[number];
 const roles = ['leader', 'followers', 'primary', 'backups'] as const;
 type Role = (typeof roles)[number];
 
-/** What can be typed instead of the name of a node. */
+/** The words that can be typed instead of a node name. */
 export const targetWords = [...roles, ...quantities] as const;
 
 /** True for roles and quantities, which therefore cannot be node names. */
@@ -59,7 +59,7 @@ export function needsLeader(words: readonly string[]): boolean {
   return split(words).some((word) => (roles as readonly string[]).includes(word));
 }
 
-/** What the arguments need to know about the cluster. Asks the nodes only if a role is named. */
+/** Collects the facts needed to resolve the arguments. Queries the nodes only if a role is named. */
 export async function targetFacts(
   cluster: Cluster,
   words: readonly string[],
@@ -210,7 +210,7 @@ function nodeNotFound(
 // the shapes of splits into groups.
 
 export interface SelectedNodes {
-  /** One list for each argument. */
+  /** The selected nodes, as one list for each argument. */
   readonly sets: readonly (readonly NodeId[])[];
   /** Set if nodes were selected at random. */
   readonly seed: string | null;
@@ -234,7 +234,7 @@ export async function selectNodes(
 
 export interface SelectedMember {
   readonly node: string;
-  /** False if a role or a quantity has selected it. */
+  /** True if the node was given by name, and false if a role or quantity selected it. */
   readonly named: boolean;
   readonly seed: string | null;
 }
@@ -294,7 +294,7 @@ function groupsOfShape(shape: Shape, nodes: readonly NodeId[], quorum: number): 
   return shape === 'ring' ? ringOf(nodes, quorum) : bridgeOf(nodes);
 }
 
-/** Each node reaches a quorum, but every node another one. */
+/** Returns overlapping groups in which every node reaches a quorum, but a different one. */
 function ringOf(nodes: readonly NodeId[], quorum: number): NodeId[][] {
   const size = Math.floor(quorum / 2) + 1;
   if (nodes.length < 4) throw tooSmall('ring', 4, nodes.length);
@@ -317,7 +317,7 @@ function tooSmall(shape: Shape, needed: number, nodes: number): DsysError {
   });
 }
 
-/** Groups must not overlap when they are named. */
+/** Creates a split from named groups, which must not overlap. */
 export function partitionOf(
   sets: readonly (readonly NodeId[])[],
   options: {
@@ -356,7 +356,7 @@ function contradiction(message: string): DsysError {
 
 // Random seeds, which are printed so that a run can be repeated.
 
-/** Small enough that the following seeds are safe integers too. */
+/** Returns a random seed, small enough that the seeds after it are safe integers too. */
 export function freshSeed(): number {
   return randomInt(2 ** 32);
 }

@@ -41,9 +41,9 @@ export interface NewCluster {
   /** Assigned to the nodes in turn; may be empty. */
   readonly zones: readonly string[];
   readonly conflicts?: ConflictRules;
-  /** etcd: its servers are the nodes. Default: dsys. */
+  /** With `etcd`, the nodes are etcd servers. Default: dsys. */
   readonly engine?: EngineName;
-  /** The nodes are a program of the user. */
+  /** Set if the nodes are a user's own servers. */
   readonly servers?: ServerFacts | undefined;
   /** Default: raft. */
   readonly consensus?: ConsensusName;
@@ -52,7 +52,7 @@ export interface NewCluster {
   readonly seed: string;
 }
 
-/** Deletes the directory again if it fails. */
+/** Creates the cluster's files. If that fails, deletes the directory again. */
 export async function createCluster(plan: NewCluster): Promise<Cluster> {
   claimDirectory(plan.paths);
   try {
@@ -63,7 +63,7 @@ export async function createCluster(plan: NewCluster): Promise<Cluster> {
   }
 }
 
-/** No process of the cluster may be running. */
+/** Deletes the cluster's files and shared memory. None of its processes may be running. */
 export function removeCluster(paths: ClusterPaths): void {
   removeSharedMemory(paths.root);
   rmSync(paths.root, { recursive: true, force: true, maxRetries: 3 });
@@ -83,7 +83,8 @@ export function makeHome(paths: ClusterPaths): void {
 }
 
 /**
- * The caller holds the `up` lock, so an unfinished directory was left by an interrupted command.
+ * Creates the cluster's directory. The caller holds the `up` lock, so an unfinished one is a leftover and
+ * is replaced.
  */
 function claimDirectory(paths: ClusterPaths): void {
   makeHome(paths);
@@ -148,7 +149,7 @@ async function writeClusterFile(paths: ClusterPaths, file: ClusterFile): Promise
   return readCluster(paths);
 }
 
-/** Notes the servers of an etcd cluster that somebody else has started. */
+/** Creates the files that describe an etcd cluster that was started outside dsys. */
 async function attachCluster(
   paths: ClusterPaths,
   { url, clusterId: etcdId, members: servers }: EtcdCluster & { readonly url: string },

@@ -27,7 +27,7 @@ interface DownResult {
 interface Stoppable extends StoppedCluster, Pick<Cluster, 'nodes'> {
   /** Why cluster.json cannot be used, or null. */
   readonly damage: string | null;
-  /** The nodes whose servers others have started. */
+  /** The nodes whose servers were started outside dsys. */
   readonly upstreams: readonly string[];
 }
 
@@ -63,7 +63,7 @@ export async function stopNodes(
   const [end] = await Promise.allSettled([stopInOrder(cluster, stopped, timeoutMs)]);
   await killLeftovers(cluster.paths, names);
   const { paths, nodes } = cluster;
-  // With all nodes, the proxy of upstreams ends too.
+  // When all nodes are stopped, also stop the proxy in front of upstream servers.
   await stopIdleProxy(words.length === 0 ? { paths, nodes } : cluster);
   await confirmAddresses(cluster.paths, stopped);
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });

@@ -30,7 +30,7 @@ interface RollingOptions {
   readonly waitHealthy: boolean;
   /** Applies to each node. */
   readonly limit: WaitLimit;
-  /** Called after the canaries; a rejection ends the command. */
+  /** Called after the canary nodes have been restarted. If it rejects, the command ends. */
   readonly confirm: (done: readonly string[]) => Promise<void>;
 }
 
@@ -42,11 +42,11 @@ interface RestartedNode {
   readonly caughtUpMs: number;
 }
 
-/** Every poll asks every node about every group. */
+/** The poll interval is long, because every poll asks every node about every group. */
 const pollMs = 150;
 const watchMs = 5000;
 const statusMs = 1500;
-/** Tolerates short disturbances, such as an election. */
+/** How long the cluster may be unhealthy before the restart fails. This allows for an election. */
 const unhealthyMsMax = 3000;
 
 export async function restartRolling(
@@ -239,7 +239,7 @@ export class CanaryWatch {
     this.#sinceMs = nowMs;
   }
 
-  /** Returns null while the result is open. */
+  /** Records the result of a probe. Returns the verdict, or null if it is still undecided. */
   onProbe(isHealthy: boolean, nowMs: number): 'healthy' | 'unhealthy' | null {
     const { watchMs, unhealthyMsMax } = this.#limits;
     if (isHealthy) {

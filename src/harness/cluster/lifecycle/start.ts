@@ -53,7 +53,7 @@ export interface StartedNode {
   readonly record: PidRecord;
   /** Log lines written since the start. */
   readonly tail: Tail;
-  /** A fault has filled its disk, so it is expected to exit. */
+  /** True if a fault has filled the node's disk, so it is expected to exit. */
   readonly hasFullDisk: boolean;
 }
 
@@ -61,7 +61,10 @@ const pollMs = 10;
 const shownLines = 8;
 const initMsMax = 60_000;
 
-/** Spawns the nodes in parallel; if one fails, kills the others. `limit`: for the init steps of servers. */
+/**
+ * Spawns the nodes in parallel. If one fails, kills the others. `limit` applies to the init steps of
+ * servers.
+ */
 export function startNodes(
   cluster: Cluster,
   names: readonly string[],
@@ -106,7 +109,7 @@ async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Prom
   return { name, record, tail: new Tail({ name, path }, offset), hasFullDisk };
 }
 
-/** Resolves when every node has logged that it started. Of an etcd server only a response counts. */
+/** Resolves when every node has logged that it started or, for etcd, has responded. */
 export async function waitUntilListening(
   cluster: Cluster,
   nodes: readonly StartedNode[],
@@ -150,7 +153,7 @@ export async function waitUntilReady(
     answers = await liveStatuses(cluster, db);
     missing = readiness.missing(answers, removedAtStart(cluster, started));
     if (hasLostNode() && shortLimit === null) return true;
-    // During a severe fault, leaders are all that there is to wait for.
+    // During a severe fault, wait only until every group has a leader.
     return (isSevere ? readiness.leaderless(answers) : missing.length) === 0 || null;
   };
   await waitUntil({ ...(shortLimit ?? limit), everyMs: pollMs, ask });
@@ -220,7 +223,7 @@ function alreadyStarted(names: readonly string[]): DsysError {
   });
 }
 
-/** `others` were started at the same time and are killed again. */
+/** Creates the error for a failed start. `others` were started at the same time and will be killed. */
 function startFailed(
   cluster: Cluster,
   node: StartedNode,
@@ -242,7 +245,10 @@ function startFailed(
   });
 }
 
-/** `dsys replace` needs the other nodes to run. */
+/**
+ * Returns the hint for a failed start. It allows for the fact that `dsys replace` needs the other nodes to
+ * be running.
+ */
 function hintAfter(exit: Pick<ExitRecord, 'hint'> | null, others: readonly StartedNode[]): Advice {
   if (exit === null || exit.hint === '') return advice`${dsys`doctor`} checks this machine`;
   const isReplacement = piecesOf(exit.hint).some(
@@ -274,7 +280,10 @@ export async function bringUp(
   return new Map(started.map(({ name, record }) => [name, record.pid]));
 }
 
-/** A server may need its peers to get ready. While they may be out of reach, it only has to listen. */
+/**
+ * Waits for restarted nodes. A server may need its peers to become ready, so while they may be unreachable
+ * it only has to listen.
+ */
 async function waitUntilBack(
   cluster: Cluster,
   started: readonly StartedNode[],
@@ -305,8 +314,8 @@ export function portsOf(cluster: Cluster, name: string): number[] {
 }
 
 /**
- * Does not wait for nodes that were removed from the cluster, or that a fault stops or hides from clients,
- * nor for etcd servers without a majority, which answer nobody.
+ * Waits until the nodes respond. Skips nodes that were removed, nodes that a fault stops or hides from
+ * clients, and etcd servers without a majority.
  */
 async function waitUntilResponding(
   cluster: Cluster,
@@ -349,7 +358,7 @@ async function waitUntilResponding(
 
 interface ReadinessPlan {
   readonly nodes: readonly string[];
-  /** Without the control group. */
+  /** The number of partitions, not counting the control group. */
   readonly partitions: number;
 }
 
@@ -365,7 +374,7 @@ export class Readiness {
     this.#plan = plan;
   }
 
-  /** What is still missing according to these answers; nodes in `without` are ignored. */
+  /** What is still missing according to these statuses; nodes in `without` are ignored. */
   missing(answers: readonly NodeStatus[], without: readonly string[] = []): string[] {
     const answered = new Set(answers.map((answer) => answer.node as string));
     const nodes = this.#plan.nodes.filter((node) => !without.includes(node));

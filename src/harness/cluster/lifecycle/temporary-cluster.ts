@@ -29,7 +29,10 @@ export function temporaryName(purpose: string): string {
   return `${purpose}-${randomBytes(3).toString('hex')}`;
 }
 
-/** `purpose`: the name begins with it. `startedMs`: how long the start took. */
+/**
+ * Runs `work` on a temporary cluster whose name begins with `purpose`. `startedMs` is how long the start
+ * took.
+ */
 export async function withTemporaryCluster<Result>(
   purpose: string,
   wanted: ClusterConfig,
@@ -62,7 +65,8 @@ export async function startTemporaryCluster(
     try {
       return await planCreate(name, { ...wanted, basePort, ...port }, options);
     } catch (cause) {
-      // Another program may have checked the same ports at this moment.
+      // Retry if the ports are busy, because another program may have picked the same ones at the same
+      // moment.
       const isBusy = cause instanceof DsysError && cause.code === 'port-busy';
       if (!isBusy || tries === triesMax) throw cause;
       return plan(tries + 1);
@@ -71,7 +75,10 @@ export async function startTemporaryCluster(
   return executePlan(await plan(), { options, progress, again: () => plan() });
 }
 
-/** When the reaper or this process ends, the nodes in the directory are killed, and it is deleted. */
+/**
+ * Starts a reaper that kills the nodes in this directory and deletes it when this process, or the reaper,
+ * ends.
+ */
 export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
   const reaper = newReaper();
   reaper.watchDirectory(root);

@@ -48,7 +48,7 @@ export interface UpOptions extends Settings {
   readonly seed?: string | undefined;
   /** A deliberate bug in the nodes of a new cluster. */
   readonly bug?: string | undefined;
-  /** The nodes of a new cluster are this program. */
+  /** Set if the nodes of a new cluster are a user's own servers. */
   readonly servers?: ServerFacts | undefined;
   readonly wait: WaitFor;
   readonly limit: WaitLimit;
@@ -61,7 +61,7 @@ export interface UpPlan {
   /** Nodes that will be started. */
   readonly start: readonly string[];
   readonly basePort: number;
-  /** The existing cluster is moved to these ports first. */
+  /** True if the existing cluster is first moved to the planned ports. */
   readonly isMove: boolean;
   readonly nodes: number;
   /** Port of the Redis gateway; null: none is started. */
@@ -120,7 +120,7 @@ async function planResume(
   const start = cluster.nodes.filter(
     (node) => liveProcess(cluster.paths, processOf(cluster, node)) === null,
   );
-  // The cluster is ready only when every node answers.
+  // Refuse to start while nodes are paused, because the cluster is ready only when every node responds.
   const paused = cluster.nodes.filter((node) => isPaused(cluster, node));
   if (start.length > 0 && paused.length > 0) throw nodesPaused(paused);
   const { basePort: has } = cluster.file;
@@ -223,7 +223,10 @@ const unfitSettings = {
   },
 } as const;
 
-/** etcd and PBFT have one log, which every node stores. Other servers count as one partition, too. */
+/**
+ * Rejects settings that do not apply to etcd, PBFT or a user's servers, all of which have a single
+ * partition.
+ */
 function assertFitsOneLog(
   kind: keyof typeof unfitSettings,
   wanted: ClusterConfig,
@@ -310,7 +313,7 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   }
 }
 
-/** Empty for the usual policy. */
+/** Formats conflict rules for comparison. The default policy gives an empty string. */
 function rulesText(rules: ConflictRules | undefined): string | undefined {
   if (rules === undefined) return undefined;
   const entries = Object.entries(rules).filter(

@@ -41,7 +41,7 @@ export interface UpResult {
   readonly removed: readonly string[];
   /** null unless the command waited for the cluster to get ready. */
   readonly report: ClusterReport | null;
-  /** False also if the command has waited, but faults prevent it. */
+  /** False if the command did not wait, or if faults keep the cluster from becoming ready. */
   readonly isReady: boolean;
 }
 
@@ -62,7 +62,7 @@ export async function withPlan<Result>(
   const { name } = await nameAndConfig(options);
   const paths = clusterPaths(name);
   makeHome(paths);
-  // By its name: another command may have created a first cluster meanwhile.
+  // Plan with the resolved name, because another command may have created a first cluster meanwhile.
   const plan = () => planUp({ ...options, name });
   return withUpLock(paths, options.limit, async () => work(await plan()));
 }
@@ -80,7 +80,7 @@ export async function executePlan(
   }: {
     readonly options: UpOptions;
     readonly progress: WaitProgress;
-    /** Makes another plan. */
+    /** Creates a new plan for another attempt. */
     readonly again?: () => Promise<UpPlan>;
   },
 ): Promise<UpResult> {
@@ -166,7 +166,7 @@ async function serveRedis(attempt: Attempt): Promise<void> {
   progress.done(timed(`Redis clients can use 127.0.0.1:${port}`, attempt));
 }
 
-/** Keeps the cluster if another command has started its nodes meanwhile. */
+/** Deletes the cluster, unless another command has started its nodes meanwhile. */
 async function removeUnused(cluster: Cluster): Promise<void> {
   const { paths, nodes } = cluster;
   const remove = async (): Promise<void> => {
@@ -220,7 +220,7 @@ async function waitForLeaders(
   return { report, isReady };
 }
 
-/** A port that was free when it was checked is now in use. */
+/** Did the start fail because another program took a port after it was checked? */
 function lostPortRace(cause: unknown): boolean {
   if (!(cause instanceof DsysError) || cause.code !== 'start-failed') return false;
   const { exit } = cause.details;

@@ -156,8 +156,8 @@ function isListed({ members }: ClusterFile, { node, storageId }: Member): boolea
 }
 
 /**
- * If the request certainly failed, the new node's files are deleted. An interrupted join is refused if the
- * control group has removed its disk meanwhile.
+ * Asks the control group to add the member. If the request certainly failed, the new node's files are
+ * deleted. An interrupted join is refused if the control group has removed its disk meanwhile.
  */
 async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<void> {
   try {
@@ -168,7 +168,7 @@ async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<vo
     if (failed && draft.isNew && !isMember) removeNode(cluster.paths, draft.name);
     if (draft.isNew || !(cause instanceof DsysError) || cause.code !== 'already-exists')
       throw cause;
-    // The node that answers may not have applied the removal yet.
+    // The node that responds may not have applied the removal yet.
     const state = await waitForControl(db, { ...limit, timeoutMs: removalSeenMs }, ({ row }) =>
       isGivenUp(row, draft.member),
     );
@@ -206,7 +206,10 @@ function isGivenUp({ removed }: ControlRow, { storageId }: Member): boolean {
   return removed.some((member) => member.storageId === storageId);
 }
 
-/** The join cannot be continued with this storage, so its mark is deleted. */
+/**
+ * Creates the error for a node that was removed while joining. The join cannot continue with this storage,
+ * so its joining.json is deleted.
+ */
 export function removedWhileJoining(
   { paths, nodes }: Cluster,
   node: string,
@@ -303,7 +306,7 @@ export function joiningMember(paths: ClusterPaths, name: string): Member | null 
 /** Deletes all files of a node. */
 export function removeNode(paths: ClusterPaths, name: string): void {
   const { root, identity } = nodePaths(paths, name);
-  // Delete the mark first: a partly deleted directory must not look like an interrupted join.
+  // Delete joining.json first: a partly deleted directory must not look like an interrupted join.
   markJoined(paths, name);
   const storage = readJsonObjectIfAny(identity)?.storageId;
   if (typeof storage === 'string')
@@ -386,7 +389,7 @@ interface Draft {
   readonly release: () => void;
 }
 
-/** Without a name, continues an interrupted join or takes the next free name. */
+/** Prepares a join. Without a name, it continues an interrupted join or takes the next free name. */
 export async function draftJoin(
   paths: ClusterPaths,
   word: string | null,
@@ -408,7 +411,10 @@ export async function draftJoin(
   });
 }
 
-/** Same name, ports and zone, but new storage. The old directory is kept under another name. */
+/**
+ * Prepares a replacement with the same name, ports and zone, but new storage. The old directory is renamed
+ * and kept.
+ */
 export async function draftReplacement(
   cluster: Cluster,
   old: Member,
@@ -452,14 +458,14 @@ function nextName(cluster: Cluster): string {
 
 const anotherName = advice`choose another name, or let dsys choose one: ${dsys`join`}`;
 
-/** Names of files and directories of the cluster. */
+/** Names that a node cannot have, because the cluster's own files and directories use them. */
 const reserved: readonly string[] = ['client', 'keys', 'starts'];
 
 /** Expands `4` to `node4`; throws if the name is invalid or taken. */
 function expectFree({ nodes, paths }: Cluster, word: string): string {
   const name = /^\d+$/.test(word) ? `node${Number(word)}` : word;
   if (!/^[a-z][a-z0-9_-]{0,31}$/i.test(name)) throw invalidName(word);
-  // Some file systems ignore case.
+  // Compare names in lower case, because some file systems ignore case.
   const lowerCase = name.toLowerCase();
   if (isTargetWord(lowerCase) || reserved.includes(lowerCase)) throw reservedName(word);
   const taken = nodes.find((node) => node.toLowerCase() === lowerCase);

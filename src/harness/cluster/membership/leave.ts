@@ -51,7 +51,7 @@ interface LeaveOptions {
 
 interface LeaveResult extends SelectedMember {
   readonly how: 'leaving' | 'lost';
-  /** Groups that replaced the node. */
+  /** The number of groups that replaced the node. */
   readonly moved: number;
   readonly epoch: number;
   /** Where the node's directory is kept; null if it was deleted. */
@@ -59,7 +59,7 @@ interface LeaveResult extends SelectedMember {
   readonly durationMs: number;
 }
 
-/** A removed node exits by itself as soon as it learns of its removal. */
+/** How long to wait for a removed node to exit, which it does by itself once it learns of its removal. */
 const endsByItselfMs = 5000;
 const killLimitMs = 5000;
 const controlMs = 2000;
@@ -142,7 +142,10 @@ async function depart(
   });
 }
 
-/** A node that is missing from an outdated list of the members must not be taken for removed. */
+/**
+ * Reads the control group's state, waiting until it is current. A node that is missing from an outdated
+ * member list must not be taken for removed.
+ */
 async function readControl(cluster: Cluster, db: Db): Promise<ControlState> {
   const ask = async (): Promise<ControlState | null> => {
     const state = await db.control({ timeoutMs: controlMs });
@@ -338,7 +341,7 @@ interface ReplaceResult extends JoinResult, SelectedMember {
   readonly replaced: string;
 }
 
-/** Long enough for the other nodes to notice that a killed node is gone. */
+/** How long to wait for the other nodes to notice that a killed node is gone. */
 const seenGoneMs = 10_000;
 const seenPollMs = 200;
 
@@ -428,7 +431,7 @@ const mergeMs = 30_000;
 
 export type Warn = (text: string) => void;
 
-/** Names of removed nodes; empty if no running node can tell. */
+/** Returns the names of removed nodes. Empty if no running node responds. */
 export async function removedNodes(cluster: Cluster): Promise<string[]> {
   if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null)) return [];
   const ask = () => withRunningNodes(cluster, (db) => db.control({ timeoutMs: askMs }));
@@ -471,8 +474,8 @@ export async function tryToRecoverWrites(
 }
 
 /**
- * Used before the disk is given up. An unreadable disk is reported as a warning; if the cluster
- * cannot accept the writes now, the command fails and can be repeated.
+ * Recovers the node's writes before its disk is given up. An unreadable disk is only a warning. If the
+ * cluster cannot accept the writes now, the command fails and can be repeated.
  */
 async function rescueWrites(cluster: Cluster, node: string, warn: Warn): Promise<boolean> {
   try {
@@ -536,7 +539,7 @@ function stillRunning(node: string, pid: number): DsysError {
 function unreadable(cluster: Cluster, node: string, output: string): DsysError {
   const reason = exitReason(output.trim().split('\n'), nodePaths(cluster.paths, node).root);
   return new DsysError({
-    // The lock is held by another command that is reading it.
+    // `storage-locked` means that another command is reading the disk.
     code: reason?.code === 'storage-locked' ? 'storage-locked' : 'storage-corrupt',
     message: `cannot read the disk of ${node}: ${reason?.message ?? output}`,
     hint: 'keep its directory: it may still contain them',

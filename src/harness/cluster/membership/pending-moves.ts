@@ -59,8 +59,8 @@ export function movesOf(row: ControlRow, views: readonly GroupView[]): Moves {
 }
 
 /**
- * A node that was cut off may report members from before a join or a removal that cluster.json already has.
- * Its report would bring back removed nodes, and make new ones look removed.
+ * Is the row older than cluster.json? A node that was cut off may report the members from before a join or
+ * removal, which would bring back removed nodes and make new ones look removed.
  */
 export function isOutdated(
   row: ControlRow,
@@ -69,7 +69,7 @@ export function isOutdated(
   const isIn = (list: readonly { readonly storageId: string }[], id: string): boolean =>
     list.some(({ storageId }) => storageId === id);
   if (row.members.some(({ storageId }) => isIn(file.removed, storageId))) return true;
-  // A full list may have forgotten a removal.
+  // The list of removed members is bounded, so a full one may have dropped an entry.
   if (row.removed.length >= limits.removedMembersMax) return false;
   return file.members.some(({ storageId }) => !isIn([...row.members, ...row.removed], storageId));
 }
@@ -166,11 +166,11 @@ interface PlacementState {
   readonly views: readonly GroupView[];
 }
 
-/** Nodes answer more slowly while they move data. */
+/** The timeout of each query. It is long because nodes respond more slowly while they move data. */
 const deadlineMs = 500;
-/** Every poll asks every node about every group, while the nodes move data. */
+/** The poll interval is long, because every poll asks every node about every group while they move data. */
 const pollMs = 200;
-/** Much longer than an election of the control group. */
+/** How long to wait if no node responds at all. This is much longer than an election. */
 const silentMsMax = 15_000;
 
 export async function readPlacement(db: Db): Promise<PlacementState> {
@@ -232,11 +232,11 @@ export function waitFailed(limit: WaitLimit, state: { message: string; hint: Adv
   });
 }
 
-// Combines the nodes' reports about one Raft group: the highest term counts, and only a node that
-// reports itself as leader in that term is the leader.
+// Combines the nodes' reports about one Raft group: the highest term counts, and only a node that reports
+// itself as leader in that term is the leader.
 //
-// In a PBFT cluster, terms are views. A node that lies or is alone may claim any of them, so the highest one
-// counts that enough nodes have reached.
+// In a PBFT cluster, terms are views. A node that lies or is alone may claim any of them, so the view is
+// the highest one that enough nodes have reached.
 
 export interface GroupView {
   readonly leader: string | null;
@@ -259,7 +259,7 @@ export function groupViews(answers: readonly NodeStatus[], groups: number): Grou
   return reports.map((each) => groupView(each, liarsMax(nodes + 1)));
 }
 
-/** The highest that more than `doubted` nodes have reached. */
+/** Returns the highest number that more than `doubted` nodes have reached. */
 export function reached(numbers: readonly number[], doubted: number): number {
   const falling = [...numbers].sort((a, b) => b - a);
   return falling[Math.min(doubted, falling.length - 1)] ?? 0;
@@ -282,7 +282,7 @@ function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): 
   };
 }
 
-/** The leader that the followers name, if it does not answer itself. */
+/** Fills in the leader from its followers' reports if it did not respond itself. */
 export function withNamedLeader(view: GroupView): GroupView {
   const ofTerm = [...view.reports.values()].filter(({ term }) => term === view.term);
   return { ...view, leader: view.leader ?? ofTerm.find(({ leader }) => leader)?.leader ?? null };

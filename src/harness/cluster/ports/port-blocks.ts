@@ -13,11 +13,11 @@ import { type Occupant, occupantText, portOccupant } from './port-occupant.ts';
 
 export const defaultBasePort = 7400;
 const nodesPerBlock = 10;
-/** The others of the block are for metrics. */
+/** The ports of a block that are for nodes. The rest are for metrics. */
 const nodePortsPerBlock = nodesPerBlock * portsPerNode;
 const blockPortsMin = nodePortsPerBlock + nodesPerBlock;
 
-/** Alternative for a new cluster whose ports are in use. */
+/** The hint for a new cluster whose ports are in use. */
 export const useOtherPorts = advice`use other ports: ${dsys`up --base-port N`}`;
 
 export interface PortBlock {
@@ -109,8 +109,8 @@ export async function busyPorts(ports: readonly number[]): Promise<number[]> {
 }
 
 /**
- * The first free block. Skips blocks of other clusters, also those of other users, but reports any
- * other program that uses a port, because the user may want to know.
+ * Returns the first free block. Blocks of other clusters, even those of other users, are skipped. A port
+ * that any other program uses is an error, because the user may want to know.
  */
 export async function chooseBlock(
   nodes: number,
@@ -150,7 +150,7 @@ export async function randomBlock(
 ): Promise<number> {
   for (let tries = 0; tries < triesMax; tries++) {
     const first = lowest + Math.floor(Math.random() * (highest - lowest - size));
-    // The port after a block may be that of a Redis gateway.
+    // Also avoid the port right after a block, which may belong to a Redis gateway.
     const overlaps = ({ basePort, nodes }: PortBlock): boolean =>
       first <= basePort + blockSize(nodes) && basePort < first + size;
     if (taken.some(overlaps)) continue;
@@ -183,7 +183,10 @@ export async function assertPortsFree(
   });
 }
 
-/** A node is not killed for its port: its cluster would only start it again there. */
+/**
+ * Says how to free the port. If a dsys node holds it, killing it is not suggested, because its cluster
+ * would reuse the port.
+ */
 function howToStop(occupant: Occupant | null): Advice {
   if (occupant === null) return 'stop it';
   const owner = nodeOfCommand(occupant.command);
@@ -209,8 +212,9 @@ function canBind(port: number): Promise<boolean> {
 }
 
 /**
- * macOS lets a program bind a port at 127.0.0.1 while another one listens at all addresses, and so take
- * its clients from it. A connection that was given this port itself is no response.
+ * Does something accept connections on this port? On macOS, binding 127.0.0.1 succeeds even if another
+ * program listens on all addresses, and would steal its clients. A socket that connects to itself does not
+ * count.
  */
 export function isAnswered(port: number): Promise<boolean> {
   return new Promise((resolve) => {

@@ -20,7 +20,7 @@ export async function portOccupant(port: number): Promise<Occupant | null> {
   return { pid, command: processCommand(pid) ?? 'unknown command' };
 }
 
-/** `pid 17 (redis-server *:6379)` */
+/** Describes the process, for example `pid 17 (redis-server *:6379)`. */
 export function occupantText(occupant: Occupant | null): string {
   if (occupant === null) return 'another process';
   return `pid ${occupant.pid} (${occupant.command.replace(/\s+/g, ' ')})`;
@@ -35,7 +35,7 @@ export function listeningInodes(table: string, port: number): string[] {
     .map(({ inode }) => inode);
 }
 
-/** Without sockets that no process has open any more. */
+/** Parses a socket table of /proc/net, leaving out sockets that no process has open any more. */
 function socketsIn(table: string) {
   // Most rows can be in the state TIME_WAIT (06), so these are rejected early.
   const row = /^ *\d+: \w+:(\w+) \w+:(\w+) (?!06)(\w+)(?: +\S+){5} +([1-9]\d*)/gm;
@@ -51,9 +51,9 @@ type Protocol = 'tcp' | 'udp';
 export interface OpenSocket<Owner> {
   readonly protocol: Protocol;
   readonly local: number;
-  /** 0: it is not connected. */
+  /** The remote port, or 0 if the socket is not connected. */
   readonly remote: number;
-  /** null: none of the given processes had it open when the listing began. */
+  /** The owner, or null if none of the given processes had the socket open when the listing began. */
   readonly owner: Owner | null;
   /** Only on Linux. */
   readonly inode?: string;
@@ -68,7 +68,7 @@ export interface SocketListing<Owner> {
 const tableFiles = ['/proc/net/tcp', '/proc/net/tcp6'];
 const lsofMsMax = 5000;
 
-/** All sockets that some process has open. `owners` are by pid. */
+/** Lists all sockets that some process has open. `owners` maps pids to the owners to report. */
 export function listSockets<Owner>(
   owners: ReadonlyMap<number, Owner>,
   protocols: readonly Protocol[],
@@ -79,7 +79,10 @@ export function listSockets<Owner>(
     : socketsFromLsof(owners, protocols);
 }
 
-/** Reads the owners first. A socket that its owner closes in between is then missing, and not ownerless. */
+/**
+ * Reads the owners before the sockets, so a socket that is closed in between is left out instead of
+ * appearing ownerless.
+ */
 function socketsFromProc<Owner>(
   owners: ReadonlyMap<number, Owner>,
   protocols: readonly Protocol[],
@@ -109,7 +112,7 @@ function socketsFromLsof<Owner>(
   const args = ['-nPw', '-FpPn', ...protocols.map((protocol) => `-i${protocol.toUpperCase()}`)];
   const options = { encoding: 'utf8', timeout: lsofMsMax, maxBuffer: 64 << 20 } as const;
   const { stdout, stderr, error, signal } = spawnSync('lsof', args, options);
-  // The exit code is also 1 if there is no socket of one protocol.
+  // Ignore the exit code, because lsof also exits with 1 if a protocol has no sockets.
   const failure = error?.message ?? signal ?? stderr.trim().split('\n')[0];
   if (failure) return { sockets: [], problem: `lsof failed: ${failure}` };
   const sockets = stdout.split(/^p/m).flatMap((lines) => {
@@ -132,13 +135,17 @@ function pidFromProc(port: number): number | null {
   return owner === undefined ? null : Number(owner);
 }
 
-/** null: the process belongs to another user, or has changed its user. */
+/**
+ * Returns the inodes of the process's sockets, or null if it belongs to another user or has changed its
+ * user.
+ */
 export function inodesOf(pid: number): readonly string[] | null {
   try {
     const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
     return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
   } catch (cause) {
-    // The directory of a process that is exiting belongs to root, too. It has no command line any more.
+    // An exiting process also gives EACCES, because its directory then belongs to root. Its command line is
+    // empty.
     return hasCode(cause, 'EACCES') && readText(`/proc/${pid}/cmdline`) !== '' ? null : [];
   }
 }

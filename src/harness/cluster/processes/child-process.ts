@@ -22,7 +22,7 @@ export async function runProgram(options: {
   readonly args: readonly string[];
   readonly timeoutMs: number;
   readonly cwd?: string;
-  /** Default: stdout and stderr, interleaved. */
+  /** Which output to capture. Default: stdout and stderr, interleaved. */
   readonly only?: 'stdout';
 }): Promise<ProgramResult> {
   const { execa } = await import('execa');
@@ -44,8 +44,8 @@ export interface LaunchOptions {
 const linkerVariable = /^(DYLD_\w+|LD_LIBRARY_PATH)$/;
 
 /**
- * Passes those variables through the shell under other names. The last shell must begin with the commands
- * in `restore`, which give them their names back.
+ * Renames the linker variables so that they survive /bin/sh on macOS. The innermost shell must first run
+ * the commands in `restore`, which give them their names back.
  */
 function carryVariables(given: NodeJS.ProcessEnv): { env: NodeJS.ProcessEnv; restore: string } {
   const env = { ...given };
@@ -57,12 +57,15 @@ function carryVariables(given: NodeJS.ProcessEnv): { env: NodeJS.ProcessEnv; res
   return { env, restore };
 }
 
-/** When descriptor 3 is closed, by this process or by its end, the whole process group is killed. */
+/**
+ * A shell script that runs a command, and kills its process group when descriptor 3 is closed, as it is
+ * when this process ends.
+ */
 const boundScript = '{ read -r _ <&3; kill -9 0; } >/dev/null 2>&1 & exec "$@" 2>&1 3<&-';
 const outputBytesMax = 4096;
 const stderrTailMax = 400;
 
-/** Runs a program of the user. Nothing of it stays afterwards. `exitCode` is null after a timeout. */
+/** Runs a user's program and leaves none of its processes behind. `exitCode` is null after a timeout. */
 export function runBriefly(
   launch: LaunchOptions,
   timeoutMs: number,
@@ -93,12 +96,15 @@ export function runBriefly(
   );
 }
 
-/** 128 and the number of the signal if one has ended the program, as in a shell. */
+/** Returns the exit code or, as in a shell, 128 plus the signal number if a signal ended the program. */
 function exitCodeOf(code: number | null, signal: NodeJS.Signals | null): number {
   return code ?? 128 + (signal === null ? 0 : constants.signals[signal]);
 }
 
-/** The program begins only after a line on its standard input, and never if that is closed before. */
+/**
+ * Wraps a command so that it starts only after a line arrives on its stdin, and never if stdin is closed
+ * first.
+ */
 export function gated(launch: Omit<LaunchOptions, 'cwd'>): Omit<LaunchOptions, 'cwd'> {
   const { env, restore } = carryVariables(launch.env);
   const script = `${restore}read -r _ && exec "$@"`;
@@ -121,11 +127,14 @@ export interface GatedProcess {
   open(mayStart: boolean): void;
 }
 
-/** Reports its pid on the gate, waits for a line from there, and leaves the gate open as a mark. */
+/**
+ * A shell script that reports its pid on a pipe, waits for a line from there, and runs the command. The
+ * pipe stays open to mark the process and its children.
+ */
 const gateScript =
   `exec >&4 2>&4 4>&- ${markDescriptor}<&3 3<&-; echo $$ >&${markDescriptor} && ` +
   `read -r _ <&${markDescriptor} && exec "$@"`;
-/** The trap is for servers that signal their whole process group. */
+/** The script of the monitor. It ignores signals, because some servers signal their whole process group. */
 const monitorScript = (restore: string) =>
   `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${restore}${gateScript}' dsys "$@"; echo $?`;
 
@@ -167,7 +176,7 @@ function detach({ command, cwd, env }: LaunchOptions, stdio: StdioOptions): Chil
   const [file = '', ...args] = command;
   try {
     const child = spawn(file, args, { cwd, env, detached: true, stdio });
-    // The missing pid, or the end of the process, reports the error.
+    // Ignore the error event: the caller notices the missing pid, or that the process has ended.
     child.on('error', () => undefined);
     child.unref();
     return child;
@@ -183,17 +192,17 @@ export type ReaperCommand =
   | { readonly group: number; readonly runs: boolean };
 
 export interface Reaper {
-  /** At the end, the nodes in this directory are killed, and it is deleted. */
+  /** Registers a directory. When the reaper ends, it kills the nodes in it and deletes it. */
   watchDirectory(directory: string): void;
-  /** At the end, this process group is killed. Returns what says that it is gone. */
+  /** Registers a process group to kill when the reaper ends. Returns a function that unregisters it. */
   watchGroup(group: number): () => void;
-  /** Lets the program end, and waits for it. */
+  /** Makes the reaper clean up and exit, and waits for it. */
   end(): Promise<void>;
-  /** Ends the program before it does anything. */
+  /** Ends the reaper without any cleanup. */
   dismiss(): void;
 }
 
-/** Starts a program that outlives this process and learns of its end, because its stdin closes then. */
+/** Starts the reaper, a process that outlives this one and notices its end because its stdin closes. */
 export function spawnReaper(args: readonly string[]): Reaper {
   const stdio = ['pipe', 'ignore', 'ignore'] as const;
   const options = { detached: true, stdio: [...stdio], env: ownEnvironment() };
@@ -204,7 +213,7 @@ export function spawnReaper(args: readonly string[]): Reaper {
   });
   child.unref();
   if (child.stdin instanceof Socket) child.stdin.unref();
-  // After `dismiss`, the pipe is broken.
+  // Ignore write errors, because the pipe is broken after `dismiss`.
   child.stdin?.on('error', () => undefined);
   const give = (order: ReaperCommand): void =>
     void child.stdin?.write(`${JSON.stringify(order)}\n`);
@@ -224,9 +233,9 @@ export function spawnReaper(args: readonly string[]): Reaper {
 }
 
 interface ForegroundProgram {
-  /** The exit code; 128 and the number of the signal if one ended it, as in a shell. */
+  /** Resolves to the exit code or, as in a shell, 128 plus the signal number. */
   readonly ended: Promise<number>;
-  /** null: it cannot be started. */
+  /** The pid, or null if the program could not be started. */
   readonly pid: number | null;
 }
 
@@ -234,7 +243,7 @@ interface ForegroundProgram {
 export function startForeground(options: {
   readonly command: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** Stdout belongs to our own output. */
+  /** Redirects the program's stdout to stderr, when stdout is reserved for the output of dsys. */
   readonly stdoutToStderr: boolean;
 }): ForegroundProgram {
   const [file = '', ...args] = options.command;
@@ -247,7 +256,7 @@ export function startForeground(options: {
   return { ended, pid: child.pid ?? null };
 }
 
-/** Runs this command line once, with --json. Without output, `json` is the end of its standard error. */
+/** Runs a dsys command with --json. If it prints nothing, `json` is the end of its stderr. */
 export async function runDsys(
   args: readonly string[],
 ): Promise<{ readonly exitCode: number; readonly json: unknown }> {

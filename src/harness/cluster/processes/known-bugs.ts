@@ -1,5 +1,5 @@
-// Programs of nodes with a deliberate bug, for `dsys up --bug`. Such a cluster has a program of its own in
-// its directory, made from the usual one and dist/bugs.json.
+// Builds node programs with a deliberate bug, for `dsys up --bug`. Such a cluster keeps its own copy of the
+// node program in its directory, patched as described in dist/bugs.json.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -23,7 +23,7 @@ const marker = '// dsys up --bug ';
 interface Bug {
   /** What is wrong, and what follows from it. */
   readonly story: string;
-  /** The arguments of `dsys workload` that show it. */
+  /** The arguments of `dsys workload` that reveal the bug. */
   readonly workload: string;
 }
 
@@ -54,13 +54,16 @@ export function writeBrokenProgram(paths: ClusterPaths, name: string): void {
   const original = join(packageRoot(), 'dist/node.cjs');
   const broken = changed(original, bug.node);
   const file = JSON.stringify(original);
-  // The program finds its packages as if it were in the place of the original.
+  // Make the copy resolve its packages as if it were at the original's path.
   const place = `(require('node:module').createRequire(${file}), ${file})`;
   const whole = `((require, __filename) => {${broken}\n})${place};`;
   writeFileWhole(paths.program, `${marker}${name}\n${whole}\n`);
 }
 
-/** Plays scenarios on simulated nodes that have this bug; null: none. */
+/**
+ * Returns the function that runs scenarios on simulated nodes with this bug, or without one if `name` is
+ * null.
+ */
 export function simulatorWith(name: string | null): typeof simulateScenario {
   if (name !== null) expectBug(name);
   const filename = join(packageRoot(), 'dist/simulator.cjs');

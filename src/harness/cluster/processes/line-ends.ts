@@ -10,10 +10,10 @@ import { readBlock } from './tail.ts';
 export const shells = ['sh', 'bash', 'dash', 'zsh'];
 
 const headBytes = 1024;
-/** With `-S`, env takes a carriage return for a space. */
+/** Matches a shebang with `env -S`, which treats a carriage return as a space. */
 const splittingEnv = /^#!\s*\S*env\s+-S\s*(\S+)/;
 
-/** Throws `start-failed`. */
+/** Throws `start-failed` if the script has Windows line ends. */
 export function assertUnixLineEnds({ command, cwd, env }: LaunchOptions): void {
   const [program = '', ...args] = command;
   const places = program.includes('/') ? [''] : (env.PATH ?? '').split(delimiter);
@@ -44,7 +44,9 @@ function isShell(program: string): boolean {
   return shells.includes(basename(program));
 }
 
-/** A file that cannot be read is left to the start, which reports it. */
+/**
+ * Reads the start of a file. An unreadable file is ignored here, because starting it will report the error.
+ */
 function readHead(path: string): string {
   try {
     return readBlock(path, 0, headBytes).toString('latin1');
@@ -53,7 +55,7 @@ function readHead(path: string): string {
   }
 }
 
-/** A compiled program has a zero byte before its first line break. */
+/** Does the first line end in CRLF? Compiled programs never match, because a zero byte comes first. */
 function hasCrlf(head: string): boolean {
   return /^[^\0\n]*\r\n/.test(head);
 }

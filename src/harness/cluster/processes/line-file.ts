@@ -11,7 +11,7 @@ export class LineFile {
   #chars = 0;
   #failure: { readonly cause: unknown } | null = null;
 
-  /** Truncates an existing file. */
+  /** Opens the file, truncating it if it exists. */
   constructor(path: string) {
     this.#file = openSync(path, 'w', 0o644);
   }
@@ -22,7 +22,7 @@ export class LineFile {
     if (this.#chars >= blockChars) this.flush();
   }
 
-  /** Throws the first write error. */
+  /** Flushes and closes the file. Throws the first write error, if there was one. */
   close(): void {
     this.flush();
     closeSync(this.#file);

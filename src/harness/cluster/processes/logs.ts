@@ -36,7 +36,10 @@ export function readLogs(files: readonly NamedFile[], count?: number): Iterable<
   return mergeLogs(logs, count);
 }
 
-/** Like `readLogs`, followed by batches of new lines until `signal` aborts. Lines come when they end. */
+/**
+ * Like `readLogs`, followed by batches of new lines until `signal` aborts. A line is yielded once it is
+ * complete.
+ */
 export async function* followLogs(
   files: readonly NamedFile[],
   count: number | undefined,
@@ -48,7 +51,7 @@ export async function* followLogs(
   yield* followLines(tails, signal);
 }
 
-/** Each log keeps its own order. Of lines with the same time, that of the earlier log comes first. */
+/** Merges logs by time, keeping the order within each. On a tie, the log that is listed first wins. */
 function* mergeLogs(logs: readonly DatedLog[], count: number | undefined): Generator<FileLine> {
   let surplus = logs.reduce((sum, log) => sum + log.count, 0) - (count ?? 0);
   for (;;) {
@@ -67,7 +70,7 @@ class DatedLog {
   readonly tail: Tail;
   /** The number of lines, if only the last ones are read; otherwise 0. */
   readonly count: number;
-  /** null: the log has ended. */
+  /** The current line, or null at the end of the log. */
   line: FileLine | null = null;
   time = 0;
   readonly #end: number;

@@ -39,7 +39,7 @@ interface ActionRequest {
   readonly words: readonly string[];
   readonly seed?: string | undefined;
   readonly signal: SignalName;
-  /** kill: also lose what is not synced. */
+  /** For `kill`: also discard data that was not synced. */
   readonly losesUnsynced?: boolean;
   /** Limit for a process to exit, or for a started node to answer. */
   readonly timeoutMs: number;
@@ -154,7 +154,7 @@ async function perform(
   return new Map(await Promise.all(nodes.map(async (node) => [node, await act(node)] as const)));
 }
 
-/** The nodes first: the Redis gateway needs them. */
+/** Starts the nodes and then the Redis gateway, which needs them. */
 async function startAll(
   cluster: Cluster,
   names: readonly string[],
@@ -191,7 +191,7 @@ function assertActable(options: {
   throw alreadyRunning(running, conditions.get(running) === 'paused');
 }
 
-/** `what`: an action or a fault. */
+/** The error for applying an action or fault, named by `what`, to a server that dsys did not start. */
 export function notOurProcess(what: string): DsysError {
   const instead = advice`break its connections instead: ${dsys`clients refuse all`}`;
   return unsupported('servers', `${what} for an upstream, because others have started it`, instead);

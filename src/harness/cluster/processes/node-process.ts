@@ -37,8 +37,9 @@ export type SignalName = NodeJS.Signals;
 const pollMs = 5;
 
 /**
- * Nodes do not use TLS, and reading NODE_EXTRA_CA_CERTS would double their startup time. Variables of etcd
- * would contradict its arguments, except for the one without which it does not start on some machines.
+ * Returns the environment for nodes. NODE_EXTRA_CA_CERTS is removed, because nodes do not use TLS and
+ * reading it doubles their startup time. ETCD_ variables would conflict with etcd's arguments, so they are
+ * removed too, except ETCD_UNSUPPORTED_ARCH, which some machines need.
  */
 function nodeEnvironment(): NodeJS.ProcessEnv {
   const isUsed = (name: string) =>
@@ -46,7 +47,7 @@ function nodeEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(ownEnvironment()).filter(([name]) => isUsed(name)));
 }
 
-/** How the usual nodes are started. */
+/** The command that starts a regular dsys node. */
 function nodeCommand(cluster: ClusterPaths, node: string): readonly string[] {
   return [process.execPath, programOf(cluster), ...nodeArguments(cluster.root, node)];
 }
@@ -67,8 +68,8 @@ export async function spawnNode(
 }
 
 /**
- * Starts a program of the user. Nothing in its command line says that it is a node, so it begins only when
- * its record is written: the reaper finds it there, whenever this command dies. `prepare` runs in between.
+ * Starts a user's server. Nothing in its command line marks it as a node, so it is held back until its pid
+ * file is written, where the reaper finds it if this command dies. `prepare` runs before it is released.
  */
 export async function spawnServer(
   cluster: ClusterPaths,
@@ -96,7 +97,7 @@ export async function spawnServer(
       await killProcess(record);
       throw cause;
     });
-    // The reaper deletes cluster.json before it reads the records.
+    // Do not start if cluster.json is gone: the reaper deletes it before it reads the pid files.
     mayStart = existsSync(cluster.clusterFile);
     return record;
   } finally {
@@ -127,7 +128,7 @@ async function recordOrKill(paths: NodePaths, record: PidRecord): Promise<PidRec
   }
 }
 
-/** Resolves when it is gone. */
+/** Kills the process, and resolves when it is gone. */
 export async function killProcess(record: PidRecord | null): Promise<void> {
   if (record !== null) await endProcess(record, ['SIGKILL'], effectLimitMs);
 }
@@ -144,7 +145,7 @@ async function endProcess(
   }
   const tree = new ProcessTree(record);
   const isKill = signals.includes('SIGKILL');
-  // A stopped tree does not grow, and no member reacts to the death of another.
+  // Freeze the tree first, so that it cannot fork and no member reacts to the death of another.
   await tree.freeze(timeoutMs);
   noteSharedMemory(
     record,
@@ -157,7 +158,10 @@ async function endProcess(
   return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
 }
 
-/** False as soon as the exit status of a server is written, and for other nodes. */
+/**
+ * Is the server's monitor still running? False once the exit status is written, and for nodes without a
+ * monitor.
+ */
 export function isMonitored({ server, startedAt }: PidRecord): boolean {
   return (
     server !== undefined && recordedProcess({ ...server.monitor, startedAt }).condition !== 'gone'
@@ -194,7 +198,7 @@ export function nodesByPid(
   return nodes;
 }
 
-/** False while it is paused. */
+/** Is the node's process running? False while it is paused. */
 export function isRunning(cluster: ClusterPaths, node: string): boolean {
   const record = liveProcess(cluster, node);
   return record !== null && recordedProcess(record).condition === 'running';
@@ -238,8 +242,8 @@ type Located = Pick<Cluster, 'paths'>;
 const effectLimitMs = 5000;
 
 /**
- * Signals that Node.js handles or ignores, or that the system ignores. That includes those that stop a
- * program from its terminal, because nodes have none.
+ * Signals that do not end a node, because Node.js or the system handles or ignores them. This includes the
+ * terminal's stop signals, because nodes have no terminal.
  */
 const harmless: readonly string[] = [
   ...['SIGUSR1', 'SIGUSR2', 'SIGPIPE', 'SIGCHLD', 'SIGURG', 'SIGXFSZ', 'SIGWINCH', 'SIGINFO'],
@@ -316,7 +320,7 @@ function expectProcess(cluster: Located, node: string): PidRecord {
   });
 }
 
-/** A paused process handles a signal only after it is resumed. */
+/** Adds SIGCONT for a paused process, which handles a signal only after it is resumed. */
 function waking(record: PidRecord, signal: SignalName): readonly SignalName[] {
   return recordedProcess(record).condition === 'paused' ? [signal, 'SIGCONT'] : [signal];
 }

@@ -26,7 +26,7 @@ export interface ProcessId {
 export interface PidRecord extends ProcessId {
   /** Milliseconds since the epoch. */
   readonly startedAt: number;
-  /** The node is a server of the user, and includes all processes that this one has started. */
+  /** True if the node is a user's server, which includes all processes that it has started. */
   readonly isGroup?: boolean;
   /** Absent in the records of servers that an earlier version has started. */
   readonly server?: ServerRecord;
@@ -35,11 +35,11 @@ export interface PidRecord extends ProcessId {
 interface ServerRecord {
   /** The parent of the server, which leads its session and records its exit status. */
   readonly monitor: ProcessId;
-  /** What `marksOf` returns for the server, and for the processes that inherit from it. */
+  /** The marks (see `marksOf`) that identify the server and the processes that it starts. */
   readonly marks: readonly string[];
   /** The size of the log before the start. */
   readonly logOffset: number;
-  /** Of the node. Absent in the records of earlier releases. */
+  /** The node's directory. Absent in records written by earlier releases. */
   readonly directory?: string;
   /** Default: SIGTERM. */
   readonly stopSignal?: string | undefined;
@@ -69,7 +69,7 @@ export function writePidRecord(paths: NodePaths, record: PidRecord): void {
   writeFileWhole(paths.pid, `${JSON.stringify(record)}\n`);
 }
 
-/** null if the node has no process and was probably never started. */
+/** Reads the node's pid file. Returns null if it has no process and was probably never started. */
 export function readPidRecord(paths: NodePaths): PidRecord | null {
   try {
     const text = readTextIfAny(paths.pid);
@@ -155,7 +155,10 @@ export function readExitRecord(paths: NodePaths): ExitRecord | null {
   };
 }
 
-/** The digest of faults.json; null: the process has not read it yet, or does not know faults. */
+/**
+ * Returns the digest of the faults.json that the process has read. Null if it has read none or does not
+ * support faults.
+ */
 export function readSeenFaults(paths: NodePaths, record: PidRecord): string | null {
   const seen = readJsonObjectIfAny(paths.faultsSeen);
   return seen?.pid === record.pid && typeof seen.digest === 'string' ? seen.digest : null;
@@ -168,7 +171,10 @@ export function recordedProcess(record: PidRecord): ProcessFacts {
   return same ? facts : { condition: 'gone', startTime: null };
 }
 
-/** Cheap enough for polling. Outside of Linux it avoids `ps`, and so is misled by a reused pid. */
+/**
+ * Has the process ended? Cheap enough for polling. Outside Linux it avoids `ps`, so a reused pid can fool
+ * it.
+ */
 export function hasEnded(record: PidRecord): boolean {
   if (process.platform === 'linux') return recordedProcess(record).condition === 'gone';
   return !send(record.pid, 0);
@@ -182,7 +188,7 @@ export function isFromBeforeBoot(record: PidRecord): boolean {
 
 // Process information from the operating system: from /proc on Linux, from `ps` elsewhere.
 
-/** `gone` includes zombies. */
+/** The state of a process. Zombies count as `gone`. */
 export type ProcessCondition = 'running' | 'paused' | 'gone';
 
 interface ProcessFacts {
@@ -265,9 +271,12 @@ function factsFromProc(pid: number): ProcessFacts {
   return stat === null ? gone : parseProcStat(stat);
 }
 
-/** The start time in the language and time zone of no one: commands may run in another than the nodes. */
+/**
+ * A fixed locale and time zone for `ps`, so that start times compare equal whatever the user's settings
+ * are.
+ */
 const neutral = { LC_ALL: 'C', TZ: 'UTC' };
-/** In the language C, `ps` would escape all letters but those of English. */
+/** A UTF-8 locale for reading command lines. In the C locale, `ps` would escape non-ASCII characters. */
 const readable = { LC_ALL: 'en_US.UTF-8' };
 
 function factsFromPs(pid: number): ProcessFacts {
@@ -284,8 +293,8 @@ export function parsePs(line: string | null): ProcessFacts {
 }
 
 /**
- * True if earlier versions of dsys have written this start time for a process that started at `now`. They
- * stored it in the language and time zone of the user, so only the time of the record can be compared.
+ * Does a record from an earlier dsys version describe the process that started at `now`? Those versions
+ * stored the start time in the user's locale and time zone, so only the time of the record can be compared.
  */
 export function isFormerStartTime(
   former: { readonly startTime: string; readonly startedAt: number },
@@ -296,7 +305,7 @@ export function isFormerStartTime(
   return Math.abs(Date.parse(now) - startedAt) < spawnMsMax;
 }
 
-/** Between the start of a process and its record. */
+/** The longest expected delay between the start of a process and the writing of its record. */
 const spawnMsMax = 10_000;
 
 function programsFromPs(flags: readonly string[] = []): RunningProgram[] {
@@ -309,10 +318,12 @@ function programsFromPs(flags: readonly string[] = []): RunningProgram[] {
 
 interface ProcessEntry extends ProcessId {
   readonly parent: number;
-  /** The pid of the session leader. The `ps` of macOS does not tell it; there it is the group leader. */
+  /** The pid of the session leader. On macOS, whose `ps` does not report it, this is the group leader. */
   readonly leader: number;
   readonly isPaused: boolean;
-  /** It is in an uninterruptible wait, after which it handles signals before anything else. */
+  /**
+   * True if the process is in an uninterruptible wait. It handles pending signals as soon as the wait ends.
+   */
   readonly isBlocked: boolean;
 }
 
@@ -333,8 +344,8 @@ export class ProcessTable {
   }
 
   /**
-   * Either mark alone is not enough: PostgreSQL, Redis and nginx overwrite their environment with a
-   * process title, and Python and Node.js close descriptors in their children.
+   * Returns the marks of a process. Both kinds are needed: PostgreSQL, Redis and nginx overwrite their
+   * environment with a process title, and Python and Node.js close descriptors in their children.
    */
   marksOf(pid: number): readonly string[] {
     const marks = this.#marks.get(pid) ?? [
@@ -352,7 +363,10 @@ export class ProcessTable {
   }
 }
 
-/** Such as `socket:[4711]`. Empty if the descriptor is closed, and outside of Linux. */
+/**
+ * Returns the target of the marker descriptor, such as `socket:[4711]`. Empty if it is closed, and outside
+ * Linux.
+ */
 export function descriptorMark(pid: number): readonly string[] {
   try {
     return [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)];
@@ -431,7 +445,10 @@ export class ProcessTree {
   /** The start times of the members by pid, also of those that have ended or lost their parent since. */
   readonly #known = new Map<number, string | null>();
 
-  /** With the record of a server, orphans are found too, even after the server has ended. */
+  /**
+   * `root` is a pid or a pid record. With a server's record, orphans are found too, even after the server
+   * has ended.
+   */
   constructor(root: number | PidRecord) {
     if (typeof root === 'number') {
       this.#record = null;
@@ -448,10 +465,10 @@ export class ProcessTree {
     return this.members().length === 0;
   }
 
-  /** The live members. The monitor of a server is none. */
+  /** Returns the live processes of the tree. A server's monitor is not one of them. */
   members(table = new ProcessTable()): readonly ProcessEntry[] {
     const members = new Set<ProcessEntry>();
-    // A child can have a lower pid than its parent.
+    // Repeat until nothing is added, because a child can have a lower pid than its parent.
     for (let size = -1; size < members.size; ) {
       size = members.size;
       for (const entry of table.entries.values()) {
@@ -463,17 +480,17 @@ export class ProcessTree {
     return [...members].filter(({ pid }) => pid !== this.#record?.server?.monitor.pid);
   }
 
-  /** Returns false if there is no member. */
+  /** Signals all members. Returns false if there are none. */
   signal(signal: NodeJS.Signals): boolean {
     const members = this.members();
-    // A parent such as `su` stops itself when it finds its child stopped.
+    // Resume children first, because a parent such as `su` stops itself when it finds its child stopped.
     for (const { pid } of signal === 'SIGCONT' ? members.toReversed() : members) send(pid, signal);
     return members.length > 0;
   }
 
   /**
-   * Stops all members. Until it has stopped, a member can fork, so this ends only after a listing that
-   * began when all had stopped. Members that run as another user cannot be stopped.
+   * Stops all members with SIGSTOP. A running member can still fork, so this repeats until a listing finds
+   * all of them stopped. Members that run as another user cannot be stopped.
    */
   async freeze(timeoutMs: number): Promise<void> {
     const signaled = new Set<number>();
@@ -499,7 +516,10 @@ export class ProcessTree {
     return [entry.pid, entry.parent, entry.leader].some(isKnown) || this.#isOrphan(entry, table);
   }
 
-  /** An orphan is adopted by an ancestor of the server, so the marks of few processes must be read. */
+  /**
+   * Is this an orphaned descendant of the server? Orphans are adopted by an ancestor of the server, so only
+   * a few processes need their marks read.
+   */
   #isOrphan({ pid, parent, startTime }: ProcessEntry, table: ProcessTable): boolean {
     const server = this.#record?.server;
     if (server === undefined) return false;
@@ -510,12 +530,15 @@ export class ProcessTree {
   }
 }
 
-/** Larger for a later start. */
+/** Converts a start time to a number that is larger for later starts. */
 function orderOf(startTime: string): number {
   return process.platform === 'linux' ? Number(startTime) : Date.parse(startTime);
 }
 
-/** False if the process has ended, or runs as another user, such as a child of `sudo`. */
+/**
+ * Sends a signal. Returns false if the process has ended or runs as another user, such as a child of
+ * `sudo`.
+ */
 function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
@@ -536,7 +559,10 @@ export function nodeOfCommand(
   return clusterRoot === undefined || node === undefined ? null : { clusterRoot, node };
 }
 
-/** A negative `pid` is a process group. macOS answers EPERM for one that has only zombies. */
+/**
+ * Sends a signal, ignoring a process that has ended. A negative `pid` is a process group, for which macOS
+ * returns EPERM if it has only zombies.
+ */
 export function signalIfAlive(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);

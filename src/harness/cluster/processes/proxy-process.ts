@@ -1,6 +1,6 @@
-// The process in front of the servers of etcd and of `dsys run` (src/harness/proxy), and its ports. It runs
-// while a node runs. It listens at the addresses in cluster.json, so these stay what they are without it; the
-// ports behind it are a block of their own, which is noted in its directory.
+// Manages the proxy process in front of etcd and `dsys run` servers (src/harness/proxy), and its ports. The
+// proxy runs while any node runs. It listens at the addresses in cluster.json, and the servers behind it
+// use a separate block of ports, which is recorded in the proxy's directory.
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,27 +33,30 @@ import { startSidecar } from './sidecar.ts';
 /** What arrives at `port` is passed on to `target`, where the node `to` listens. */
 export interface Route {
   readonly port: number;
-  /** Who is given this port. */
+  /** Who is told to connect to this port. */
   readonly from: 'clients' | 'peers' | { readonly node: NodeId };
   readonly to: NodeId;
   readonly target: number;
-  /** Of an upstream. Default: this machine. */
+  /** The host of an upstream server. Default: this machine. */
   readonly host?: string;
 }
 
 /** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
 export type Call = Omit<Route, 'port'>;
 
-/** What the running proxy tells commands. */
+/** The state that the running proxy publishes for commands to read. */
 export interface ProxyState {
   readonly pid: number;
   /** The nodes whose addresses are closed because their servers have ended. */
   readonly down: readonly NodeId[];
-  /** It should listen at their ports, but cannot. */
+  /** The routes whose ports the proxy should listen on but cannot. */
   readonly lostRoutes: readonly Route[];
-  /** Without duplicates. Connections that are still open are included once a fault may affect them. */
+  /**
+   * The distinct connections seen so far. Those that are still open are included once a fault may affect
+   * them.
+   */
   readonly calls: readonly Call[];
-  /** Where it has applied the active faults to a connection without knowing the caller. */
+  /** The cases in which the proxy applied faults to a connection without knowing the caller. */
   readonly guesses: readonly {
     readonly to: NodeId;
     readonly asClient: boolean;
@@ -72,19 +75,19 @@ export const proxyName = 'tcp.proxy';
 const program = 'dist/src/harness/proxy/main.js';
 const shownLines = 8;
 const pollMs = 5;
-/** The proxy answers within milliseconds; more on a very busy machine. */
+/** The proxy responds within milliseconds; more on a very busy machine. */
 const confirmMsMax = 10_000;
 
 export function hasProxy(cluster: Pick<Cluster, 'file'>): boolean {
   return ['etcd', 'servers'].includes(kindOf(cluster));
 }
 
-/** An earlier version of dsys has started its servers, directly at their addresses. */
+/** True if an earlier version of dsys started the servers directly at their addresses, without a proxy. */
 export function runsWithoutProxy(cluster: Cluster): boolean {
   return hasProxy(cluster) && firstPort(cluster.paths) === null && !isIdle(cluster);
 }
 
-/** Nodes run, but nobody can reach them. */
+/** True if nodes are running but their proxy has died, so nobody can reach them. */
 export function hasLostProxy(cluster: Cluster): boolean {
   const { paths } = cluster;
   return firstPort(paths) !== null && liveProcess(paths, proxyName) === null && !isIdle(cluster);
@@ -158,8 +161,8 @@ function linkedNodes(cluster: Cluster, node: string): readonly string[] {
 }
 
 /**
- * The part of the block that belongs to a node: the ports at which it listens, one for the link from each
- * other node, and the addresses of its ports after the two that are in cluster.json.
+ * Counts a node's ports in the proxy's block: those at which it listens, one for the link from each other
+ * node, and the proxied ports beyond the two in cluster.json.
  */
 function portCounts(cluster: Cluster, node: string) {
   const listening = Math.max(2, portNamesOf(cluster, node).length);
@@ -177,12 +180,15 @@ function firstPortOf(cluster: Cluster, node: string): number | null {
   return first === null ? null : first + countPorts(cluster, nodes.slice(0, nodes.indexOf(node)));
 }
 
-/** Resolves when it listens and plays the active faults. The caller holds the start lock. */
+/**
+ * Starts the proxy, and resolves when it listens and has applied the active faults. The caller holds the
+ * start lock.
+ */
 export async function startProxy(cluster: Cluster): Promise<void> {
   if (!hasProxy(cluster) || runsWithoutProxy(cluster)) return;
   const { paths } = cluster;
   if (isIdle(cluster)) {
-    // One that has outlived the nodes may listen at former addresses.
+    // Kill a proxy that has outlived the nodes, because it may still listen at old addresses.
     await killProcess(liveProcess(paths, proxyName));
     await choosePorts(cluster);
   }
@@ -222,7 +228,7 @@ export async function confirmAddresses(
   await assertPortsFree((lost ?? []).map(({ port }) => port));
 }
 
-/** null: there is no proxy, or it is that of an earlier version. */
+/** Reads the proxy's state. Null if there is no proxy, or it belongs to an earlier version. */
 export function readProxyState(paths: ClusterPaths): ProxyState | null {
   const state = readJsonObjectIfAny(stateFile(paths));
   const isCurrent = state !== null && state.pid === liveProcess(paths, proxyName)?.pid;
@@ -237,12 +243,12 @@ function stateFile(paths: ClusterPaths): string {
   return join(nodePaths(paths, proxyName).root, 'state.json');
 }
 
-/** A cluster without running nodes has no process and no open port. */
+/** Stops the proxy if no node is running, so that a stopped cluster has no processes or open ports. */
 export async function stopIdleProxy(cluster: Proxied): Promise<void> {
   const { paths } = cluster;
   if (liveProcess(paths, proxyName) === null || !isIdle(cluster)) return;
   const stop = () => killProcess(isIdle(cluster) ? liveProcess(paths, proxyName) : null);
-  // On a full disk the lock cannot be created.
+  // On a full disk the lock cannot be created, so stop the proxy without it.
   await withStartLock(paths, stop).catch(stop);
 }
 
@@ -255,7 +261,7 @@ function isIdle({ paths, nodes, file }: Proxied): boolean {
   );
 }
 
-/** The name of the process that stands for a node. For dsys, an upstream runs as long as its proxy does. */
+/** Returns the name of the process that represents a node. For an upstream server, that is the proxy. */
 export function processOf(cluster: Pick<Cluster, 'file'>, node: string): string {
   return upstreamOf(cluster, node) === null ? node : proxyName;
 }
@@ -268,7 +274,10 @@ function portFile(paths: ClusterPaths): string {
   return join(nodePaths(paths, proxyName).root, 'first-port');
 }
 
-/** Keeps the former ports if they are free: servers may have stored the addresses of their peers. */
+/**
+ * Chooses the servers' own ports. Keeps the previous ones if they are free, because servers may have stored
+ * their peers' addresses.
+ */
 async function choosePorts(cluster: Cluster): Promise<void> {
   const { paths, file, nodes } = cluster;
   const size = countPorts(cluster, nodes);

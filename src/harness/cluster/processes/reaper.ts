@@ -38,13 +38,16 @@ async function end(): Promise<void> {
   }
 }
 
-/** The directory is that of a cluster, or a home. */
+/** Returns the cluster directories in `directory`, which is either a cluster or a DSYS_HOME. */
 function clustersIn(directory: string): readonly string[] {
   if (existsSync(join(directory, 'cluster.json'))) return [directory];
   return clusterNames(directory).map((name) => join(directory, name));
 }
 
-/** Programs of the user are known only by their records. None starts once cluster.json is gone. */
+/**
+ * Kills a user's servers, which can only be found through their pid files. Deleting cluster.json first
+ * keeps new ones from starting.
+ */
 async function killServers(root: string): Promise<void> {
   const paths = clusterPaths(basename(root), dirname(root));
   rmSync(paths.clusterFile, { force: true });

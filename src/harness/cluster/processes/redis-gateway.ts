@@ -1,5 +1,5 @@
-// The process that serves a cluster to Redis clients (gateways/redis). Its files are in a directory beside
-// those of the nodes, with a name that no node can have, so it is found and stopped like a node.
+// The process that serves a cluster to Redis clients (src/redis). Its files are in a directory beside those
+// of the nodes, with a name that no node can have, so it is found and stopped like a node.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,12 +33,15 @@ interface RedisGateway {
 const program = 'dist/src/redis/main.js';
 const stopMsMax = 5000;
 
-/** The name of its process among those of the nodes; empty if the cluster has none. */
+/** Returns the gateway's process name as a list, which is empty if the cluster has no gateway. */
 export function gatewayOf(paths: ClusterPaths): readonly string[] {
   return gatewayPort(paths) === null ? [] : [gatewayName];
 }
 
-/** Also while it does not run: it comes back with the cluster, until `dsys redis --stop`. */
+/**
+ * Returns the gateway's port, even while it is stopped: it restarts with the cluster until `dsys redis
+ * --stop`.
+ */
 export function gatewayPort(paths: ClusterPaths): number | null {
   const saved = Number(readTextIfAny(portFile(paths)));
   return runningGateway(paths)?.port ?? (saved > 0 ? saved : null);
@@ -62,7 +65,7 @@ export function gatewayReport(paths: ClusterPaths): GatewayReport | null {
     lastAction: readLastAction(files),
     exit: null,
     beforeBoot: record !== null && isFromBeforeBoot(record),
-    // It has no peers that could doubt it.
+    // The gateway has no peers that could suspect it.
     answered: true,
     observers: 0,
     suspectedBy: 0,
@@ -77,7 +80,7 @@ export function gatewayReport(paths: ClusterPaths): GatewayReport | null {
   };
 }
 
-/** null: the cluster has none. */
+/** Returns the cluster's running gateway, or null if there is none. */
 export function runningGateway(paths: ClusterPaths): RedisGateway | null {
   const record = liveProcess(paths, gatewayName);
   const command = record === null ? null : processCommand(record.pid);
@@ -94,7 +97,7 @@ export async function assertGatewayFits(paths: ClusterPaths, port: number): Prom
   else if (running.port !== port) throw otherPort(paths, running, port);
 }
 
-/** Resolves when it accepts clients, or at once if it runs already. */
+/** Starts the gateway unless it is already running, and resolves when it accepts clients. */
 export async function startGateway(cluster: Cluster, port: number): Promise<RedisGateway> {
   expectCapability(kindOf(cluster), 'redis');
   const { paths, nodes } = cluster;
@@ -113,13 +116,16 @@ export async function startGateway(cluster: Cluster, port: number): Promise<Redi
   });
 }
 
-/** Starts it again at its port. */
+/** Restarts the gateway at its previous port, if the cluster has one. */
 export async function resumeGateway(cluster: Cluster): Promise<RedisGateway | null> {
   const port = gatewayPort(cluster.paths);
   return port === null ? null : startGateway(cluster, port);
 }
 
-/** It does not come back with the cluster. Returns false if it was not running. */
+/**
+ * Stops the gateway permanently, so it does not restart with the cluster. Returns false if it was not
+ * running.
+ */
 export async function stopGateway(paths: ClusterPaths): Promise<boolean> {
   rmSync(portFile(paths), { force: true });
   if (liveProcess(paths, gatewayName) === null) return false;

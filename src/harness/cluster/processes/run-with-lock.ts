@@ -52,13 +52,19 @@ export async function runWithLock(options: {
   }
 }
 
-/** A terminal sends these signals to the program as well, and two of them can mean "stop at once". */
+/**
+ * Did the signal probably come from the terminal? Then the program has it too, and a second one could mean
+ * "stop at once".
+ */
 function isFromTerminal(signal: NodeJS.Signals): boolean {
   const hasTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
   return hasTerminal && ['SIGINT', 'SIGQUIT', 'SIGHUP'].includes(signal);
 }
 
-/** `first`: null if the program has got a signal already. */
+/**
+ * Ends the processes with increasingly strong signals. `first` is null if the program has already received
+ * one.
+ */
 async function endTree(tree: ProcessTree, first: NodeJS.Signals | null): Promise<void> {
   for (const signal of new Set([first, 'SIGTERM', 'SIGKILL'] as const)) {
     if (signal !== null) tree.signal(signal);

@@ -4,10 +4,13 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
 export interface Segment {
-  /** Begins with `ID@`. An id can be used again, so the name also has the time or the creator. */
+  /**
+   * A unique name that begins with `ID@`. Ids are reused, so it also contains the creation time or the
+   * creator.
+   */
   readonly name: string;
   readonly creator: number;
-  /** null: `ipcs` does not tell the day. */
+  /** When the segment was created. Null with `ipcs`, which does not report the date. */
   readonly createdMs: number | null;
   readonly isAttached: boolean;
 }

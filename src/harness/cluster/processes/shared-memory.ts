@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import type { PidRecord } from './processes.ts';
 import { listSegments } from './segments.ts';
 
-/** In the directory of a node; each line is the name of a segment or a path. */
+/** A file in the node's directory. Each line is the name of a segment or a path. */
 const notesName = 'shared-memory';
 const sharedFile = / (\/dev\/shm\/[^/\n]+?)$/gm;
-/** The clocks of files and segments are coarse. */
+/** A tolerance for creation times, because the timestamps of files and segments are coarse. */
 const slackMs = 1000;
 
-/** `pids`: the live processes of the server. */
+/** Records the shared memory that the server has created. `pids` are its live processes. */
 export function noteSharedMemory(record: PidRecord, pids: readonly number[]): void {
   const directory = record.server?.directory;
   if (directory === undefined) return;
@@ -33,7 +33,10 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
     ifPossible(() => appendFileSync(join(directory, notesName), lines.join('')));
 }
 
-/** `root`: of a cluster whose processes have ended. What another process still uses stays. */
+/**
+ * Removes the recorded shared memory of a stopped cluster in `root`, except what another process still
+ * uses.
+ */
 export function removeSharedMemory(root: string): void {
   const nodes = ifPossible(() => readdirSync(root)) ?? [];
   const noted = new Set(nodes.flatMap((node) => textOf(join(root, node, notesName)).split('\n')));
@@ -54,7 +57,10 @@ function textOf(path: string): string {
   return ifPossible(() => readFileSync(path, 'utf8')) ?? '';
 }
 
-/** Processes end, files belong to other users, and disks are full. None of that may stop a cleanup. */
+/**
+ * Returns null if `work` throws. Ended processes, other users' files or a full disk must not stop a
+ * cleanup.
+ */
 function ifPossible<Result>(work: () => Result): Result | null {
   try {
     return work();

@@ -20,7 +20,7 @@ export const gatewayName = 'redis.gateway';
 const startMsMax = 60_000;
 const pollMs = 10;
 
-/** null: it has exited, or was killed because it was not ready in time. */
+/** Starts the process. Returns null if it exited, or was killed because it was not ready in time. */
 export async function startSidecar(
   paths: ClusterPaths,
   { name, program, args = [], isReady }: Sidecar,

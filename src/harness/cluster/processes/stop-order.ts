@@ -9,8 +9,8 @@ import { gatewayName } from './sidecar.ts';
 export type StoppedCluster = Pick<Cluster, 'paths'> & Partial<Pick<Cluster, 'file'>>;
 
 /**
- * Each group gets `timeoutMs`. A node that does not stop in time does not keep the later ones running, and
- * the promise rejects at the end. Resolves to the pids.
+ * Stops the nodes group by group, each within `timeoutMs`, and resolves to their pids. If a node does not
+ * stop in time, the later ones are still stopped before the promise rejects.
  */
 export async function stopInOrder(
   cluster: StoppedCluster,

@@ -13,7 +13,7 @@ export interface FileLine {
   readonly name: string;
   /** A line that does not fit into one block is cut off, and ends with `…`. */
   readonly line: string;
-  /** Only for such a line. It reads all of it, piece by piece. */
+  /** Set only for a line that was cut off. Reads the whole line, piece by piece. */
   readonly readPieces?: () => Iterable<string>;
 }
 
@@ -21,7 +21,10 @@ export const blockBytes = 256 << 10;
 const lineFeed = 0x0a;
 const pollMs = 100;
 
-/** For files that dsys writes itself, whose lines are known to fit into memory. */
+/**
+ * Returns the line even if it was cut off. Use it only for dsys's own files, whose lines are known to fit
+ * in memory.
+ */
 export function wholeLine({ line, readPieces }: FileLine): string {
   return readPieces === undefined ? line : [...readPieces()].join('');
 }
@@ -43,7 +46,7 @@ export class Tail {
   #offset: number;
   /** The search for the end of a long line continues here. */
   #searched = 0;
-  /** Lines that are read but not yet returned, the last one first. */
+  /** Lines that were read but not yet returned, in reverse order. */
   #pending: FileLine[] = [];
 
   constructor(file: NamedFile, offset = 0) {
@@ -118,7 +121,7 @@ export function findLastLines(
   return { offset: 0, count: end === 0 ? 0 : found + 1 };
 }
 
-/** 0 if the file does not exist. */
+/** Returns the size of a file, or 0 if it does not exist. */
 export function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }

@@ -41,7 +41,7 @@ type Check = () => CheckResult | Promise<CheckResult>;
 const syncSlowMs = 20;
 const spaceMiBMin = 512;
 const loadTimeoutMs = 10_000;
-/** An open transaction that is older needs help. */
+/** An open transaction that is older than this is reported as stuck. */
 const transactionMsMax = 5000;
 
 /** Runs all checks; one that throws has failed. */
@@ -85,7 +85,7 @@ function homeWritable(): CheckResult {
   return result({ name: 'DSYS_HOME writable', fits: true, found: home, fix: '' });
 }
 
-/** Every acknowledged write waits for a disk sync. */
+/** Measures the latency of a disk sync, which every acknowledged write waits for. */
 function diskSync(): CheckResult {
   const home = homeDirectory();
   mkdirSync(home, { recursive: true, mode: 0o700 });
@@ -188,7 +188,10 @@ function clusters(): CheckResult {
   };
 }
 
-/** Locks are held as long as their holders want, but a transaction should be over in a moment. */
+/**
+ * Checks for stuck transactions. Locks may be held for any time, but a transaction should end within
+ * moments.
+ */
 async function coordination(): Promise<CheckResult> {
   const name = 'locks and transactions';
   const running = clusterList(null).filter((cluster) => cluster.running !== 0);
@@ -208,7 +211,10 @@ async function coordination(): Promise<CheckResult> {
   };
 }
 
-/** None if the user of an attached etcd may not see its status, which is no problem of this machine. */
+/**
+ * Probes a cluster. Returns nothing if an attached etcd denies access, which is not a problem of this
+ * machine.
+ */
 async function reportsOf(name: string): Promise<readonly ClusterReport[]> {
   try {
     return [await probeOnce(readCluster(clusterPaths(name)))];

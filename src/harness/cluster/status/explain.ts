@@ -22,8 +22,8 @@ function onClockOf(events: readonly TimelineEvent[], failed: FailedOperation): F
 }
 
 /**
- * `subject`: a key, or the id of an operation that has failed. If there is no such key, a node or `leader`
- * stands for the last election that it has won.
+ * Explains `subject`, which is a key or the id of a failed operation. If there is no such key, a node name
+ * or `leader` refers to the last election that the node won.
  */
 export async function explain(cluster: Cluster, subject: string): Promise<Explanation> {
   expectCapability(kindOf(cluster), 'memory');
@@ -59,7 +59,7 @@ async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts>
   };
 }
 
-/** null: no replica answered. */
+/** Reads the key at `quorum`, or else at `one`. Returns null if no replica responds. */
 async function readKey(db: Db, key: string): Promise<ReadResult | null> {
   for (const consistency of ['quorum', 'one'] as const) {
     const read = await db.get(key, { consistency, timeoutMs: readMs }).catch((cause: unknown) => {

@@ -23,14 +23,14 @@ function fileOf({ root }: ClusterPaths): string {
   return join(root, 'failures.jsonl');
 }
 
-/** The errors of operations that the cluster could not carry out as it was. */
+/** The error codes that `dsys explain` can explain, because they result from the state of the cluster. */
 const explained: readonly ErrorCode[] = [
   ...(['unavailable', 'timeout', 'outcome-unknown', 'not-at-all', 'overloaded'] as const),
 ];
 
 /**
- * Stores the failure, and adds the command that explains it to the error. The times are milliseconds
- * since the epoch: the clock of timelines starts again with the machine.
+ * Stores the failure, and adds the command that explains it to the error. The times are milliseconds since
+ * the epoch, because the clock of timelines restarts when the machine does.
  */
 export function withExplainHint(
   paths: ClusterPaths,
@@ -51,7 +51,10 @@ export function withExplainHint(
   });
 }
 
-/** False if the disk is full, for example: then the command reports only its own error. */
+/**
+ * Stores the failure. Returns false if that fails, as on a full disk; the command then reports only its own
+ * error.
+ */
 function store(paths: ClusterPaths, failure: FailedOperation): boolean {
   try {
     const others = readFailures(paths);
@@ -67,7 +70,7 @@ function store(paths: ClusterPaths, failure: FailedOperation): boolean {
   }
 }
 
-/** The oldest first. */
+/** Reads the stored failures, oldest first. */
 export function readFailures(paths: ClusterPaths): readonly FailedOperation[] {
   return (readTextIfAny(fileOf(paths)) ?? '').split('\n').flatMap((line) => {
     try {
@@ -83,24 +86,27 @@ export function readFailures(paths: ClusterPaths): readonly FailedOperation[] {
 
 interface ExitReason {
   readonly exitCode: number;
-  /** null: Node.js itself ended the process. */
+  /** The error code, or null if Node.js itself ended the process. */
   readonly code: ErrorCode | null;
   readonly message: string;
   readonly hint: Advice;
 }
 
-/** Below this, a node cannot write to its log. */
+/** With less free space than this, a node cannot write to its log. */
 const roomBytesMin = 64 << 10;
 
-/** What Node.js prints when memory runs out has fewer lines. */
+/** How many log lines to inspect. This covers everything that Node.js prints when it runs out of memory. */
 export const reasonLines = 60;
 
-/** `lines`: the end of its output, at least `reasonLines` of it. */
+/** Finds out why the node exited. `lines` must hold at least the last `reasonLines` lines of its output. */
 export function exitReason(lines: readonly string[], directory: string): ExitReason | null {
   return fatalLine(lines.at(-1) ?? '') ?? outOfMemory(lines) ?? fullDisk(directory);
 }
 
-/** The last `count` lines for people. An error that a node has printed as JSON is shown as its reason. */
+/**
+ * Returns the last `count` lines to show. JSON error lines are left out, because they are shown as the
+ * reason.
+ */
 export function readableLines(lines: readonly string[], count: number): readonly string[] {
   return lines.filter((line) => fatalLine(line) === null).slice(-count);
 }
@@ -108,7 +114,10 @@ export function readableLines(lines: readonly string[], count: number): readonly
 const memoryError = /^FATAL ERROR: .*out of memory|std::bad_alloc/;
 const ownLine = /^\d{4}-\d\d-\d\dT/;
 
-/** Only stack lines follow the error. If the node has written more since, it was an earlier process. */
+/**
+ * Detects an out-of-memory crash. If the node has logged anything after the error, it came from an earlier
+ * process.
+ */
 function outOfMemory(lines: readonly string[]): ExitReason | null {
   const at = lines.findLastIndex((line) => memoryError.test(line));
   if (at === -1 || lines.slice(at).some((line) => ownLine.test(line))) return null;

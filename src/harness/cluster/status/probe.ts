@@ -63,7 +63,7 @@ const retryMs = 1500;
 const crashLines = 5;
 const refusals: readonly string[] = ['unauthorized', 'protocol-mismatch'];
 
-/** With a connection of its own. */
+/** Probes the cluster over a connection that is opened just for this. */
 export function probeOnce(cluster: Cluster): Promise<ClusterReport> {
   if (!can(kindOf(cluster), 'store')) return probeCluster(cluster, null);
   return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
@@ -95,7 +95,7 @@ function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>)
   );
 }
 
-/** Builds the report from answers that are already known; asks only the control group. */
+/** Builds the report from statuses that are already known; asks only the control group. */
 export async function reportOfResponses(
   cluster: Cluster,
   db: Db,
@@ -114,13 +114,14 @@ async function askNodes(
   if (!hasRunningNodes(cluster)) return new Map();
   const answers = await db.status({ timeoutMs });
   if (!answers.some((answer) => answer.ok)) assertNotRefused(answers);
-  // An address of etcd may lead to another server than before, for example behind a load balancer.
+  // Use the name in the response, because an etcd address may lead to a different server, as behind a load
+  // balancer.
   return new Map(
     answers.flatMap((each) => (each.ok ? [[each.answer.node as string, each.answer]] : [])),
   );
 }
 
-/** null if no node answers. */
+/** Reads the state of the control group. Returns null if no node responds. */
 async function askControl(
   cluster: Cluster,
   db: Db,
@@ -181,7 +182,7 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
-  // The members of etcd have other ids than those in cluster.json.
+  // Skip this check for etcd, whose member ids differ from those in cluster.json.
   const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
   const row = isOld ? null : (control?.row ?? null);
   return clusterReport({
@@ -195,7 +196,7 @@ function reportFrom(
     faultsProblem: problem,
     warnings,
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
-    // Etcd reads the locks only with a quorum.
+    // etcd needs a quorum to read the locks, so a successful read proves that it has one.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
     redis: gatewayReport(cluster.paths),
@@ -231,7 +232,7 @@ function processState(cluster: Cluster, name: string): Pick<StateFacts, 'conditi
   return { record, condition: record === null ? 'gone' : recordedProcess(record).condition };
 }
 
-/** Looks only at the processes. */
+/** Finds the crashed nodes from their processes alone, without contacting any node. */
 export function crashedNodes(cluster: Cluster): readonly Pick<NodeReport, 'name' | 'crash'>[] {
   const nodes = cluster.nodes.map((name) => nodeReport(cluster, name, new Map(), false));
   return nodes.filter(({ crash }) => crash !== null);
@@ -289,7 +290,7 @@ function stateFacts(
     lastAction: readLastAction(paths),
     exit: readExitRecord(paths),
     answered: answers.has(name),
-    // Nobody knows when a server was started that does not belong to dsys.
+    // The age of a server that dsys did not start is unknown.
     ageMs: record === null ? Number.POSITIVE_INFINITY : Math.max(0, wallMs() - record.startedAt),
     beforeBoot: record !== null && isFromBeforeBoot(record),
     observers: observers.length,
@@ -317,7 +318,10 @@ function crashOf(
   };
 }
 
-/** The node does not know the id of the fault that has filled its disk, nor whether it has ended since. */
+/**
+ * Returns the hint for a crash. The node's own hint may be incomplete: it knows neither the id of the fault
+ * that filled its disk, nor whether that has ended.
+ */
 function crashHint(
   cluster: Cluster,
   node: string,
@@ -346,7 +350,7 @@ function serverCrash({ paths }: Cluster, node: string, pid: number | undefined):
     signal,
     code: reason?.code ?? null,
     message: `process ${pid} ${text}${reason === null ? '' : `: ${reason.message}`}`,
-    // Unlike `dsys up`, `dsys run` does not select its cluster.
+    // Name the cluster in the hint, because unlike `dsys up`, `dsys run` does not select its cluster.
     hint: adviceText(advice`restart it: ${dsys`start ${node} --name ${paths.name}`}`),
     log: files.log,
     lastLines: errorLines(output),
@@ -365,7 +369,7 @@ export interface ListedCluster {
   readonly name: string;
   readonly id: string;
   readonly nodes: number;
-  /** Nodes with a live process; null: they belong to somebody else. */
+  /** The number of nodes with a live process, or null if dsys does not manage the processes. */
   readonly running: number | null;
   readonly basePort: number;
   readonly createdAt: string;
@@ -374,7 +378,7 @@ export interface ListedCluster {
   readonly used: boolean;
 }
 
-/** `selected`: what commands use here; null: nothing. */
+/** Lists all clusters. `selected` names the one that commands currently use, if any. */
 export function clusterList(selected: string | null): ListedCluster[] {
   return allClusters().map(({ paths, file, nodes }) => ({
     name: paths.name,
@@ -441,7 +445,7 @@ export async function waitForGoal(
 interface Lack {
   /** Empty when the goal is reached. */
   readonly missing: string;
-  /** Set if only these nodes keep it from being reached. */
+  /** Set if only these nodes keep the goal from being reached. */
   readonly nodes?: readonly string[];
 }
 

@@ -6,7 +6,7 @@ import { healAdvice, nodeSteps, onCluster } from '../../../database/faults/diagn
 import { type Advice, advice, dsys } from '../../../foundation/errors.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 
-/** Empty for a healthy cluster. A crash that a start does not cure has its own hint. */
+/** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */
 export function recoverySteps(report: ClusterReport): readonly Advice[] {
   const { cluster, faults, membership } = report;
   const name = cluster.command && cluster.name;
@@ -25,7 +25,10 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
   return isExplained ? steps : stepsWhileAllRun(report, name);
 }
 
-/** If all nodes are down, `dsys up` starts the gateway with them. */
+/**
+ * Returns the step for the Redis gateway. None is needed if all nodes are down, because `dsys up` starts it
+ * too.
+ */
 function gatewaySteps({ redis, nodes }: ClusterReport): readonly Advice[] {
   if (redis === null || nodes.every(({ pid }) => pid === null)) return [];
   if (redis.state === 'paused') return [advice`resume the Redis gateway: ${dsys`resume redis`}`];
@@ -40,7 +43,10 @@ export function removedAdvice(node: string): Advice {
   ];
 }
 
-/** Only for nodes that dsys can bring back with `resume` or `start`; all others count as running. */
+/**
+ * Returns the node's state for choosing a step. Nodes that `resume` or `start` cannot bring back count as
+ * running.
+ */
 function processStateOf(node: NodeReport, { membership }: ClusterReport): ProcessState {
   const { name, state, crash, upstream } = node;
   if (membership.removed.includes(name)) return 'removed';
@@ -60,7 +66,7 @@ function stepsWhileAllRun(report: ClusterReport, name: string | undefined): read
   const isUnsettled =
     nodes.some(({ state }) => state !== 'up') ||
     data.unavailable + data.underReplicated + membership.departures.length > 0;
-  // Of the servers of others, dsys does not know whether they come back.
+  // Suggest nothing for external servers, because dsys cannot know whether they will come back.
   if (!isUnsettled || nodes.some(({ pid }) => pid === null)) return [];
   const wait = dsys`wait --for ${cluster.command ? 'all-up' : 'converged'}`;
   return [advice`all nodes run; wait until they have recovered: ${onCluster(wait, { name })}`];

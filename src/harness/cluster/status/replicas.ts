@@ -11,7 +11,7 @@ import type { NodeState } from './report.ts';
 
 export type ReplicaReport = { readonly node: string; readonly state: NodeState } & (
   | ({ readonly responded: true } & ReplicaState)
-  /** `error`: why a running node did not respond; null if its state says why. */
+  /** `error` says why a running node did not respond. It is null if the node's state explains it. */
   | { readonly responded: false; readonly value: null; readonly error: string | null }
 );
 
@@ -23,7 +23,7 @@ export interface ReplicasReport {
 
 type Answer = NodeAnswer<ReplicaState | null>;
 
-/** For running nodes that did not respond at once, on a busy machine. */
+/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
 const retryMs = 1500;
 
 export function readReplicas(
@@ -66,7 +66,10 @@ function isRunning(state: NodeState): boolean {
   return state === 'up' || state === 'suspect';
 }
 
-/** The key was valid, so a node that calls the request invalid does not know it. */
+/**
+ * Explains a failed query. The key was valid, so `invalid-argument` means that the node does not know the
+ * query.
+ */
 function reasonOf({ error }: Extract<Answer, { readonly ok: false }>): string {
   return error.code === 'invalid-argument'
     ? 'it runs an older version of dsys, which does not show its replicas; restart it'

@@ -1,5 +1,5 @@
-// Builds the output of `dsys status --json` from the nodes' answers. Schema 1: fields may be added,
-// but not renamed or removed. Only a node that reports itself as leader is shown as one.
+// Builds the output of `dsys status --json` from the nodes' responses. Schema 1: fields may be added, but
+// not renamed or removed. Only a node that reports itself as leader is shown as one.
 
 import { assert } from '../../../core/model/assert.ts';
 import { type ConsensusName, liarsMax, quorumOf } from '../../../core/model/configuration.ts';
@@ -40,7 +40,7 @@ export interface NodeReport {
   readonly address: string;
   /** Where the running node serves its metrics, such as `http://127.0.0.1:7430`. */
   readonly metrics: string | null;
-  /** May be empty. */
+  /** The node's zone, or empty if it has none. */
   readonly zone: string;
   readonly uptimeMs: number | null;
   readonly keys: number | null;
@@ -48,18 +48,21 @@ export interface NodeReport {
   readonly incarnation: number | null;
   /** Running peers to which the node has no connection. */
   readonly silentPeers: readonly string[];
-  /** How the active faults disturb its connections, and what they miss; may be empty. */
+  /** How the active faults affect the node's connections, and any warnings about them. May be empty. */
   readonly disturbances: string;
   /** Set if the node crashed. */
   readonly crash: CrashReport | null;
-  /** Only for servers of the user, like the next fields. */
+  /** The node's service. This and the next fields are set only for a user's servers. */
   readonly service?: string;
   /** `HOST:PORT` by the name of the port. */
   readonly addresses?: Readonly<Record<string, string>>;
   readonly url?: string | null;
-  /** Where its server is, if others have started it. */
+  /** The address of the server, if it was started outside dsys. */
   readonly upstream?: string | undefined;
-  /** By its own account; null: it does not say. Absent: no adapter can ask. */
+  /**
+   * The role that the node itself reports, or null if it reports none. Absent if there is no adapter to ask
+   * it.
+   */
   readonly role?: 'leader' | 'follower' | null;
 }
 
@@ -93,14 +96,14 @@ interface PartitionReport {
   readonly available: boolean;
 }
 
-/** What enough nodes say that one of them must be honest. */
+/** The state of a PBFT cluster, as reported by enough nodes that at least one of them is honest. */
 interface PbftReport {
-  /** Each view has another primary, which orders the requests. */
+  /** The current view. Each view has a different primary, which orders the requests. */
   readonly view: number;
   readonly primary: string;
-  /** The batches of requests that were executed … */
+  /** The number of batches of requests that were executed. */
   readonly executed: number;
-  /** … and those after which a quorum has proved that its state is equal. */
+  /** The last batch after which a quorum has proved that its states are equal. */
   readonly checkpoint: number;
   /** How many nodes may lie. */
   readonly tolerates: number;
@@ -123,7 +126,10 @@ export interface ClusterReport {
     readonly command?: readonly string[];
     readonly services?: readonly string[];
     readonly url?: string | null;
-    /** Why the adapter cannot tell the role of a running node; null: it can, or there is none. */
+    /**
+     * Why the adapter cannot determine the role of a running node. Null if it can, or if there is no
+     * adapter.
+     */
     readonly rolesProblem?: string | null;
   };
   readonly nodes: readonly NodeReport[];
@@ -155,7 +161,7 @@ export interface ClusterReport {
     readonly replicas: number | null;
     /** Desired replicas that do not vote yet. */
     readonly moving: number | null;
-    /** Largest share divided by the mean. */
+    /** How evenly the data is spread: the largest share divided by the mean. */
     readonly balance: Balance;
     readonly shares: readonly NodeShare[];
   };
@@ -167,9 +173,9 @@ export interface ClusterReport {
   readonly faults: readonly FaultReport[];
   /** The process that serves Redis clients; null: there is none. */
   readonly redis: GatewayReport | null;
-  /** How far its time has jumped. */
+  /** How far the cluster's clock has been moved ahead. */
   readonly aheadMs: number;
-  /** Why the faults cannot be read; null: they can. */
+  /** Why faults.json cannot be read, or null if it can. */
   readonly faultsProblem: string | null;
   /** Why faults do not have, or would not have, their effect. */
   readonly warnings: readonly FaultWarning[];
@@ -189,7 +195,7 @@ interface ReportInput {
   /** Default: raft. */
   readonly algorithm?: ConsensusName;
   readonly nodes: readonly NodeReport[];
-  /** Answers of the nodes that responded. */
+  /** The statuses of the nodes that responded. */
   readonly answers: readonly NodeStatus[];
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
@@ -198,7 +204,9 @@ interface ReportInput {
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
   readonly warnings?: readonly FaultWarning[];
-  /** A quorum has just answered, although this machine may not reach all its members. */
+  /**
+   * True if a quorum is known to have just responded, even if this machine cannot reach all of its members.
+   */
   readonly hasQuorum?: boolean;
   /** For nodes that do not report their connections: whether a fault separates the two. */
   readonly areCut?: ((one: string, other: string) => boolean) | undefined;
@@ -224,7 +232,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
     return voters.filter((voter) => live.has(voter) && !cutOff.includes(voter));
   };
   const moves = row === null ? null : movesOf(row, views);
-  /** The leader and a quorum of the voters answer. */
+  /** A group is available if it has a leader and a quorum of its voters responds. */
   const isAvailable = (view: GroupView): boolean =>
     view.leader !== null &&
     (hasQuorum || connected(view).length >= quorumOf(algorithm, view.voters.length));
@@ -410,12 +418,12 @@ function endedState(facts: StateFacts): NodeState {
   return facts.beforeBoot ? 'stopped' : 'crashed';
 }
 
-/** It was asked to stop, or it was removed by an interrupted `dsys leave`. */
+/** Did the node exit cleanly, because it was asked to stop or was removed by an interrupted `dsys leave`? */
 function endedInOrder({ exitCode, code }: ExitRecord): boolean {
   return exitCode === 0 || code === 'member-removed';
 }
 
-/** Every other node that answered suspects it. */
+/** Do all other nodes that responded suspect this one? */
 function isSuspected(facts: StateFacts): boolean {
   const settled = facts.ageMs >= connectingMsMax;
   return settled && facts.observers > 0 && facts.suspectedBy === facts.observers;
@@ -426,7 +434,7 @@ function isSuspected(facts: StateFacts): boolean {
 /** observer → peer → value */
 export type Matrix<Value> = Readonly<Record<string, Readonly<Record<string, Value>>>>;
 
-/** The words of `dsys status`: `up` is `alive` in the failure detector. */
+/** A node's belief about a peer, in the words of `dsys status`. The failure detector calls `up` `alive`. */
 type Belief = 'unknown' | 'up' | 'suspect' | 'dead' | 'left';
 
 const words: Readonly<Record<BeliefState, Belief>> = {
@@ -464,7 +472,7 @@ export function isDoubted({ connected, belief }: PeerStatus): boolean {
   return !connected || belief === 'suspect' || belief === 'dead';
 }
 
-/** The nodes that answer us, but that do not hear this one or are not heard by it. */
+/** Returns the nodes that respond to us, but cannot exchange messages with `node` in some direction. */
 function cutOffFrom(node: string | null, { answers, areCut }: ReportInput): readonly string[] {
   const own = answers.find((answer) => answer.node === node);
   if (own === undefined) return [];
@@ -474,8 +482,8 @@ function cutOffFrom(node: string | null, { answers, areCut }: ReportInput): read
 }
 
 /**
- * A suspicion alone does not count: it may be a rumour about a node that has just returned, or about the
- * former disk of a replaced one.
+ * Is the observer cut off from the node? A suspicion alone does not count: it may be an outdated rumor
+ * about a node that has just returned or been replaced.
  */
 function misses(observer: NodeStatus, { node }: NodeStatus): boolean {
   const peer = observer.peers.find((each) => each.node === node);
@@ -555,7 +563,7 @@ function maxOverMean(numbers: readonly number[]): number {
   return Math.round((100 * Math.max(...numbers) * numbers.length) / sum) / 100;
 }
 
-/** A field of `dsys status --json`. */
+/** The Redis gateway as it appears in `dsys status --json`. */
 export interface GatewayReport {
   readonly name: string;
   readonly state: NodeState;

@@ -1,6 +1,6 @@
-// The timeline of a running cluster. In short intervals, it asks the nodes for what they have recorded,
-// and compares the result with their status: a node that was restarted, or too busy to answer, may have
-// left a gap. For a page or a recording, it also samples the replicas of some keys.
+// The timeline of a running cluster. In short intervals, it asks the nodes for what they have recorded, and
+// compares the result with their status: a node that was restarted, or too busy to respond, may have left a
+// gap. For a page or a recording, it also samples the replicas of some keys.
 
 import { appendFileSync } from 'node:fs';
 import { nodeId } from '../../../core/model/ids.ts';
@@ -36,16 +36,16 @@ import { probeCluster, reportOfResponses } from './probe.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 
 const roundMs = 250;
-/** The status is larger than the records of a quiet node, and changes rarely. */
+/** The status is fetched only once in this many rounds, because it is large and changes rarely. */
 const roundsPerStatus = 4;
 const silentMsMax = 5000;
-/** For running nodes that did not respond at once, on a busy machine. */
+/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
 const retryMs = 1500;
 
 interface FollowOptions {
   /** Yields an empty batch when nothing has happened. */
   readonly isPaced?: boolean;
-  /** Without one, the timeline does not say what the replicas hold. */
+  /** Samples what the replicas hold. Without it, the timeline does not include that. */
   readonly sampler?: ReplicaSampler;
 }
 
@@ -75,7 +75,7 @@ export async function* followTimeline(
   }
 }
 
-/** What the nodes remember, and the history of the cluster. */
+/** Returns the events that the nodes still have in memory, and the cluster's event history. */
 export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   for await (const events of followTimeline(cluster, new AbortController().signal)) return events;
   throw new DsysError({
@@ -85,15 +85,16 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
   });
 }
 
-/** The past, and what the replicas of the latest keys hold now. */
+/** Returns the past events, plus what the replicas of the most recently used keys hold now. */
 export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   await using db = await connectIfStore(cluster);
   const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
-  // Otherwise the page would end with the latest change, and a fault that has ended would seem to go on.
+  // Add a final event. Otherwise the page would end at the last change, and an ended fault would seem to
+  // continue.
   return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
 }
 
-/** Adds what a lesson says to the timeline, for everybody who follows it. */
+/** Adds a passage of a lesson to the timeline, for any viewer that is following it. */
 export function recordPassage({ passages }: ClusterPaths, passage: Passage): void {
   const line = formatEvents([{ t: monotonicMs(), kind: 'passage', passage }]);
   try {
@@ -104,13 +105,13 @@ export function recordPassage({ passages }: ClusterPaths, passage: Passage): voi
   }
 }
 
-/** Collects a timeline for a page. It does nothing unless it has begun. */
+/** Collects a timeline for the web UI. It does nothing until `begin` is called. */
 export class TimelineCollector {
   readonly events: TimelineEvent[] = [];
   #db: Db | null = null;
   #follower: Follower | null = null;
 
-  /** Of the past, only the state that it led to is kept. */
+  /** Starts collecting. Past events are reduced to the state that they led to. */
   async begin(cluster: Cluster): Promise<void> {
     this.#db = await connectIfStore(cluster);
     this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
@@ -131,7 +132,7 @@ export class TimelineCollector {
   }
 }
 
-/** The state in which a recording begins. Nothing of it happens at that moment. */
+/** Returns events that describe the state at the start of a recording, marked as initial. */
 export function initialEvents(state: ClusterState): readonly TimelineEvent[] {
   return eventsOfState(state).map(asInitial);
 }
@@ -152,9 +153,9 @@ class Follower {
   readonly #file: Tail;
   readonly #passages: Tail;
   readonly #epochMs = wallMs() - monotonicMs();
-  /** Until when the records of each node are known. */
+  /** For each node, the time up to which its records have been fetched. */
   readonly #until = new Map<string, number>();
-  /** Differences from the status. The next records often explain them, so they must last. */
+  /** The differences from the last status. Only those that the next records do not explain are corrected. */
   #differences: ReadonlySet<string> = new Set();
   #lastAt = Number.NEGATIVE_INFINITY;
   #round = 0;
@@ -173,13 +174,13 @@ class Follower {
     this.#passages = new Tail({ name: '', path: paths.passages });
   }
 
-  /** null: the cluster was removed. */
+  /** Runs one round and returns the new events, or null if the cluster was removed. */
   async next(): Promise<readonly TimelineEvent[] | null> {
     const isFirst = this.#round === 0;
     const needsStatus = this.#round % roundsPerStatus === 0;
     this.#round += 1;
     if (needsStatus && !this.#readAgain()) return null;
-    // Samples come first, so that the records reach beyond them and can be sorted among them.
+    // Take the samples first, so that the records cover their time and they can be sorted in among them.
     const samples = await this.#sampleReplicas();
     const [records, statuses] = await this.#ask(needsStatus);
     const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
@@ -205,7 +206,7 @@ class Follower {
     return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
   }
 
-  /** The directory of the cluster is gone, and with it the events that say how its nodes ended. */
+  /** Returns the events for a removed cluster, whose own record of how the nodes ended is gone. */
   removal(): readonly TimelineEvent[] {
     const t = monotonicMs();
     const stopped = this.#clusterState.sortedNodes
@@ -214,10 +215,7 @@ class Follower {
     return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
   }
 
-  /**
-   * Rounds with a status decide how the timeline begins and which nodes are up. Like `dsys status`, they
-   * give running nodes a second chance.
-   */
+  /** Queries the nodes. Like `dsys status`, a round with a status retries the running nodes. */
   async #ask(needsStatus: boolean) {
     const db = this.#db;
     const since = this.#since;
@@ -238,7 +236,7 @@ class Follower {
     return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
   }
 
-  /** A node that does not respond keeps its last sample. One of an older release never responds. */
+  /** Samples the replicas. A node that does not respond keeps its last sample. */
   async #sampleReplicas(): Promise<readonly ReplicaEvent[]> {
     const db = this.#db;
     const sampler = this.#sampler;
@@ -267,20 +265,23 @@ class Follower {
     };
   }
 
-  /** A node that has been silent for long does not make the others repeat everything. */
+  /** The time from which to request records, ignoring long-silent nodes to avoid refetching everything. */
   get #since(): number {
     const known = this.#cluster.nodes.map((node) => this.#untilOf(node));
     const latest = Math.max(...known);
     return Math.min(...known.filter((until) => until >= latest - silentMsMax));
   }
 
-  /** Events of a slow node arrive late. Another clock may be ahead. */
+  /** Clamps an event's time to keep the order, because events arrive late and clocks may be ahead. */
   #inOrder(event: TimelineEvent): TimelineEvent {
     const t = Math.min(Math.max(event.t, this.#lastAt), monotonicMs());
     return t === event.t ? event : { ...event, t };
   }
 
-  /** After the first round, the past of a node is left out: it would appear to happen now. */
+  /**
+   * Returns the time up to which a node's records are known. The past of a node that appears after the
+   * first round is skipped, because it would seem to happen now.
+   */
   #untilOf(node: string): number {
     return this.#until.get(node) ?? (this.#round > 1 ? this.#began : 0);
   }
@@ -296,14 +297,14 @@ class Follower {
   }
 
   #newClusterEvents(): TimelineEvent[] {
-    // The wall clock may have been changed.
+    // Recompute the offset each time, because the wall clock may have been changed.
     this.#clusterEvents.epochMs = wallMs() - monotonicMs();
     const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
     const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
     return [...happened, ...this.#clusterEvents.expire(monotonicMs())];
   }
 
-  /** Members may have joined or left. False: there is no such cluster any more. */
+  /** Rereads cluster.json, because members may change. Returns false if the cluster is gone. */
   #readAgain(): boolean {
     try {
       this.#cluster = readCluster(this.#cluster.paths);
@@ -348,7 +349,7 @@ class Follower {
     return { t, kind: 'gateway', address, condition: redis?.state ?? 'stopped' };
   }
 
-  /** Nodes and commands may report the same change. */
+  /** Applies the event unless it is known, because a node and a command may report the same change. */
   #isNews(event: TimelineEvent): boolean {
     if (this.#clusterState.shows(event)) return false;
     this.#clusterState.apply(event);
@@ -356,7 +357,7 @@ class Follower {
   }
 }
 
-/** An adapter knows no terms, and not whom a node follows. */
+/** Converts the roles of a user's servers to events. An adapter knows no terms or leaders of followers. */
 function serverRoles(
   nodes: readonly Pick<NodeReport, 'name' | 'role'>[],
   t: number,
@@ -411,7 +412,7 @@ const conditions: Readonly<Record<string, NodeCondition>> = {
 interface KnownFault {
   readonly id: string;
   readonly effect: LiveEffect;
-  /** null: until somebody ends it. */
+  /** When the fault expires, or null if it lasts until it is ended. */
   readonly expiresAt: number | null;
 }
 
@@ -420,9 +421,9 @@ export class ClusterEvents {
   epochMs: number;
   /** All nodes of the cluster, as far as they are known. */
   nodes: readonly string[];
-  /** The events that end faults have only their ids. */
+  /** The known faults by id, because the events that end them carry only the id. */
   readonly #faults = new Map<string, KnownFault>();
-  /** Servers of the user are started by another command, and report nothing themselves. */
+  /** True for a user's servers, which are started by another command and report nothing themselves. */
   readonly #hasServers: boolean;
 
   constructor(options: {
@@ -435,7 +436,7 @@ export class ClusterEvents {
     this.#hasServers = options.hasServers ?? false;
   }
 
-  /** Together with the faults that have expired before. */
+  /** Translates an event, preceded by the ends of any faults that expired before it. */
   translate(event: ClusterEvent): TimelineEvent[] {
     const t = Date.parse(event.at) - this.epochMs;
     return [...this.expire(t), ...this.#translate(t, event)];
@@ -460,7 +461,7 @@ export class ClusterEvents {
     if (node === null) return this.#ofCluster(t, event);
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);
-    // The event is written when the command has ended, and a server is down from its beginning.
+    // The event is written when the command finishes, but a server is down from the moment that it began.
     const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
     const from = this.#hasServers && kind !== 'resume' ? began : t;
     const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;
@@ -521,7 +522,7 @@ const commands: Readonly<Record<string, string>> = {
   replaced: 'replace',
 };
 
-/** What a node wrote into the file itself, or what dsys has noticed about it. */
+/** Translates an event that a node wrote itself, or that dsys recorded about it. */
 function reported({ kind, detail }: ClusterEvent, t: number, node: string): TimelineEvent[] {
   const belief = beliefs[kind];
   if (belief !== undefined)
@@ -550,7 +551,7 @@ function reported({ kind, detail }: ClusterEvent, t: number, node: string): Time
   }
 }
 
-/** What happens to a node without changing its condition. */
+/** The texts for events that do not change a node's condition. */
 const notes: Readonly<Record<string, (detail: ClusterEvent['detail']) => string>> = {
   joined: () => 'has joined the cluster',
   moves: ({ moved, total }) => `has received ${moved} of ${total} replicas`,
@@ -560,7 +561,7 @@ const notes: Readonly<Record<string, (detail: ClusterEvent['detail']) => string>
   'member-joined': ({ member }) => `knows the new member ${member}`,
 };
 
-/** Only its status says what the Redis gateway does. */
+/** Excludes the Redis gateway, whose condition is taken only from its status. */
 function isNode(name: string): boolean {
   return name !== gatewayName;
 }

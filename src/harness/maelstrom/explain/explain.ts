@@ -31,7 +31,10 @@ const leadingMax = 6;
 /** A fault that starts this soon after an unanswered request may have hit it. */
 const inFlightMs = 500;
 
-/** null: the run is valid, has another kind of violation, or is not a run of `dsys test`. */
+/**
+ * Explains a failed test. Returns null if the run is valid, has another kind of violation, or is not from
+ * `dsys test`.
+ */
 export function explainFailedTest(
   run: Pick<Run, 'directory'>,
   timeline: RecordedTimeline,
@@ -166,7 +169,10 @@ function explainExchange({ request, response, outcome }: Exchange, events: Event
   };
 }
 
-/** A program often gets stuck when a fault ends, so the latest one matters even if it is over. */
+/**
+ * Describes the faults around time `t`. The latest is included even if it is over, because programs often
+ * get stuck when a fault ends.
+ */
 function describeFaults(events: Events, t: number, untilMs = t): readonly string[] {
   const faults = events.filter((each) => each.kind === 'fault');
   const active = [

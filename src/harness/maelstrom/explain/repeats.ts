@@ -6,7 +6,7 @@ import { listOf, messageText } from '../../../timeline/format-event.ts';
 import { shortened } from '../../../timeline/program-events.ts';
 
 export interface Repeat {
-  /** The latest of its messages. */
+  /** The most recent of the repeated messages. */
   readonly last: MessageEvent;
   readonly sentence: string;
 }
@@ -15,7 +15,10 @@ const repeatsMin = 3;
 const shownMax = 4;
 const textLengthMax = 120;
 
-/** The most frequent first. Messages that differ only in their numbers, such as a term, count as one. */
+/**
+ * Finds repeated messages, most frequent first. Messages that differ only in numbers, such as a term, count
+ * as the same.
+ */
 export function findRepeats(messages: readonly MessageEvent[]): readonly Repeat[] {
   const groups = new Map<string, MessageEvent[]>();
   for (const message of messages) {

@@ -14,7 +14,7 @@ export interface Exchange {
   readonly outcome: 'served' | 'refused' | 'unanswered';
 }
 
-/** In the order of the requests. `operations`: those of the history. */
+/** Pairs the requests with their responses, in request order. `operations` are those of the history. */
 export function findExchanges(
   messages: readonly MessageEvent[],
   operations: readonly Operation[],
@@ -50,7 +50,10 @@ function outcomeOf(
   return isGivenUp ? 'unanswered' : 'served';
 }
 
-/** A follower may refuse requests all the time, so a missing response says more than an error. */
+/**
+ * Returns the first unanswered request, or else the first refused one. Refusals say less, because a
+ * follower may refuse everything.
+ */
 export function firstFailure(exchanges: readonly Exchange[]): Exchange | undefined {
   return (
     exchanges.find(({ outcome }) => outcome === 'unanswered') ??

@@ -26,9 +26,12 @@ interface DiskFaultsOptions {
 
 interface FailingDisk {
   readonly effect: DiskEffect;
-  /** null: the errors are over, but the node may still exit because of them. */
+  /**
+   * The error to inject. Null once the errors have stopped, although the node may still exit because of
+   * them.
+   */
   code: InjectedErrorCode | null;
-  /** Resolves when the node that has exited counts as stopped; null: it runs. */
+  /** Resolves once the exited node is registered as stopped. Null while the node is running. */
   stopped: Promise<void> | null;
 }
 
@@ -52,7 +55,7 @@ export class DiskFaults implements DiskInjector {
     return this.#hit.has(effect);
   }
 
-  /** Before a call of the node. Returns the error to inject. */
+  /** Returns the error to inject into this file operation of the node, if any. */
   errorFor(node: string, { method }: FileOperation): InjectedErrorCode | null {
     const failing = this.#failing.get(node);
     if (!failing?.code || !injectableErrors(method).includes(failing.code)) return null;
@@ -60,7 +63,7 @@ export class DiskFaults implements DiskInjector {
     return failing.code;
   }
 
-  /** Returns false if no disk error explains why the node has exited. */
+  /** Handles the exit of a node. Returns false if no disk error explains it. */
   onExit(node: string): boolean {
     const failing = this.#failing.get(node);
     if (failing === undefined || !this.hasHit(failing.effect)) return false;
@@ -92,7 +95,10 @@ export class DiskFaults implements DiskInjector {
   }
 }
 
-/** For the timeline, which knows of all other faults from the system. null: the step is not about a disk. */
+/**
+ * Converts a step about a disk to a timeline event. Returns null for other steps, which the system reports
+ * itself.
+ */
 export function diskEventOf({ t, who, event }: Step): TimelineEvent | null {
   if (event.kind === 'data-loss' || event.kind === 'exit')
     return { t, kind: 'note', node: who, text: formatProgramEvent(event) };

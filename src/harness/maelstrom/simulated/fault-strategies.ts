@@ -32,7 +32,7 @@ interface Context {
   readonly diskMoments: Observations['diskMoments'];
   readonly timeMs: number;
   readonly scaleMs: number;
-  /** Of a request between two nodes and its response. */
+  /** The round-trip time between two nodes. */
   readonly tripMs: number;
 }
 
@@ -48,7 +48,7 @@ const ofOneNode: readonly TestFaultKind[] = [
 const crashes: readonly TestFaultKind[] = ['kill', 'restart', 'power-cut'];
 const outages: readonly TestFaultKind[] = ['partition', 'isolate', 'kill', 'power-cut'];
 
-/** The run without faults. */
+/** Creates the plan of the run without faults. */
 export function baselinePlan(seed: string, test: TestPlan): SimulatedTestPlan {
   return { seed, test: { ...test, seed, ...generateLoad(null, test) }, faults: [] };
 }
@@ -83,7 +83,10 @@ export function generatePlan(
   return { seed, test: { ...test, silenceMs }, faults };
 }
 
-/** Messages always take time: otherwise two nodes that keep answering each other would stop the clock. */
+/**
+ * Chooses latency, rate and clients. Latency is never zero, or two nodes that keep responding to each other
+ * would stop the clock.
+ */
 function generateLoad(
   random: Random | null,
   { latency, rate, faults, clients }: TestPlan,
@@ -97,7 +100,8 @@ function generateLoad(
   return {
     latency: latency.meanMs > 0 ? latency : { meanMs: oneOf([1, 3, 10, 30]), distribution },
     rate: lowered >= 10 ? Math.ceil(lowered) : Number(lowered.toPrecision(2)),
-    // A few clients soon all wait for a node that is cut off. More of them leave it with unfinished work.
+    // Sometimes use more clients. A few all end up waiting for an isolated node, while more leave it with
+    // unfinished work.
     clients: clients * oneOf([1, 4, 4]),
   };
 }
@@ -117,7 +121,7 @@ function generateFaults(context: Context): readonly PlannedFault[] {
   const additions: readonly Strategy[] = [
     generateRandom,
     ...(kinds.includes('reorder') ? [generateStragglers, generateStragglers] : []),
-    // Only one of the two can wait for messages, because such faults fire in the order of the plan.
+    // Only one of the two strategies may use message triggers, because those fire in the order of the plan.
     ...(mayInterrupt && main !== generateLeaderChanges ? [generateInterruptions] : []),
   ];
   const isCombined = random.chance(main === generateRandom ? 0.7 : 0.35);
@@ -129,7 +133,7 @@ function timed(afterMs: number, effect: PlannedFault['effect'], durationMs: numb
   return { trigger, effect, durationMs: Math.ceil(durationMs) };
 }
 
-/** Between `low` and `high` times the time scale. */
+/** Returns a random duration between `low` and `high` times the time scale. */
 function generateMs({ random, scaleMs }: Context, low: number, high: number): number {
   return random.between(Math.ceil(low * scaleMs) || 1, Math.ceil(high * scaleMs));
 }
@@ -155,7 +159,7 @@ function generateRandom(context: Context): readonly PlannedFault[] {
 }
 
 /**
- * Two nodes that know as much as all others wake up with expired timers. Both reach the others, but not each
+ * Provokes a split vote: two up-to-date nodes wake up with expired timers, and reach all nodes except each
  * other.
  */
 function generateSplitVotes(context: Context): readonly PlannedFault[] {
@@ -203,7 +207,7 @@ function generateWithinElection(
   return [timed(startMs + 1, { kind: 'slow', ...links, delayMs, jitterMs: 0 }, delayMs)];
 }
 
-/** During the whole run, single messages arrive after the nodes have given up on them. */
+/** Delays single messages throughout the run, so that they arrive after the nodes have given up on them. */
 function generateStragglers(context: Context): readonly PlannedFault[] {
   const { random, members, timeMs } = context;
   const share = pick(random, [0.05, 0.3, 0.6]);
@@ -234,8 +238,8 @@ function generateLeaderChanges(context: Context): readonly PlannedFault[] {
 }
 
 /**
- * All nodes but one lose power between a message and the disk, so they may forget what they have told the
- * last one. That one then stays off for longer, or it would repair the loss.
+ * Cuts the power of all nodes but one between sending a message and writing to disk, so they may forget
+ * what they told the remaining node. That node stays off for longer, or it would repair the loss.
  */
 function generateInsideCuts(context: Context): readonly PlannedFault[] {
   const { random, diskMoments, timeMs } = context;

@@ -7,7 +7,7 @@ import type { DiskMoment } from '../../../verification/faults/planned-fault.ts';
 
 /** A type of message between nodes. */
 export interface MessageType {
-  /** How much it looks like the mark of a role, which few nodes send, and send often. */
+  /** How strongly this type indicates a role such as leader: few nodes send it, and they send it often. */
   readonly weight: number;
   /** The median time between two such messages of one node; 0: no node has sent it twice. */
   readonly gapMs: number;
@@ -19,9 +19,9 @@ export interface Observations {
   readonly timersMs: readonly number[];
   /** When the first request of a client succeeded; null: never. */
   readonly firstSuccessMs: number | null;
-  /** What a simulated millisecond costs even without requests, in timers that fire. */
+  /** The cost of simulating one millisecond without any requests, measured in timer firings. */
   readonly idleCost: number;
-  /** Where the power can be cut inside an event. */
+  /** The points within an event at which the power can be cut. */
   readonly diskMoments: readonly DiskMoment[];
 }
 
@@ -52,7 +52,7 @@ export class Observer {
     this.#firstSuccessMs ??= nowMs;
   }
 
-  /** Returns for how long the node had not sent this type. */
+  /** Records a message. Returns how long it has been since the node last sent this type. */
   onMessage(node: string, type: string, nowMs: number): number {
     const known = this.#types.get(type);
     const silenceMs = nowMs - (known.sentAt.get(node) ?? Number.NEGATIVE_INFINITY);

@@ -17,9 +17,9 @@ export function isInsideCut(fault: PlannedFault): fault is InsideCut {
 }
 
 export class InsideCuts {
-  /** All that the nodes have reached in this run. */
+  /** The cut points that the nodes have reached in this run. */
   readonly #reached = new Set<DiskMoment['afterSending']>();
-  /** By node. A later cut replaces one whose moment has not come. */
+  /** The pending cut of each node. A later cut replaces one that has not fired yet. */
   readonly #armed = new Map<string, InsideCut>();
   /** The types of the messages that have been sent in the current event. */
   #sent: string[] = [];
@@ -45,7 +45,7 @@ export class InsideCuts {
     this.#sent.push(type);
   }
 
-  /** Before a call of the node. Returns the cut that has waited for this moment. */
+  /** Called before a file operation. Returns the pending cut that should fire here, if any. */
   take(node: string, { method }: FileOperation): InsideCut | null {
     if (!changesDisk(method)) return null;
     const moments: readonly DiskMoment['afterSending'][] =

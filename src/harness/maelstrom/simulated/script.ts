@@ -7,14 +7,14 @@ import { readGivenBytes } from '../../../foundation/atomic-files.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 
 const launchers = /^(node(js)?|npx|tsx|ts-node)$/;
-/** They change nothing about what a program does, or only let Node.js read TypeScript. */
+/** Flags that can be ignored, because they do not affect the program or only enable TypeScript. */
 const harmless = [
   /^(-y|--yes|--no-warnings|--enable-source-maps)$/,
   /^--(experimental-(strip|transform)-types|import=tsx)$/,
   /^--(disable-warning|max-old-space-size)=/,
 ];
 
-/** Returns its real path and its arguments. */
+/** Returns the real path of the script, followed by its arguments. */
 export function scriptIn(command: readonly string[]): readonly string[] {
   const words = command.join('\0').replace('--import\0tsx', '--import=tsx').split('\0');
   const at = words.findIndex(

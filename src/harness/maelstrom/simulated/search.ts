@@ -1,5 +1,5 @@
-// `dsys test --simulate`: plays a test with many seeds, and records the simplest failure, or else the
-// last run.
+// `dsys test --simulate`: runs a test with many seeds, and records the simplest failure, or else the last
+// run.
 
 import { rmSync } from 'node:fs';
 import {
@@ -47,7 +47,7 @@ export async function searchTestRuns(
   }
 }
 
-/** `port`: for a debugger. */
+/** Runs the plan and records it as a run. If `port` is set, waits for a debugger there. */
 export async function recordPlan(
   plan: SimulatedTestPlan,
   signal: AbortSignal,

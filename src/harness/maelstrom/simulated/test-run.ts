@@ -39,14 +39,14 @@ export interface SimulatedTestResult extends RunResult {
 }
 
 interface RunContext {
-  /** Where it is recorded; null: nowhere. */
+  /** The run directory to record into, or null for no recording. */
   readonly run: Run | null;
-  /** Before code of this node runs; null: of dsys. */
+  /** Called before code of this node runs, or with null before code of dsys. */
   readonly onTurn: (node: string | null) => void;
   readonly onMessage: () => void;
 }
 
-/** What outlives the processes of a node. */
+/** The state of a node that survives its restarts. */
 interface NodeState {
   readonly disk: Disk;
   starts: number;
@@ -55,12 +55,12 @@ interface NodeState {
 
 const directoryOf = (node: string): string => `/dsys/${node}`;
 
-/** Of all that the nodes print in one run. */
+/** Limits on what the nodes may print in one run: the number of messages, and the total length. */
 const messagesMax = 1_000_000;
 const printedMax = 256 << 20;
-/** For replay files from before plans had their own. */
+/** The silence threshold for old replay files, whose plans do not contain one. */
 const releasedSilenceMs = 200;
-/** Of a longer log, only the end is kept. */
+/** The maximum length of a node's log. Beyond this, only the end is kept. */
 const logLengthMax = 4 << 20;
 
 export class SimulatedTestRun implements ProgramHost {
@@ -80,7 +80,7 @@ export class SimulatedTestRun implements ProgramHost {
   /** How many messages of each type were sent. */
   readonly #types = new Map<string, number>();
   #printed = 0;
-  /** While a power cut begins inside an event. */
+  /** Describes the interrupted operation while a power cut is starting inside an event. */
   #interrupted: { readonly interrupts: InterruptedEvent; readonly location: string | null } | null =
     null;
 
@@ -229,7 +229,10 @@ export class SimulatedTestRun implements ProgramHost {
     };
   }
 
-  /** The node is dead when this returns, so the call has no effect. */
+  /**
+   * Cuts the power if a cut is due at this operation. The node is then dead on return, so the operation has
+   * no effect.
+   */
   #cutPowerIfDue(node: string, operation: FileOperation): void {
     const cut = this.#insideCuts.take(node, operation);
     if (cut === null || this.#nemesis.isDisarmed) return;

@@ -15,9 +15,9 @@ import type { SimulatedTestResult } from './test-run.ts';
 
 export interface Job {
   readonly plan: SimulatedTestPlan;
-  /** Where it is recorded; null: nowhere. */
+  /** The run directory to record into, or null for no recording. */
   readonly run: Run | null;
-  /** For a debugger; null: none. */
+  /** The port on which to wait for a debugger, or null for none. */
   readonly port: number | null;
 }
 
@@ -25,12 +25,12 @@ export type WorkerReply =
   | { readonly played: SimulatedTestResult }
   | { readonly error: DsysErrorOptions };
 
-/** Shared with a thread, which cannot send anything while it is in a loop. */
+/** Counters in shared memory, because a thread that is stuck in a loop cannot send messages. */
 export interface Heartbeat {
   readonly turns: Int32Array;
   /** The number of the node that ran last, or `noNode` while dsys itself is at work. */
   readonly node: Int32Array;
-  /** How many the nodes have sent in this run. */
+  /** The number of messages that the nodes have sent in this run. */
   readonly messages: Int32Array;
 }
 
@@ -54,7 +54,7 @@ export function createThreadPool(
 
 const sharedNumber = () => new Int32Array(new SharedArrayBuffer(4));
 
-/** The thread starts with the first job, and again after one has failed. */
+/** A worker thread, started with the first job and restarted after a job has failed. */
 class Thread implements PoolWorker<Job, SimulatedTestResult> {
   readonly #heartbeat: Heartbeat = {
     turns: sharedNumber(),
@@ -105,7 +105,10 @@ class Thread implements PoolWorker<Job, SimulatedTestResult> {
     await thread?.terminate();
   }
 
-  /** Counts its own beats instead of the time, which also passes while the whole process is stopped. */
+  /**
+   * Watches for a stuck run. It counts intervals instead of measuring time, which also passes while the
+   * whole process is stopped.
+   */
   #watch({ seed, test }: SimulatedTestPlan, stuck: AbortController): NodeJS.Timeout {
     let seen = 0;
     let stillMs = 0;

@@ -5,7 +5,7 @@
 import type { TestPlan } from '../test-run.ts';
 import type { Observations } from './observations.ts';
 
-/** The settings that the user has left open. All others stay as they are given. */
+/** Which settings the user left unset, so that dsys may adjust them. */
 export type OpenSettings = Readonly<Record<'timeMs' | 'rate' | 'timeoutMs' | 'settleMs', boolean>>;
 
 export interface WantedTest {
@@ -17,13 +17,13 @@ export interface WantedTest {
 const usualScaleMs = 200;
 /** Timers whose delays differ by less than this factor probably are one timer with random jitter. */
 const jitterMax = 2.5;
-/** A run must be long enough for a few reactions. */
+/** A run must last at least this many time scales, so that the program can react a few times. */
 const scalesPerRunMin = 5;
 /** Limits on a run that is made longer: for `idleCost`, and for its requests. */
 const idleCostMax = 50_000;
 const requestsMax = 10_000;
 
-/** The first one is that of the program's start. The others are those of slower timers. */
+/** Returns the program's likely time scales: first its startup time, then those of its slower timers. */
 export function timeScalesOf(seen: Observations, wanted: WantedTest): readonly number[] {
   const startMs = Math.max(seen.firstSuccessMs ?? 0, usualScaleMs);
   const groups: number[][] = [];
@@ -38,7 +38,7 @@ export function timeScalesOf(seen: Observations, wanted: WantedTest): readonly n
   return [Math.ceil(Math.min(first, longestMs)), ...slower.filter((ms) => ms <= longestMs)];
 }
 
-/** A slow program gets more time for the same number of requests. */
+/** Stretches the test for a slow program, so that it gets more time for the same number of requests. */
 export function slowedDown(wanted: WantedTest, seen: Observations, scaleMs: number): TestPlan {
   const { test, open } = wanted;
   const factor = Math.max(1, Math.floor(scaleMs / usualScaleMs));

@@ -1,14 +1,15 @@
-// Finds the two reads between which a counter or the balances of a bank went wrong. A number does not tell
-// which write it lacks or has twice, so each read is compared with the sums that the writes allow.
+// Finds the two reads between which a counter or the balances of a bank went wrong. A number does not
+// reveal which write is missing or duplicated, so each read is compared with the sums that the writes
+// allow.
 
 import type { Operation } from '../../../verification/checkers/history/history.ts';
 import { isMap } from '../../../verification/checkers/history/json.ts';
 import { type FoundClue, placeOf, precedes } from './clues.ts';
 
-/** By account. A counter has one, whose name is empty. */
+/** Amounts by account. A counter has a single account with an empty name. */
 type Amounts = ReadonlyMap<string, number>;
 
-/** What the writes allow for an account, at the time of one read. */
+/** The range that the writes allow for an account at the time of one read. */
 interface Bounds {
   readonly account: string;
   readonly least: number;
@@ -17,15 +18,18 @@ interface Bounds {
 
 interface Reading {
   readonly operation: Operation;
-  /** Those of the accounts that are outside of them; empty: the read is right. */
+  /** The bounds that the read violates. Empty if the read is correct. */
   readonly broken: readonly Bounds[];
-  /** True if no acknowledged write overlaps it. Such a write can hide an error of the same size. */
+  /** True if no acknowledged write overlaps the read. Such a write could hide an error of the same size. */
   readonly isQuiet: boolean;
   /** For each account, when the latest write to it began. */
   readonly lastWrites: Amounts;
 }
 
-/** A transfer does nothing if the balance is too low, and a stale snapshot can make it look so. */
+/**
+ * A safety margin: a transfer does nothing if the balance is too low, and a stale snapshot can make it look
+ * so.
+ */
 const reserve = 20;
 
 export function amountClues(
@@ -36,7 +40,7 @@ export function amountClues(
   if (shown === undefined) return [];
   const all = readingsUntil(shown, history);
   const readings = limitToWrongAccount(all);
-  // A read that was only stale is followed by right ones.
+  // Skip to the last correct read, because a read that was merely stale is followed by correct ones.
   const since = readings.findLastIndex(
     ({ operation, broken, isQuiet }) => operation !== shown && isQuiet && broken.length === 0,
   );
@@ -139,7 +143,7 @@ function readingsUntil(last: Operation, history: readonly Operation[]): readonly
   return readings;
 }
 
-/** Of the writes that have begun, or of those that are certain. */
+/** The sums of a set of writes: either those that have begun, or those that are certain. */
 class Totals {
   readonly gains = new Map<string, number>();
   readonly losses = new Map<string, number>();
@@ -162,7 +166,7 @@ class Totals {
   }
 }
 
-/** Takes the calls and responses of a history in their order. */
+/** Tracks the allowed sums, given the calls and responses of a history in order. */
 class Sums {
   readonly #initial: Amounts;
   readonly #begun = new Totals();

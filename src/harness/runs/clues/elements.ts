@@ -6,7 +6,7 @@ import { canonical, isList, type Json, show } from '../../../verification/checke
 import { type FoundClue, placeOf, precedes } from './clues.ts';
 
 interface Element {
-  /** Of its list; null in a set. */
+  /** The key of the element's list, or null for a set. */
   readonly key: Json;
   readonly value: Json;
 }
@@ -20,7 +20,7 @@ interface List {
 interface Sighting {
   readonly operation: Operation;
   readonly size: number;
-  /** How often it has the element. */
+  /** How many times the read contains the element. */
   readonly times: number;
 }
 
@@ -49,7 +49,10 @@ export function duplicateClues(
   ];
 }
 
-/** Empty unless a read of the witness lacks an element that an earlier operation of it wrote or read. */
+/**
+ * Returns clues about a lost element. Empty unless a read in the witness lacks an element that the witness
+ * wrote or read earlier.
+ */
 export function lossClues(
   witness: readonly Operation[],
   history: readonly Operation[],
@@ -89,7 +92,7 @@ function findLoss(
       ...earlier.flatMap(elementsWrittenBy),
       ...earlier.flatMap(listsReadBy).flatMap(elementsIn),
     ];
-    // The checker also names the first lost element in the order of the write.
+    // Take the first lost element in write order, which is the one that the checker names too.
     const element = known.find(
       ({ key, value }) => present.get(key)?.has(canonical(value)) === false,
     );
@@ -122,7 +125,10 @@ function absenceRemark(reads: readonly Sighting[], write: Operation, read: Opera
   return `${earlier}${placeOf(read)} between the write and this one lacked it too.`;
 }
 
-/** If a set is read only once, the last write that it lacks is all that tells when the losses ended. */
+/**
+ * If a set is read only once, the last write that is missing from it is the only clue to when the losses
+ * ended.
+ */
 function lastLossClues(read: Operation, history: readonly Operation[]): readonly FoundClue[] {
   const isOnlyRead = history.every((each) => each === read || listsReadBy(each).length === 0);
   if (!isOnlyRead || !isList(read.output)) return [];
@@ -163,7 +169,7 @@ function keyName(key: Json): string {
   return `key ${typeof key === 'string' ? key : show(key)}`;
 }
 
-/** An add that has failed can only be the source of an element if there is no other. */
+/** Finds the write of an element. A failed add is chosen only if no other write matches. */
 function writeOf(element: Element, history: readonly Operation[]): Operation | undefined {
   const isElement = matcherOf(element.value);
   const writes = history.filter((operation) =>

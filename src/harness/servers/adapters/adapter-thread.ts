@@ -20,7 +20,7 @@ export type AdapterOutcome = { readonly value: unknown } | { readonly error: Ada
 const program = 'dist/src/harness/servers/adapters/worker.js';
 /** A large driver on a busy machine takes seconds. */
 const loadMsMax = 20_000;
-/** Loading takes long, so a thread stays for the next question. */
+/** How long an idle thread is kept for the next request, because loading the adapter takes long. */
 const idleMs = 5000;
 
 class AdapterThread {
@@ -46,7 +46,9 @@ class AdapterThread {
     return ++this.#lastId;
   }
 
-  /** Never rejects. `isAwaited`: false if the process may end before the response. */
+  /**
+   * Sends a request, and never rejects. If `isAwaited` is false, the process may exit before the response.
+   */
   request(request: AdapterRequest, timeoutMs: number, isAwaited = true): Promise<AdapterOutcome> {
     if (this.#end !== null) return Promise.resolve({ error: this.#end });
     const id = this.nextId();

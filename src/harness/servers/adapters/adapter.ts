@@ -11,7 +11,7 @@ export type AdapterModule<Client> =
   | ((context: AdapterContext) => Awaitable<ClientAdapter<Client>>);
 
 export interface AdapterContext {
-  /** The settings of the configuration file, after `--set`. */
+  /** The settings of the configuration file, with `--set` applied. */
   readonly settings: Readonly<Record<string, string>>;
   /** Loads a driver: from beside the adapter, from the current project, or one that comes with dsys. */
   readonly require: <Driver>(name: string) => Driver;
@@ -20,9 +20,9 @@ export interface AdapterContext {
 export interface AdapterNode {
   readonly name: string;
   readonly service: string;
-  /** Of its first port, as `HOST:PORT`; empty if it has none. */
+  /** The address of the node's first port, as `HOST:PORT`. Empty if it has none. */
   readonly address: string;
-  /** By the name of the port. */
+  /** The node's addresses, by port name. */
   readonly addresses: Readonly<Record<string, string>>;
   /** The `url` of its service; null if there is none. */
   readonly url: string | null;
@@ -31,21 +31,24 @@ export interface AdapterNode {
 export interface ClientAdapter<Client> {
   /** The services to whose nodes it can connect. Default: all that have a port. */
   readonly services?: readonly string[];
-  /** Those of them at whose nodes a workload has its clients. Default: all. */
+  /** The services at whose nodes a workload places its clients. Default: all of `services`. */
   readonly clients?: readonly string[];
   /** Connects to this node. The client must not repeat writes by itself. */
   open(node: AdapterNode, nodes: readonly AdapterNode[]): Awaitable<Client>;
-  /** Also called while an operation still runs, after its timeout. */
+  /** Closes the client. After a timeout, it may be called while an operation is still running. */
   close?(client: Client): unknown;
   /** Runs once, after `setup`. If the first node refuses it without effect, dsys tries the others. */
   setUp?(client: Client, nodes: readonly AdapterNode[]): unknown;
   /** Whether the node has joined its cluster. dsys waits for it after `setUp` and before final reads. */
   isReady?(client: Client): Awaitable<boolean>;
-  /** By the node's own account. */
+  /** Whether the node considers itself a leader. */
   isLeader?(client: Client): Awaitable<boolean>;
   /** How many nodes lead in a healthy cluster. Default 1. */
   readonly leaders?: number;
-  /** How long a random fault of a leader waits for another one. Default 5,000; 0: none will come. */
+  /**
+   * How long a random fault that hits the leader waits for a new one. Default: 5,000. Use 0 if there is no
+   * failover.
+   */
   readonly failoverMs?: number;
   /** After this time, an operation has an unknown outcome. Default 1,000. */
   readonly timeoutMs?: number;
@@ -54,10 +57,10 @@ export interface ClientAdapter<Client> {
   readonly workloads?: AdapterWorkloads<Client>;
 }
 
-/** Keys are new in every run, and begin empty. */
+/** The operations of each workload. Every run uses new keys, which start out empty. */
 export interface AdapterWorkloads<Client> {
   readonly register?: {
-    /** null: nothing was written yet. */
+    /** Returns the value, or null if nothing has been written yet. */
     read(client: Client, key: string): Awaitable<string | null>;
     write(client: Client, key: string, value: string): unknown;
     /** Writes if the key has the old value, and returns whether it had. */
@@ -65,7 +68,7 @@ export interface AdapterWorkloads<Client> {
   };
   readonly set?: {
     add(client: Client, key: string, element: number): unknown;
-    /** Called at every node, during the run and after it. A follower may refuse it. */
+    /** Returns all elements. Called at every node, during and after the run. A follower may refuse it. */
     read(client: Client, key: string): Awaitable<readonly number[]>;
   };
   readonly counter?: {
@@ -78,7 +81,7 @@ export interface AdapterWorkloads<Client> {
   };
   readonly bank?: {
     create(client: Client, key: string, balances: Balances): unknown;
-    /** All accounts at one moment. */
+    /** Returns the balances of all accounts as one consistent snapshot. */
     read(client: Client, key: string): Awaitable<Balances>;
     /** Does nothing if the balance is too low. */
     transfer(client: Client, key: string, transfer: Transfer): unknown;

@@ -22,7 +22,7 @@ export function adaptedNodes(
   });
 }
 
-/** Where the clients of a workload are. */
+/** Returns the nodes at which a workload places its clients. */
 export function clientNodes(
   cluster: Cluster,
   { clients, services }: LoadedAdapter,
@@ -30,7 +30,10 @@ export function clientNodes(
   return adaptedNodes(cluster, { services: clients ?? services });
 }
 
-/** A driver may learn the other addresses of the cluster from a server. */
+/**
+ * Returns every address that the adapter may connect to, because a driver may discover the other nodes from
+ * a server.
+ */
 function destinationsOf(cluster: Cluster): readonly string[] {
   const endpoints = [false, true].flatMap((isDirect) =>
     cluster.nodes.map((node) => endpointOf(cluster, node, { isDirect })),
@@ -41,7 +44,7 @@ function destinationsOf(cluster: Cluster): readonly string[] {
   ];
 }
 
-/** A driver needs longer for its first connection, and a server for a new session. */
+/** The minimum timeout for connecting. A driver's first connection and a server's new session can be slow. */
 const openMsMin = 2000;
 
 export class AdapterConnection {
@@ -52,7 +55,10 @@ export class AdapterConnection {
   readonly #destinations: readonly string[];
   #client: number | null = null;
 
-  /** `isDirect`: not through the proxy, so that it neither meets a fault nor uses one up. */
+  /**
+   * With `isDirect`, the connection bypasses the proxy, so it is not hit by faults and does not use them
+   * up.
+   */
   constructor(adapter: LoadedAdapter, cluster: Cluster, node: string, { isDirect = false } = {}) {
     this.node = node;
     this.endpoints = cluster.nodes.map((each) => endpointOf(cluster, each));
@@ -61,7 +67,7 @@ export class AdapterConnection {
     this.#destinations = destinationsOf(cluster);
   }
 
-  /** Rejects with a DsysError that has the outcome. */
+  /** Calls a function of the adapter. Rejects with a DsysError that carries the outcome. */
   async call<Result>(
     name: string,
     args: readonly unknown[] = [],
@@ -77,7 +83,7 @@ export class AdapterConnection {
     throw failure(outcome.error, name.endsWith('.read'));
   }
 
-  /** Never rejects. */
+  /** Closes the client. Never rejects. */
   async close(isAwaited = true): Promise<void> {
     const client = this.#client;
     const { thread, timeoutMs } = this.#adapter;
@@ -102,7 +108,7 @@ export class AdapterConnection {
   }
 }
 
-/** `isHarmless`: dsys itself knows that the call has changed nothing. */
+/** Converts an adapter error to a DsysError. `isHarmless` means that dsys knows the call changed nothing. */
 function failure({ message, hadNoEffect }: AdapterError, isHarmless: boolean): DsysError {
   if (isHarmless) return new DsysError({ code: 'unavailable', message });
   return hadNoEffect
@@ -110,7 +116,7 @@ function failure({ message, hadNoEffect }: AdapterError, isHarmless: boolean): D
     : new DsysError({ code: 'outcome-unknown', outcome: 'unknown', message });
 }
 
-/** `call`: calls a function of the adapter. */
+/** Creates the operations of the workloads on top of `call`, which calls a function of the adapter. */
 export function adapterOperations(
   { functions }: LoadedAdapter,
   call: <Result>(name: string, args: readonly unknown[]) => Promise<Result>,

@@ -7,7 +7,7 @@ import { shortened } from '../../../timeline/program-events.ts';
 import type { AdapterWorkloads, ClientAdapter } from './adapter.ts';
 import type { AdapterDescription } from './messages.ts';
 
-/** The adapter does not keep to its types. */
+/** Thrown when an adapter has the wrong shape or returns the wrong type. */
 export class ContractError extends Error {}
 
 const functionNames = ['open', 'close', 'setUp', 'isReady', 'isLeader', 'hadNoEffect'];
@@ -117,7 +117,7 @@ const resultTypes: Readonly<Record<string, ResultType>> = {
   ],
 };
 
-/** The results of all other functions are dropped. */
+/** Checks the type of a function's result. For functions without a defined result, returns null. */
 export function checkedResult(name: string, value: unknown, args: readonly unknown[]): unknown {
   const [what, test] = resultTypes[name] ?? [];
   if (test === undefined) return null;

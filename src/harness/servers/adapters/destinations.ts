@@ -13,7 +13,7 @@ interface Destination {
 const loopback = /^(localhost|127\.[\d.]+|::1|0\.0\.0\.0)$/;
 
 export class Destinations {
-  /** Addresses, URLs and the values of settings. */
+  /** The texts that name allowed destinations: addresses, URLs and the values of settings. */
   readonly #texts = new Set<string>();
 
   allow(texts: readonly string[]): void {
@@ -24,12 +24,12 @@ export class Destinations {
     const texts = [...this.#texts];
     const isNamed = (part: string) => texts.some((text) => text.includes(part.toLowerCase()));
     if (path) return [dirname(path), encodeURIComponent(dirname(path))].some(isNamed);
-    // A URL without a port leaves that to the driver.
+    // Allow any port of a named remote host, because a URL without a port leaves the choice to the driver.
     if (!loopback.test(host)) return isNamed(host);
     return texts.some((text) => text.split(/\D+/).includes(String(port)));
   }
 
-  /** For all sockets of this thread, including those of `fetch` and `tls`. */
+  /** Enforces the rule for all sockets of this thread, including those of `fetch` and `tls`. */
   enforce(onRefusal: (destination: string) => Error): void {
     const { connect } = net.Socket.prototype;
     const isAllowed = (destination: Destination) => this.isAllowed(destination);

@@ -42,7 +42,7 @@ export interface AdapterDescription {
 export interface AdapterError {
   readonly message: string;
   readonly hadNoEffect: boolean;
-  /** The adapter itself is wrong, whatever the server does. */
+  /** True if the error is a bug in the adapter, not a response of the server. */
   readonly isBug: boolean;
   readonly hint?: string;
 }

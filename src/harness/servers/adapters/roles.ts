@@ -12,9 +12,12 @@ import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './connection.ts';
 
 export interface Roles {
-  /** All that can have a role. */
+  /** The nodes that can have a role. */
   readonly nodes: readonly string[];
-  /** By their own account. One that reaches more nodes comes first, because the others may be deposed. */
+  /**
+   * The nodes that consider themselves leaders. Those that reach more nodes come first, because the others
+   * may be deposed.
+   */
   readonly leaders: readonly string[];
   readonly followers: readonly string[];
   /** Why a running node has no role, or null. */
@@ -27,7 +30,7 @@ export function hasAdapter({ file }: Pick<Cluster, 'file'>): boolean {
   return file.servers?.adapter !== undefined;
 }
 
-/** null: the cluster has no adapter, or one without `isLeader`. */
+/** Asks the nodes for their roles. Returns null if the cluster has no adapter, or one without `isLeader`. */
 export async function askRoles(cluster: Cluster): Promise<Roles | null> {
   if (!hasAdapter(cluster)) return null;
   return withAdapter(serversOf(cluster), (adapter) =>

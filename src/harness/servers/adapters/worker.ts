@@ -27,12 +27,12 @@ destinations.enforce((destination) => {
     `it connects to ${destination}, which is no address of this cluster; if it has opened a node of ` +
       'another service, list its own in `services`',
   );
-  // The driver may catch the error.
+  // Report the error directly as well, because the driver may catch it.
   respond({ id: null, error: errorOf(error) });
   return error;
 });
 
-// Stdout belongs to the result of the command.
+// Redirect the adapter's stdout to stderr, because stdout is reserved for the command's result.
 process.stdout.write = process.stderr.write.bind(process.stderr);
 
 parentPort?.on('message', ({ id, ...request }: AdapterRequest & { readonly id: number }) => {
@@ -126,7 +126,7 @@ function errorOf(cause: unknown): AdapterError {
   }
 }
 
-/** Drivers throw these classes too, so only an error in the adapter's own code counts. */
+/** Is this a TypeError or ReferenceError in the adapter's own code? Drivers throw these classes too. */
 function isProgrammingError(cause: unknown): boolean {
   if (!(cause instanceof TypeError || cause instanceof ReferenceError)) return false;
   return lineIn(framesOf(cause)[0] ?? '') !== undefined;
@@ -137,7 +137,10 @@ function framesOf(cause: unknown): readonly string[] {
   return stack.split('\n').filter((line) => /^\s+at /.test(line));
 }
 
-/** Of the adapter. Frames of an ES module have its URL, and those of a CommonJS module its path. */
+/**
+ * Returns the frame's line number if it is in the adapter. ES modules appear by URL, and CommonJS modules
+ * by path.
+ */
 function lineIn(frame: string): string | undefined {
   const rest = frame.split(pathToFileURL(path).href)[1] ?? frame.split(path)[1];
   return /^:(\d+)/.exec(rest ?? '')?.[1];
